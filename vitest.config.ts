@@ -10,7 +10,7 @@ const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/
  * Inherently slow tests: campaigns of many seeds, the bug zoo, multi-process clusters, browsers, and installations.
  * `npm run test:long` runs these. `npm test` runs the rest, which include a small sample of each kind. CI runs both.
  */
-const long = [
+const longTests = [
   'packages/core/src/verification/protocols/{raft,paxos,pbft,registers}/general.test.ts',
   'packages/core/src/verification/protocols/store/membership.test.ts',
   'packages/core/src/verification/protocols/store/workloads/workloads.test.ts',
@@ -75,7 +75,7 @@ class SlowestFirst extends BaseSequencer {
   }
 }
 
-const everywhere = ['**/node_modules/**', '**/dist/**'];
+const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
 /**
  * Node's own loader runs the tests, because Vite's turns every use of an import into a getter call, which slows simulations down.
@@ -97,7 +97,7 @@ function project(name: string, include: string[], options: Project['test']): Pro
     test: {
       name,
       include,
-      exclude: [...everywhere, ...long],
+      exclude: [...alwaysExcluded, ...longTests],
       experimental: { viteModuleRunner: usesVite, nodeLoader: false },
       setupFiles: (usesVite ? ['setup.ts'] : ['loader.ts', 'setup.ts']).map(setupFile),
       // These timeouts only catch hangs. They are generous, because even a correct test is slow on a busy machine.
@@ -120,12 +120,12 @@ const TWO_PER_CORE = Math.min(2 * availableParallelism(), 12);
  * The first phase is CPU-bound and uses every core. Vitest's default leaves one core idle, which is half of a two-core
  * machine.
  */
-const computing = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
+const cpuBound = { isolate: false, maxWorkers: '100%', sequence: { groupOrder: 0 } };
 /**
  * The second phase runs real members. Their election timeouts are short, so they must not compete with simulations for
  * CPU.
  */
-const waiting = { isolate: false, maxWorkers: TWO_PER_CORE, sequence: { groupOrder: 1 } };
+const ioBound = { isolate: false, maxWorkers: TWO_PER_CORE, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   test: {
@@ -142,22 +142,22 @@ export default defineConfig({
       reportOnFailure: true,
     },
     projects: [
-      project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...computing }),
-      project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...computing }),
-      project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...computing }),
-      project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...computing }),
-      project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...computing }),
+      project('core', ['packages/core/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
+      project('resilience', ['packages/resilience/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
+      project('testing', ['packages/testing/src/**/*.test.ts'], { pool: 'forks', ...cpuBound }),
+      project('lab', ['packages/lab/src/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
+      project('examples', ['examples/**/*.test.ts'], { pool: 'threads', ...cpuBound }),
       project('tidy', ['test/{docs,models,release,repository,support,system}/**/*.test.ts'], {
         pool: 'threads',
-        ...computing,
+        ...cpuBound,
       }),
-      project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
-      project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
-      project('page', ['test/browser/libraries/*.test.ts'], { pool: 'forks', ...waiting, isolate: true }),
-      project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...waiting }),
-      project('long', long, {
+      project('client', ['packages/client/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
+      project('cli', ['packages/cli/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
+      project('page', ['test/browser/libraries/*.test.ts'], { pool: 'forks', ...ioBound, isolate: true }),
+      project('server', ['packages/server/src/**/*.test.ts'], { pool: 'forks', ...ioBound }),
+      project('long', longTests, {
         pool: 'forks',
-        exclude: everywhere,
+        exclude: alwaysExcluded,
         testTimeout: 600_000,
         // These tests are a mix of CPU-bound and I/O-bound.
         maxWorkers: Math.ceil(0.75 * TWO_PER_CORE),

@@ -34,18 +34,18 @@ export function benchAnomalies(): AnomaliesReport {
   const quarter = lists.slice(0, TRANSACTIONS / 4);
   const registers = generateTransactions(TRANSACTIONS, 'register', false);
   const stale = generateTransactions(TRANSACTIONS, 'list-append', true);
-  const single = generateSingleOperations(OPERATIONS);
+  const singleOperations = generateSingleOperations(OPERATIONS);
   const rows = [
     measure('list-append, quarter length', quarter, () => checkTransactions(quarter).result),
     measure('list-append', lists, () => checkTransactions(lists).result),
     measure('list-append, real time', lists, () => checkTransactions(lists, { model: 'strict-serializable' }).result),
     measure('list-append, stale snapshots', stale, () => checkTransactions(stale).result),
     measure('registers', registers, () => checkTransactions(registers).result),
-    measure('causal, CC', single, () => checkCausal(single).result),
-    measure('causal, CCv', single, () => checkCausal(single, { model: 'CCv' }).result),
-    measure('causal, CM', single, () => checkCausal(single, { model: 'CM' }).result),
-    measure('sessions', single, () => checkSessions(single).result),
-    measure('sequential', single, () => checkSequential(single).result),
+    measure('causal, CC', singleOperations, () => checkCausal(singleOperations).result),
+    measure('causal, CCv', singleOperations, () => checkCausal(singleOperations, { model: 'CCv' }).result),
+    measure('causal, CM', singleOperations, () => checkCausal(singleOperations, { model: 'CM' }).result),
+    measure('sessions', singleOperations, () => checkSessions(singleOperations).result),
+    measure('sequential', singleOperations, () => checkSequential(singleOperations).result),
   ];
   return { rows };
 }
@@ -66,9 +66,9 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
  * some transactions read an older state.
  */
 function generateTransactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
-  let draws = 0;
-  const randomInt = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
-  const active = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
+  let randomCounter = 0;
+  const randomInt = (bound: number): number => scaled(draw(1, 0, 0, randomCounter++), bound);
+  const activeKeys = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
   const lists = new Map<number, readonly number[]>();
   const inFlight: { process: number; invokedAt: number }[] = [];
   const history: RecordedOperation[] = [];
@@ -83,12 +83,12 @@ function generateTransactions(count: number, type: 'list-append' | 'register', s
     const staleness = stale && readOnly && randomInt(100) === 0 ? 1 : 0;
     const value = Array.from({ length: 1 + randomInt(4) }, () => {
       const slot = randomInt(CONCURRENT_KEYS);
-      const key = active[slot] ?? 0;
+      const key = activeKeys[slot] ?? 0;
       const list = lists.get(key) ?? [];
       const seen = list.slice(0, list.length - staleness);
       if (readOnly || randomInt(2) === 0) return ['r', key, type === 'list-append' ? seen : (seen.at(-1) ?? null)];
       lists.set(key, [...list, nextValue]);
-      if (list.length + 1 >= MAX_WRITES_PER_KEY) active[slot] = nextKey++;
+      if (list.length + 1 >= MAX_WRITES_PER_KEY) activeKeys[slot] = nextKey++;
       return [type === 'list-append' ? 'append' : 'w', key, nextValue++];
     });
     history.push({ process, f: 'txn', key: '', value, outcome: 'ok', invokedAt, completedAt: time++ });
@@ -98,29 +98,29 @@ function generateTransactions(count: number, type: 'list-append' | 'register', s
 
 /** Generates a history of single reads and writes by ten sessions, whose replicas lag behind one shared log. */
 function generateSingleOperations(count: number): RecordedOperation[] {
-  let draws = 0;
-  const randomInt = (bound: number): number => scaled(draw(2, 0, 0, draws++), bound);
+  let randomCounter = 0;
+  const randomInt = (bound: number): number => scaled(draw(2, 0, 0, randomCounter++), bound);
   // `at` is the number of log entries that the session's replica has applied.
   const sessions = Array.from({ length: 10 }, () => ({ at: 0, state: new Map<string, number>() }));
   const log: (readonly [string, number])[] = [];
-  return Array.from({ length: count }, (_, at): RecordedOperation => {
+  return Array.from({ length: count }, (_, index): RecordedOperation => {
     const process = randomInt(sessions.length);
     const session = sessions[process] ?? { at: 0, state: new Map<string, number>() };
     const key = `k${randomInt(10)}`;
-    const write = randomInt(3) === 0;
-    if (write) log.push([key, at]);
-    const target = write ? log.length : Math.min(log.length, session.at + randomInt(6));
+    const isWrite = randomInt(3) === 0;
+    if (isWrite) log.push([key, index]);
+    const target = isWrite ? log.length : Math.min(log.length, session.at + randomInt(6));
     for (const [name, value] of log.slice(session.at, target)) session.state.set(name, value);
     session.at = target;
-    const value = write ? at : (session.state.get(key) ?? null);
+    const value = isWrite ? index : (session.state.get(key) ?? null);
     return {
       process,
-      f: write ? 'write' : 'read',
+      f: isWrite ? 'write' : 'read',
       key,
       value,
       outcome: 'ok',
-      invokedAt: 2 * at,
-      completedAt: 2 * at + 1,
+      invokedAt: 2 * index,
+      completedAt: 2 * index + 1,
     };
   });
 }

@@ -56,10 +56,10 @@ class Dispenser implements Participant<Message> {
   }
 
   onStored(): void {
-    const done = this.state.pendingTickets.shift();
-    if (done === undefined) return;
-    if (done.from === 0) this.#self.ok(done.id, done.ticket);
-    else this.#self.send(done.from, { type: 'have', id: done.id, ticket: done.ticket });
+    const storedTicket = this.state.pendingTickets.shift();
+    if (storedTicket === undefined) return;
+    if (storedTicket.from === 0) this.#self.ok(storedTicket.id, storedTicket.ticket);
+    else this.#self.send(storedTicket.from, { type: 'have', id: storedTicket.id, ticket: storedTicket.ticket });
   }
 
   #issueTicket(from: number, id: number): void {

@@ -6,12 +6,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-const USUAL_MS = 5;
+const NORMAL_MS = 5;
 const SLOW_MS = 500;
 
 const addresses: string[] = [];
 for (let index = 0; index < Number(process.argv[2]); index++) {
-  const delayMs = index === 0 ? SLOW_MS : USUAL_MS;
+  const delayMs = index === 0 ? SLOW_MS : NORMAL_MS;
   const server = createServer({ keepAliveTimeout: 60_000 }, (request, response) => {
     if (index === 1) request.socket.destroy();
     else setTimeout(() => response.end('ok'), delayMs);

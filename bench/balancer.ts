@@ -10,7 +10,7 @@ import { track, untrack } from './kv/running.ts';
 const BACKENDS = 100;
 const CALLERS = 10;
 /** Think time between a caller's requests. Without it, the benchmark would be CPU-bound. */
-const PAUSE_MS = 10;
+const THINK_TIME_MS = 10;
 const ROUNDS = 6;
 const ROUND_MS = 2_000;
 
@@ -27,13 +27,13 @@ export interface BalancerRow {
 }
 
 export async function benchBalancer(progress: (line: string) => void, quick: boolean): Promise<BalancerRow[]> {
-  const pool = await loadUndiciPool();
+  const createPoolCall = await loadUndiciPool();
   const backends = await startBackends();
   try {
     const subjects = new Map<string, Call>([
       ['@polder/client/balancer', createBalancedCall(backends.addresses)],
       ['round robin, fetch', createRoundRobinCall(backends.addresses)],
-      ['undici BalancedPool', pool(backends.addresses)],
+      ['undici BalancedPool', createPoolCall(backends.addresses)],
     ]);
     const results = new Map([...subjects.keys()].map((subject) => [subject, { tookMs: [] as number[], failed: 0 }]));
     // The first round warms up. Each round rotates the order of the subjects, so that load spikes affect all of them.
@@ -45,7 +45,7 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
         const { tookMs, failed } = await runLoad(call);
         const result = results.get(subject);
         if (round === 0 || result === undefined) continue;
-        for (const each of tookMs) result.tookMs.push(each);
+        for (const latencyMs of tookMs) result.tookMs.push(latencyMs);
         result.failed += failed;
       }
     }
@@ -105,16 +105,16 @@ async function runLoad(call: Call): Promise<{ tookMs: readonly number[]; failed:
       } catch {
         failed++;
       }
-      await sleep(PAUSE_MS);
+      await sleep(THINK_TIME_MS);
     }
   };
   await Promise.all(Array.from({ length: CALLERS }, caller));
   return { tookMs, failed };
 }
 
-function summarize(subject: string, tookMs: number[], failed: number): BalancerRow {
-  const sorted = tookMs.sort((left, right) => left - right);
-  const percentile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
+function summarize(subject: string, latenciesMs: number[], failed: number): BalancerRow {
+  const sorted = latenciesMs.sort((left, right) => left - right);
+  const percentile = (fraction: number): number => sorted[Math.ceil(fraction * sorted.length) - 1] ?? Number.NaN;
   return {
     subject,
     calls: sorted.length + failed,

@@ -6,31 +6,43 @@ import {
   LinearizabilityChecker,
   type Model,
 } from '@polder/core/checkers';
-import { textLog } from '@polder/test-support/text-log';
-import { createPicker, type RegisterHistoryOptions, registerHistory, withStaleRead } from './histories.ts';
+import { generateStringHistory } from '@polder/test-support/text-log';
+import { createRandomInt, generateRegisterHistory, type RegisterHistoryOptions, withStaleRead } from './histories.ts';
 import { wingGong } from './wing-gong.ts';
 
 const HISTORIES = 10_000;
 const WARM_UP = 500;
-const PEER_STEPS = 200_000;
+const MAX_PEER_STEPS = 200_000;
 /** Modelled on Jepsen's etcd histories: five clients, few distinct values, and almost no pause between operations. */
-const CRASHING: RegisterHistoryOptions = { operations: 100, clients: 5, values: 5, swapPercent: 30, crashPercent: 5 };
-const CROWDED: RegisterHistoryOptions = { ...CRASHING, clients: 8 };
-const UNIQUE: RegisterHistoryOptions = {
+const WITH_CRASHES: RegisterHistoryOptions = {
+  operations: 100,
+  clients: 5,
+  values: 5,
+  swapPercent: 30,
+  crashPercent: 5,
+};
+const EIGHT_CLIENTS: RegisterHistoryOptions = { ...WITH_CRASHES, clients: 8 };
+const UNIQUE_VALUES: RegisterHistoryOptions = {
   operations: 1_000_000,
   clients: 8,
   values: 0,
   swapPercent: 0,
   crashPercent: 1,
 };
-const LONG: RegisterHistoryOptions = { operations: 100_000, clients: 8, values: 5, swapPercent: 30, crashPercent: 0 };
+const LONG_HISTORY: RegisterHistoryOptions = {
+  operations: 100_000,
+  clients: 8,
+  values: 5,
+  swapPercent: 30,
+  crashPercent: 0,
+};
 
-const TEXT_LOGS = 10;
-const TEXT_KEYS = 10;
+const STRING_LOGS = 10;
+const STRING_KEYS = 10;
 const SET_ADDS = 20_000;
 
 /** A model of put, append and get on strings, without hints for the checker. */
-const TEXT: Model<string> = {
+const STRING_MODEL: Model<string> = {
   name: 'text',
   functions: {
     get: { reads: true, changes: false, answers: true },
@@ -40,7 +52,8 @@ const TEXT: Model<string> = {
   partitioned: true,
   initial: () => '',
   identity: (state) => state,
-  step: (state, { f, argument, result }) => textStep(state, f, f === 'get' ? result : argument) ?? IMPOSSIBLE,
+  step: (state, { f, argument, result }) =>
+    applyStringOperation(state, f, f === 'get' ? result : argument) ?? IMPOSSIBLE,
   complaint: () => null,
 };
 
@@ -84,7 +97,7 @@ export interface CheckersReport {
 }
 
 export function benchCheckers(): CheckersReport {
-  const histories = generateCorpus(CRASHING);
+  const histories = generateCorpus(WITH_CRASHES);
   for (const history of histories.slice(0, WARM_UP)) checkLinearizable(history);
   const verdictList: string[] = [];
   const many = measure(histories, (history) => {
@@ -94,15 +107,15 @@ export function benchCheckers(): CheckersReport {
   });
   let historyIndex = 0;
   const manyByPeer = measure(histories, (history) => {
-    const answer = wingGong(history, PEER_STEPS);
-    const result = answer === null ? 'unknown' : answer ? 'valid' : 'invalid';
-    if (answer !== null && result !== verdictList[historyIndex])
+    const isLinearizable = wingGong(history, MAX_PEER_STEPS);
+    const result = isLinearizable === null ? 'unknown' : isLinearizable ? 'valid' : 'invalid';
+    if (isLinearizable !== null && result !== verdictList[historyIndex])
       throw new Error(`history ${historyIndex}: our checker and Wing and Gong disagree`);
     historyIndex++;
     return result;
   });
-  const crowded = measure(generateCorpus(CROWDED), (history) => checkLinearizable(history).result);
-  const long = [registerHistory(createPicker(1), LONG)];
+  const crowded = measure(generateCorpus(EIGHT_CLIENTS), (history) => checkLinearizable(history).result);
+  const long = [generateRegisterHistory(createRandomInt(1), LONG_HISTORY)];
   let mostKept = 0;
   const atOnce = measure(long, (history) => checkLinearizable(history).result);
   const streamed = measure(long, (history) => {
@@ -113,10 +126,15 @@ export function benchCheckers(): CheckersReport {
     }
     return checker.verdict().result;
   });
-  const unique = measure([registerHistory(createPicker(2), UNIQUE)], (history) => checkLinearizable(history).result);
-  const logs = Array.from({ length: TEXT_LOGS }, (_, seed) => textLog(createPicker(seed), 50, TEXT_KEYS, 1_350));
-  const texts = measure(logs, (history) => checkLinearizable(history, { model: TEXT }).result);
-  const textsByPeer = measure(logs, checkTextsWithPeer);
+  const unique = measure(
+    [generateRegisterHistory(createRandomInt(2), UNIQUE_VALUES)],
+    (history) => checkLinearizable(history).result,
+  );
+  const logs = Array.from({ length: STRING_LOGS }, (_, seed) =>
+    generateStringHistory(createRandomInt(seed), 50, STRING_KEYS, 1_350),
+  );
+  const texts = measure(logs, (history) => checkLinearizable(history, { model: STRING_MODEL }).result);
+  const textsByPeer = measure(logs, checkStringsWithPeer);
   const halfSet = measure(
     [generateSetHistory(SET_ADDS / 2)],
     (history) => checkLinearizable(history, { model: 'set' }).result,
@@ -138,19 +156,19 @@ export function benchCheckers(): CheckersReport {
   };
 }
 
-function textStep(state: unknown, f: string, value: unknown): string | undefined {
+function applyStringOperation(state: unknown, f: string, value: unknown): string | undefined {
   if (f === 'get') return value === undefined || value === state ? `${state}` : undefined;
   return f === 'put' ? `${value}` : `${state}${value}`;
 }
 
 /** Combines the peer's verdicts for all keys. */
-function checkTextsWithPeer(history: readonly HistoryEvent[]): string {
+function checkStringsWithPeer(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
   const verdictList = keys.map((key) => {
     return wingGong(
       history.filter((event) => event.key === key),
-      PEER_STEPS,
-      textStep,
+      MAX_PEER_STEPS,
+      applyStringOperation,
       '',
     );
   });
@@ -179,8 +197,8 @@ function generateSetHistory(adds: number): HistoryEvent[] {
 
 function generateCorpus(options: RegisterHistoryOptions): (readonly HistoryEvent[])[] {
   return Array.from({ length: HISTORIES }, (_, seed) => {
-    const pick = createPicker(seed);
-    const events = registerHistory(pick, options);
+    const pick = createRandomInt(seed);
+    const events = generateRegisterHistory(pick, options);
     return seed % 4 === 0 ? withStaleRead(pick, events) : events;
   });
 }
@@ -204,10 +222,14 @@ function measure(
 }
 
 export function formatCheckers(report: CheckersReport): string {
-  const line = (name: string, { seconds, cpuSeconds, operations, verdicts }: Measurement, more = ''): string => {
+  const formatLine = (
+    name: string,
+    { seconds, cpuSeconds, operations, verdicts }: Measurement,
+    suffix = '',
+  ): string => {
     const rate = Math.round(operations / seconds).toLocaleString('en');
     const counts = Object.entries(verdicts).map(([verdict, count]) => `${count} ${verdict}`);
-    return `  ${name.padEnd(44)} ${seconds.toFixed(2)} s (${cpuSeconds.toFixed(2)} of CPU), ${rate} operations/s, ${counts.join(', ')}${more}`;
+    return `  ${name.padEnd(44)} ${seconds.toFixed(2)} s (${cpuSeconds.toFixed(2)} of CPU), ${rate} operations/s, ${counts.join(', ')}${suffix}`;
   };
   const { many, manyByPeer, crowded, unique, streamed, atOnce, peakMemoryMb } = report;
   const { texts, textsByPeer, set, halfSet } = report;
@@ -215,16 +237,20 @@ export function formatCheckers(report: CheckersReport): string {
     `; ${(a.cpuSeconds / b.cpuSeconds).toFixed(1)} times as long`;
   return [
     'checkers: linearizability, one thread',
-    line('10,000 registers x 100 operations, 5 % crash', many),
-    line('the same by Wing and Gong', manyByPeer, `; ${(manyByPeer.seconds / many.seconds).toFixed(1)} times as long`),
-    line('10,000 more by eight clients each', crowded),
-    line('1,000,000 operations, unique values', unique),
-    line('100,000 operations in one batch', atOnce),
-    line('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),
-    line('10 logs of 50 clients, 10 strings each', texts),
-    line('the same by Wing and Gong', textsByPeer, formatRatio(textsByPeer, texts)),
-    line('10,000 adds to a set', halfSet),
-    line('20,000 adds to a set', set, formatRatio(set, halfSet)),
+    formatLine('10,000 registers x 100 operations, 5 % crash', many),
+    formatLine(
+      'the same by Wing and Gong',
+      manyByPeer,
+      `; ${(manyByPeer.seconds / many.seconds).toFixed(1)} times as long`,
+    ),
+    formatLine('10,000 more by eight clients each', crowded),
+    formatLine('1,000,000 operations, unique values', unique),
+    formatLine('100,000 operations in one batch', atOnce),
+    formatLine('100,000 operations streamed', streamed, `; at most ${streamed.mostKept} records kept`),
+    formatLine('10 logs of 50 clients, 10 strings each', texts),
+    formatLine('the same by Wing and Gong', textsByPeer, formatRatio(textsByPeer, texts)),
+    formatLine('10,000 adds to a set', halfSet),
+    formatLine('20,000 adds to a set', set, formatRatio(set, halfSet)),
     `  peak memory of the whole benchmark, histories included: ${peakMemoryMb} MB`,
   ].join('\n');
 }

@@ -38,8 +38,8 @@ export async function runAlternating<Result>(options: ComparisonOptions): Promis
     for (let round = 0; round < warmUps + counted; round++) {
       for (const [index, child] of round % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
         child.send({ from: 1 + round * seeds, seeds } satisfies Seeds);
-        const answer = await nextMessage(child);
-        if (round >= warmUps) results[index]?.push(answer as Result);
+        const result = await nextMessage(child);
+        if (round >= warmUps) results[index]?.push(result as Result);
       }
     }
   } finally {

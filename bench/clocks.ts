@@ -108,9 +108,9 @@ function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
   const sign = { before: -1, after: 1, equal: 0, concurrent: 0 };
   for (const [a, b] of pairs) {
     const [x, y] = [VectorClock.from(Object.entries(a)), VectorClock.from(Object.entries(b))];
-    const answers = [sign[x.compare(y)], npm.compare(a, b), thing.compare(a, b)];
+    const comparisons = [sign[x.compare(y)], npm.compare(a, b), thing.compare(a, b)];
     const merged = [x.merge(y), VectorClock.fromJson(npm.merge(a, b)), VectorClock.fromJson(thing.merge(a, b))];
-    if (new Set(answers).size !== 1 || new Set(merged.map(String)).size !== 1)
+    if (new Set(comparisons).size !== 1 || new Set(merged.map(String)).size !== 1)
       throw new Error('the libraries disagree');
   }
 }
@@ -137,14 +137,14 @@ export function benchClocks(): ClockRow[] {
 }
 
 export function formatClocks(rows: readonly ClockRow[]): string {
-  const line = (cells: readonly string[]): string =>
+  const formatLine = (cells: readonly string[]): string =>
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(28) : cell.padStart(i === 1 ? 7 : 22))).join('')}`;
   const formatWithRatio = (ns: number, base: number): string => `${Math.round(ns)} (${(ns / base).toFixed(1)}x)`;
   return [
     `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; a quarter each before, after, equal, concurrent`,
-    line(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),
+    formatLine(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),
     ...rows.map(({ operation, members, kind, polderNs, vectorclockNs, thingNs }) =>
-      line([
+      formatLine([
         `${operation}, ${members}, ${kind}`,
         polderNs.toFixed(polderNs < 100 ? 1 : 0),
         formatWithRatio(vectorclockNs, polderNs),

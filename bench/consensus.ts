@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
-import { describeMachine, type Measured, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
+import { describeMachine, type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
@@ -22,13 +22,13 @@ const PROTOCOLS: readonly { title: string; name: string; members: number; write:
   { title: 'Raft', name: 'raft', members: 4, write: 'put' },
   { title: 'PBFT', name: 'pbft', members: 4, write: 'put' },
 ];
-const FULL = { callers: [1, 64], rounds: 7, sliceMs: 1_000 } as const;
-const QUICK = { callers: [1, 64], rounds: 1, sliceMs: 700 } as const;
+const FULL_PLAN = { callers: [1, 64], rounds: 7, sliceMs: 1_000 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700 } as const;
 const WARM_UP = { callers: 64, requests: 5_000 } as const;
 const KEYS = 1_000;
 const VALUE_BYTES = 256;
 
-interface Row extends Measured {
+interface Row extends LoadSummary {
   readonly protocol: string;
   readonly members: number;
   readonly callers: number;
@@ -40,7 +40,7 @@ export interface ConsensusReport {
 }
 
 export async function benchConsensus(progress: (line: string) => void, quick: boolean): Promise<ConsensusReport> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const loads: Load<Write>[] = [];
   for (const { title, name, members } of PROTOCOLS) {
     progress(`starting ${members} members: ${title}`);
@@ -51,7 +51,7 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
     ];
     const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
     loads.push(
-      await Load.start<Write>({ cluster, requestsOf: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
+      await Load.start<Write>({ cluster, createRequests: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
     );
   }
   const createMeasures = (callers: number) =>

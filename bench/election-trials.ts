@@ -57,7 +57,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
   let clusters = 0;
   let trial: ElectionTrial | null = null;
   for (let done = 0; done < options.trials; ) {
-    if (trial === null || trial.count === TRIALS_PER_CLUSTER) {
+    if (trial === null || trial.runCount === TRIALS_PER_CLUSTER) {
       trial = new ElectionTrial(options.seed * 1_000 + ++clusters, options, random);
     }
     const downtimeUs = trial.run();
@@ -89,15 +89,22 @@ export function broadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds
 }
 
 class ElectionTrial {
-  count = 0;
+  runCount = 0;
   readonly #cluster: SimulatedCluster;
   readonly #options: TrialOptions;
   readonly #random: RandomStreams;
 
   constructor(seed: number, options: TrialOptions, random: RandomStreams) {
     const { timing, rules } = options;
-    const keepAll = { snapshotEntries: 1_000_000, trailingEntries: 1_000_000 };
-    this.#cluster = new SimulatedCluster({ seed, members: MEMBERS, timing, rules, diskSpeed: FAST_DISK, ...keepAll });
+    const noCompaction = { snapshotEntries: 1_000_000, trailingEntries: 1_000_000 };
+    this.#cluster = new SimulatedCluster({
+      seed,
+      members: MEMBERS,
+      timing,
+      rules,
+      diskSpeed: FAST_DISK,
+      ...noCompaction,
+    });
     this.#options = options;
     this.#random = random;
   }
@@ -106,7 +113,7 @@ class ElectionTrial {
   run(): number | 'repeat' | 'unfinished' {
     const cluster = this.#cluster;
     const { timing, network, slowHeartbeats, unequalLogs, limitUs } = this.#options;
-    this.count++;
+    this.runCount++;
     this.#settle();
     const leader = cluster.leader();
     const targetIndexes = unequalLogs ? this.#pickTargetIndexes(leader) : [];
@@ -144,7 +151,7 @@ class ElectionTrial {
       const leader = cluster.leader();
       if (leader === 0) return false;
       const lastIndex = cluster.member(leader).status()?.lastIndex;
-      return cluster.status().every((each) => each?.leader === leader && each.commitIndex === lastIndex);
+      return cluster.status().every((status) => status?.leader === leader && status.commitIndex === lastIndex);
     };
     cluster.filter = null;
     cluster.setWeather(NORMAL_NETWORK);

@@ -7,12 +7,12 @@ import { type ReplicatedSqlite, replicatedSqlite, type SqliteOptions } from '@po
 
 export type EmbeddedKind = 'store' | 'machine' | 'sqlite';
 
-export interface Embedded extends Pick<Member, 'events' | 'transferLeadership' | 'close'> {
+export interface EmbeddedMember extends Pick<Member, 'events' | 'transferLeadership' | 'close'> {
   status(): Pick<ReturnType<Member['status']>, 'role'>;
   /** Resolves once the write is durable on a majority and applied locally. */
   write(value: Uint8Array): Promise<unknown>;
   /** Only for SQLite. */
-  readonly reads?: Pick<ReplicatedSqlite, 'read'>;
+  readonly reader?: Pick<ReplicatedSqlite, 'read'>;
   /** Only for SQLite: inserts a row with a random key into a table with a secondary index. */
   readonly writeRandom?: (value: Uint8Array) => Promise<unknown>;
 }
@@ -26,12 +26,12 @@ export async function startEmbedded(
   kind: EmbeddedKind,
   options: EmbeddedOptions & Placement,
   checkout = '',
-): Promise<Embedded> {
+): Promise<EmbeddedMember> {
   switch (kind) {
     case 'store': {
       const member = await startMember(options);
       let next = 0;
-      return toEmbedded(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
+      return toEmbeddedMember(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
     }
     case 'sqlite': {
       const entry = pathToFileURL(resolve(checkout, 'packages/server/dist/sqlite/index.js')).href;
@@ -49,10 +49,10 @@ export async function startEmbedded(
       void db.migrate(SCHEMA).catch(() => undefined);
       let next = 0;
       const writeRandom = (value: Uint8Array) => insert(randomUUID(), value);
-      return { ...toEmbedded(db, (value) => put(next++ % KEYS, value)), reads: db, writeRandom };
+      return { ...toEmbeddedMember(db, (value) => put(next++ % KEYS, value)), reader: db, writeRandom };
     }
     case 'machine': {
-      const bytes = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };
+      const identityCodec = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };
       const machine = () => {
         let sizeBytes = 0;
         return {
@@ -67,16 +67,20 @@ export async function startEmbedded(
           view: () => sizeBytes,
         };
       };
-      const replicated = await startReplicated({ ...options, stateMachine: machine, codecs: { command: bytes } });
-      return toEmbedded(replicated, (value) => replicated.propose(value));
+      const replicated = await startReplicated({
+        ...options,
+        stateMachine: machine,
+        codecs: { command: identityCodec },
+      });
+      return toEmbeddedMember(replicated, (value) => replicated.propose(value));
     }
   }
 }
 
-function toEmbedded(
-  member: Pick<Embedded, 'events' | 'status' | 'transferLeadership' | 'close'>,
-  write: Embedded['write'],
-): Embedded {
+function toEmbeddedMember(
+  member: Pick<EmbeddedMember, 'events' | 'status' | 'transferLeadership' | 'close'>,
+  write: EmbeddedMember['write'],
+): EmbeddedMember {
   return {
     events: member.events,
     status: () => member.status(),

@@ -3,50 +3,57 @@ import { fileURLToPath } from 'node:url';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
-import { type Embedded, type EmbeddedKind, startEmbedded } from './embedded-member.ts';
+import { type EmbeddedKind, type EmbeddedMember, startEmbedded } from './embedded-member.ts';
 import { listPids, readCpuMs } from './kv/cluster.ts';
 import { track, untrack } from './kv/running.ts';
 
-const FOLLOWER = fileURLToPath(new URL('embedded-follower.ts', import.meta.url));
+const FOLLOWER_SCRIPT = fileURLToPath(new URL('embedded-follower.ts', import.meta.url));
 
-export interface Trio {
-  readonly leader: Embedded;
+export interface EmbeddedCluster {
+  readonly leader: EmbeddedMember;
   /** User and system CPU time of both followers since their start. */
   readonly followersCpuMs: () => number;
   stop(): Promise<void>;
 }
 
 /** Resolves once the member in this process is the leader. */
-export async function startTrio(kind: EmbeddedKind, checkout = ''): Promise<Trio> {
+export async function startEmbeddedCluster(kind: EmbeddedKind, checkout = ''): Promise<EmbeddedCluster> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const memberOptions = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
   const cluster = new ProcessCluster(
     {
       name: kind,
-      command: (member) => [process.execPath, FOLLOWER, kind, JSON.stringify(memberOptions(member)), 'm1', checkout],
+      command: (member) => [
+        process.execPath,
+        FOLLOWER_SCRIPT,
+        kind,
+        JSON.stringify(memberOptions(member)),
+        'm1',
+        checkout,
+      ],
     },
     addresses,
   );
   const [first, ...followers] = cluster.members as [ProcessMember, ...ProcessMember[]];
   for (const follower of followers) cluster.startMember(follower);
-  const starting = startEmbedded(kind, memberOptions(first), checkout);
-  const started = {
+  const leaderPromise = startEmbedded(kind, memberOptions(first), checkout);
+  const handle = {
     stop: async (): Promise<void> => {
-      untrack(started);
+      untrack(handle);
       try {
-        await (await starting).close({ handOver: false });
+        await (await leaderPromise).close({ handOver: false });
       } finally {
         await cluster.close();
       }
     },
   };
-  track(started);
-  const leader = await starting;
+  track(handle);
+  const leader = await leaderPromise;
   await waitFor('the member in this process to lead', () => leader.status().role === 'leader');
   return {
     leader,
     followersCpuMs: () => listPids(cluster).reduce((sum, pid) => sum + readCpuMs(pid), 0),
-    stop: started.stop,
+    stop: handle.stop,
   };
 }

@@ -5,20 +5,20 @@
 
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import type { EmbeddedKind } from './embedded-member.ts';
-import { startTrio, type Trio } from './embedded-trio.ts';
+import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-trio.ts';
 import { Cluster } from './kv/cluster.ts';
 import { describeMachine, median } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
-import { requestsOf } from './kv/requests.ts';
+import { createKvRequests } from './kv/requests.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 
 const VALUE = new Uint8Array(256).fill(0x61);
 const WARM_UP_CONCURRENCY = 1024;
 const ETCD_CALLERS = [256, 1024] as const;
-const FULL = { concurrency: [1, 16, 64, 256, 1024], rounds: 3, sliceMs: 2_000, warmUpMs: 5_000 } as const;
-const QUICK = { concurrency: [1, 64, 1024], rounds: 1, sliceMs: 1_000, warmUpMs: 1_000 } as const;
+const FULL_PLAN = { concurrency: [1, 16, 64, 256, 1024], rounds: 3, sliceMs: 2_000, warmUpMs: 5_000 } as const;
+const QUICK_PLAN = { concurrency: [1, 64, 1024], rounds: 1, sliceMs: 1_000, warmUpMs: 1_000 } as const;
 
-type Plan = typeof FULL | typeof QUICK;
+type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 
 export interface EmbeddedRow {
   readonly kind: EmbeddedKind;
@@ -53,7 +53,7 @@ interface Slice {
 }
 
 export async function benchEmbedded(progress: (line: string) => void, quick: boolean): Promise<EmbeddedReport> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const rows: EmbeddedRow[] = [];
   const version = etcdVersion();
   const etcd = version === null ? null : await EtcdPuts.start();
@@ -72,30 +72,30 @@ async function measureRows(
   etcd: EtcdPuts | null,
   progress: (line: string) => void,
 ): Promise<EmbeddedRow[]> {
-  const trio = await startTrio(kind);
+  const cluster = await startEmbeddedCluster(kind);
   try {
-    await measureSlice(trio, WARM_UP_CONCURRENCY, plan.warmUpMs);
+    await measureSlice(cluster, WARM_UP_CONCURRENCY, plan.warmUpMs);
     const rows: EmbeddedRow[] = [];
     for (const concurrency of plan.concurrency) {
       progress(`measuring ${kind}, concurrency: ${concurrency}`);
       const slices: Slice[] = [];
       for (let round = 0; round < plan.rounds; round++) {
-        slices.push(await measureSlice(trio, concurrency, plan.sliceMs));
+        slices.push(await measureSlice(cluster, concurrency, plan.sliceMs));
       }
-      if (trio.leader.status().role !== 'leader')
+      if (cluster.leader.status().role !== 'leader')
         throw new Error('leadership moved: the machine is too busy to measure');
       rows.push(toRow(kind, concurrency, slices));
       await etcd?.measure(plan.sliceMs);
     }
     return rows;
   } finally {
-    await trio.stop();
+    await cluster.stop();
   }
 }
 
 /** Measures one time slice. A failed proposal ends the benchmark, so that errors never count as throughput. */
 export async function measureSlice(
-  { leader, followersCpuMs }: Trio,
+  { leader, followersCpuMs }: EmbeddedCluster,
   concurrency: number,
   durationMs: number,
 ): Promise<Slice> {
@@ -122,8 +122,8 @@ export async function measureSlice(
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all proposals. */
 function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]): EmbeddedRow {
   const latenciesMs = Float64Array.from(slices.flatMap((each) => each.latenciesMs)).sort();
-  const quantile = (share: number): number =>
-    latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * share))] ?? 0;
+  const quantile = (fraction: number): number =>
+    latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * fraction))] ?? 0;
   const medianOverSlices = (measure: (each: Slice) => number): number => median(slices.map(measure));
   return {
     kind,
@@ -147,7 +147,12 @@ class EtcdPuts {
 
   static async start(): Promise<EtcdPuts> {
     const cluster = await Cluster.start({ name: 'etcd', members: 3 });
-    const load = await Load.start<'put'>({ cluster, requestsOf, keys: 10_000, valueBytes: VALUE.length });
+    const load = await Load.start<'put'>({
+      cluster,
+      createRequests: createKvRequests,
+      keys: 10_000,
+      valueBytes: VALUE.length,
+    });
     await load.fill('put');
     return new EtcdPuts(load);
   }

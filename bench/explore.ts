@@ -42,17 +42,17 @@ export interface ExploreReport {
   readonly bytesPerState: number;
 }
 
-const raft = (bounds: Partial<SystemBounds>) => new SystemModel(raftSystem(), { ...ZERO_BOUNDS, ...bounds });
+const createRaftModel = (bounds: Partial<SystemBounds>) => new SystemModel(raftSystem(), { ...ZERO_BOUNDS, ...bounds });
 
 export function benchExplore(): ExploreReport[] {
-  explore(raft({ timeouts: 2 }));
+  explore(createRaftModel({ timeouts: 2 }));
   return [
     run('two-phase commit, 7 resource managers', twoPhaseCommit({ managers: 7 })),
-    run('Raft, 3 members, 3 timeouts', raft({ timeouts: 3 })),
-    run('Raft, 3 members, 2 timeouts, 1 proposal', raft({ timeouts: 2, proposals: 1 })),
+    run('Raft, 3 members, 3 timeouts', createRaftModel({ timeouts: 3 })),
+    run('Raft, 3 members, 2 timeouts, 1 proposal', createRaftModel({ timeouts: 2, proposals: 1 })),
     run(
       'Raft, 3 members, 2 timeouts, 1 crash, delayed persists',
-      raft({ timeouts: 2, crashes: 1, persists: 'delayed' }),
+      createRaftModel({ timeouts: 2, crashes: 1, persists: 'delayed' }),
     ),
   ];
 }
@@ -79,9 +79,9 @@ export function formatExplore(reports: readonly ExploreReport[]): string {
 
 function format(report: ExploreReport): string {
   const { states, transitions, depth, seconds, statesPerSecond, bytesPerState } = report;
-  const end = report.violation ?? (report.complete ? 'complete' : 'not complete');
+  const outcome = report.violation ?? (report.complete ? 'complete' : 'not complete');
   return [
-    `  ${report.name}: ${end}`,
+    `  ${report.name}: ${outcome}`,
     `    ${states} states, ${transitions} transitions, depth ${depth}, in ${seconds.toFixed(1)} s`,
     `    ${Math.round(statesPerSecond)} states/s, ${bytesPerState.toFixed(1)} bytes per visited state`,
   ].join('\n');
@@ -90,22 +90,22 @@ function format(report: ExploreReport): string {
 // ── custom bounds ─────────────────────────────────────────────────────────────────────────────────────────────
 
 async function main(): Promise<void> {
-  const number = { type: 'string' } as const;
+  const numericOption = { type: 'string' } as const;
   const { values } = parseArgs({
     options: {
-      timeouts: number,
-      proposals: number,
-      crashes: number,
-      duplicates: number,
-      drops: number,
-      members: number,
-      'max-states': number,
-      'max-depth': number,
+      timeouts: numericOption,
+      proposals: numericOption,
+      crashes: numericOption,
+      duplicates: numericOption,
+      drops: numericOption,
+      members: numericOption,
+      'max-states': numericOption,
+      'max-depth': numericOption,
       delayed: { type: 'boolean' },
       notices: { type: 'boolean' },
     },
   });
-  const numberOr = (text: string | undefined, otherwise: number) => (text === undefined ? otherwise : Number(text));
+  const numberOr = (text: string | undefined, fallback: number) => (text === undefined ? fallback : Number(text));
   const { timeouts, proposals, crashes, duplicates, drops } = values;
   const bounds: SystemBounds = {
     timeouts: numberOr(timeouts, 1),

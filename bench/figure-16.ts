@@ -22,14 +22,14 @@ import {
   toNetworkConditions,
 } from './election-trials.ts';
 
-interface Range {
+interface TimeoutRange {
   readonly fromMs: number;
   readonly toMs: number;
   /** The result reported in the paper, if any. */
   readonly published: string;
 }
 
-const TOP: readonly Range[] = [
+const TOP_PANEL_RANGES: readonly TimeoutRange[] = [
   { fromMs: 150, toMs: 150, published: 'over 10 s' },
   { fromMs: 150, toMs: 151, published: '' },
   { fromMs: 150, toMs: 155, published: 'median 287 ms' },
@@ -37,7 +37,7 @@ const TOP: readonly Range[] = [
   { fromMs: 150, toMs: 200, published: 'worst 513 ms' },
   { fromMs: 150, toMs: 300, published: '' },
 ];
-const BOTTOM: readonly Range[] = [
+const BOTTOM_PANEL_RANGES: readonly TimeoutRange[] = [
   { fromMs: 12, toMs: 24, published: 'mean 35 ms, worst 152 ms' },
   { fromMs: 25, toMs: 50, published: '' },
   { fromMs: 50, toMs: 100, published: '' },
@@ -67,7 +67,7 @@ export interface Summary {
   readonly repeated: number;
 }
 
-interface Measured {
+interface Measurement {
   readonly line: Line;
   readonly summary: Summary;
 }
@@ -85,8 +85,8 @@ export interface ElectionsReport {
 /** Writes `docs/figures/figure-16.svg` and `docs/figures/default-elections.svg`. */
 export function benchElections(progress: (line: string) => void): ElectionsReport {
   const startMs = performance.now();
-  const measureVariant = (name: string, options: Partial<TrialOptions>): Measured[] => {
-    return [...TOP, ...BOTTOM.slice(0, -1)].map((range) => {
+  const measureVariant = (name: string, options: Partial<TrialOptions>): Measurement[] => {
+    return [...TOP_PANEL_RANGES, ...BOTTOM_PANEL_RANGES.slice(0, -1)].map((range) => {
       progress(`${name}: ${range.fromMs}–${range.toMs} ms`);
       return measureRange(range, options);
     });
@@ -105,7 +105,7 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
     new URL('default-elections.svg', FIGURES),
     drawCumulativeChart(buildDefaultsChart(defaults.map(({ line }) => line))),
   );
-  const summaries = (measured: readonly Measured[]): Summary[] => measured.map(({ summary }) => summary);
+  const summaries = (measured: readonly Measurement[]): Summary[] => measured.map(({ summary }) => summary);
   return {
     broadcastMs: broadcastMs(PAPER_LATENCY),
     figure: summaries(figure),
@@ -116,7 +116,7 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
   };
 }
 
-function measureRange({ fromMs, toMs, published }: Range, options: Partial<TrialOptions>): Measured {
+function measureRange({ fromMs, toMs, published }: TimeoutRange, options: Partial<TrialOptions>): Measurement {
   const trials = fromMs === toMs ? TRIALS / 10 : TRIALS;
   const timing = {
     electionTimeoutUs: fromMs * 1_000,
@@ -136,7 +136,7 @@ function measureRange({ fromMs, toMs, published }: Range, options: Partial<Trial
   });
 }
 
-function measureDefaults(): Measured[] {
+function measureDefaults(): Measurement[] {
   // Polder's defaults: a timeout of 1 to 2 s, a heartbeat every 100 ms, and pre-vote.
   const timing = { heartbeatUs: 100_000 };
   const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, slowHeartbeats: true, limitUs: 60_000_000 };
@@ -149,22 +149,26 @@ function measureDefaults(): Measured[] {
   ];
 }
 
-function measure(name: string, published: string, options: TrialOptions): Measured {
+function measure(name: string, published: string, options: TrialOptions): Measurement {
   const { trials } = options;
   const { ms, unfinished, repeated }: Downtimes = measureDowntimes(options);
-  const quantileMs = (part: number): number | null => ms[Math.ceil(part * trials) - 1] ?? null;
+  const quantileMs = (fraction: number): number | null => ms[Math.ceil(fraction * trials) - 1] ?? null;
   const meanMs = ms.reduce((sum, each) => sum + each, 0) / ms.length;
   const quantiles = { medianMs: quantileMs(0.5), meanMs, p99Ms: quantileMs(0.99), worstMs: quantileMs(1) };
   return { line: { name, ms, trials }, summary: { name, published, trials, ...quantiles, unfinished, repeated } };
 }
 
 function buildFigureChart(lines: readonly Line[]): CumulativeChart {
-  const panel = (title: string, of: readonly Line[], rest: Pick<Panel, 'anchors' | 'fromMs' | 'toMs'>): Panel => ({
+  const panel = (
+    title: string,
+    panelLines: readonly Line[],
+    rest: Pick<Panel, 'anchors' | 'fromMs' | 'toMs'>,
+  ): Panel => ({
     title,
-    lines: of,
+    lines: panelLines,
     ...rest,
   });
-  const top = lines.slice(0, TOP.length);
+  const top = lines.slice(0, TOP_PANEL_RANGES.length);
   return {
     title: 'Time without a leader after the leader crashed',
     subtitle:
@@ -181,14 +185,18 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
           { ms: 513, fraction: 1, text: 'paper: worst 513 ms', line: 4, side: 'above' },
         ],
       }),
-      panel('Shorter timeouts: faster elections, until latency dominates', [...lines.slice(TOP.length), ...top.slice(-1)], {
-        fromMs: 8,
-        toMs: 1_000,
-        anchors: [
-          { ms: 152, fraction: 1, text: 'paper: worst 152 ms', line: 0, side: 'above' },
-          { ms: 35, fraction: 0, text: 'paper: mean 35 ms', line: 0, side: 'below' },
-        ],
-      }),
+      panel(
+        'Shorter timeouts: faster elections, until latency dominates',
+        [...lines.slice(TOP_PANEL_RANGES.length), ...top.slice(-1)],
+        {
+          fromMs: 8,
+          toMs: 1_000,
+          anchors: [
+            { ms: 152, fraction: 1, text: 'paper: worst 152 ms', line: 0, side: 'above' },
+            { ms: 35, fraction: 0, text: 'paper: mean 35 ms', line: 0, side: 'below' },
+          ],
+        },
+      ),
     ],
     source:
       'Lines: npm run bench -- figure-16; a dot is the worst trial. Diamonds: Figure 16 of Ongaro and Ousterhout’s paper.',

@@ -2,9 +2,9 @@
 import { draw, scaled } from '@polder/core';
 import type { HistoryEvent } from '@polder/core/checkers';
 
-export type Pick = (bound: number) => number;
+export type RandomInt = (bound: number) => number;
 
-export function createPicker(seed: number): Pick {
+export function createRandomInt(seed: number): RandomInt {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
@@ -24,72 +24,77 @@ interface Call {
   readonly process: number;
   readonly f: string;
   readonly value: unknown;
-  done: boolean;
+  isApplied: boolean;
   result: unknown;
 }
 
 /** Generates reads, writes and swaps on one register. After a timeout, a client continues under a new process id. */
-export function registerHistory(pick: Pick, options: RegisterHistoryOptions): HistoryEvent[] {
+export function generateRegisterHistory(randomInt: RandomInt, options: RegisterHistoryOptions): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const calls: Call[] = [];
   const timedOutCalls: Call[] = [];
   let currentValue: unknown = null;
   let startedCount = 0;
-  let processes = options.clients;
-  const free = Array.from({ length: options.clients }, (_, process) => process);
+  let nextProcessId = options.clients;
+  const idleProcesses = Array.from({ length: options.clients }, (_, process) => process);
   const emit = ({ process, f }: Call, type: HistoryEvent['type'], value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: events.length });
   };
   const apply = (call: Call): void => {
-    call.done = true;
+    call.isApplied = true;
     call.result = currentValue;
     if (call.f === 'write') currentValue = call.value;
     else if (call.f === 'cas' && (call.value as unknown[])[0] === currentValue)
       currentValue = (call.value as unknown[])[1];
   };
-  const value = (): number => (options.values === 0 ? startedCount + 1 : 1 + pick(options.values));
+  const nextValue = (): number => (options.values === 0 ? startedCount + 1 : 1 + randomInt(options.values));
   const startCall = (): void => {
-    const process = free.splice(pick(free.length), 1)[0] as number;
-    const roll = pick(100);
+    const process = idleProcesses.splice(randomInt(idleProcesses.length), 1)[0] as number;
+    const roll = randomInt(100);
     const f = roll < options.swapPercent ? 'cas' : roll % 2 === 0 ? 'read' : 'write';
-    const argument = f === 'read' ? null : f === 'write' ? value() : [pick(2) === 0 ? currentValue : value(), value()];
-    const call: Call = { process, f, value: argument, done: false, result: null };
+    const argument =
+      f === 'read'
+        ? null
+        : f === 'write'
+          ? nextValue()
+          : [randomInt(2) === 0 ? currentValue : nextValue(), nextValue()];
+    const call: Call = { process, f, value: argument, isApplied: false, result: null };
     startedCount++;
     emit(call, 'invoke', argument);
     calls.push(call);
   };
   const finishCall = (index: number, call: Call): void => {
     calls.splice(index, 1);
-    if (pick(100) < options.crashPercent) {
+    if (randomInt(100) < options.crashPercent) {
       emit(call, 'info', call.value);
       timedOutCalls.push(call);
-      free.push(processes++);
+      idleProcesses.push(nextProcessId++);
       return;
     }
-    if (!call.done) apply(call);
-    const swapped = call.f !== 'cas' || (call.value as unknown[])[0] === call.result;
-    emit(call, swapped ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
-    free.push(call.process);
+    if (!call.isApplied) apply(call);
+    const succeeded = call.f !== 'cas' || (call.value as unknown[])[0] === call.result;
+    emit(call, succeeded ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
+    idleProcesses.push(call.process);
   };
   while (startedCount < options.operations || calls.length > 0) {
-    const late = timedOutCalls[pick(4 * options.clients)];
-    if (late !== undefined && !late.done) apply(late);
-    if (startedCount < options.operations && free.length > 0 && pick(2) === 0) {
+    const lateCall = timedOutCalls[randomInt(4 * options.clients)];
+    if (lateCall !== undefined && !lateCall.isApplied) apply(lateCall);
+    if (startedCount < options.operations && idleProcesses.length > 0 && randomInt(2) === 0) {
       startCall();
       continue;
     }
-    const index = pick(options.clients);
+    const index = randomInt(options.clients);
     const call = calls[index];
     if (call === undefined) continue;
-    if (!call.done && pick(2) === 0) apply(call);
+    if (!call.isApplied && randomInt(2) === 0) apply(call);
     else finishCall(index, call);
   }
   return events;
 }
 
 /** Returns a copy of the history in which one random read returns the result of another random read. */
-export function withStaleRead(pick: Pick, events: readonly HistoryEvent[]): readonly HistoryEvent[] {
+export function withStaleRead(randomInt: RandomInt, events: readonly HistoryEvent[]): readonly HistoryEvent[] {
   const reads = events.filter((event) => event.type === 'ok' && event.f === 'read');
-  const [victim, other] = [reads[pick(reads.length)], reads[pick(reads.length)]];
+  const [victim, other] = [reads[randomInt(reads.length)], reads[randomInt(reads.length)]];
   return events.map((event) => (event === victim ? { ...event, value: other?.value } : event));
 }

@@ -24,7 +24,7 @@ import { Cluster } from './kv/cluster.ts';
 const MEMBERS = 3;
 const OBJECTS = 10_000;
 const OBJECT_BYTES = 1_000;
-const PAGE = 500;
+const PAGE_SIZE = 500;
 const NODES = 1_000;
 const WATCHES = 200;
 const IDLE_WATCHES = 100;
@@ -76,9 +76,9 @@ class ApiServer {
   async measure<Result>(kind: string, call: () => Promise<Result>): Promise<Result | null> {
     const startMs = performance.now();
     try {
-      const answer = await call();
+      const result = await call();
       this.durations.set(kind, [...(this.durations.get(kind) ?? []).slice(-99_999), performance.now() - startMs]);
-      return answer;
+      return result;
     } catch (error) {
       this.failures.push(`${kind}: ${error instanceof Error ? error.message : String(error)}`);
       return null;
@@ -90,28 +90,28 @@ class ApiServer {
     const name = Buffer.from(key).toString();
     const knownRevision = this.#revisions.get(name) ?? 0n;
     const value = encoder.encode('x'.repeat(OBJECT_BYTES));
-    const answer = await this.measure(kind, () =>
+    const txnResponse = await this.measure(kind, () =>
       this.#client.call('write', 'txn', {
         compare: [compareRevision(key, knownRevision)],
         success: [{ request: { $case: 'requestPut', value: messageOf(PutRequest, { key, value, lease }) } }],
         failure: [rangeOp(key)],
       }),
     );
-    if (answer === null) {
+    if (txnResponse === null) {
       this.#uncertainKeys.add(name);
       return;
     }
     const wasUncertain = this.#uncertainKeys.delete(name);
-    if (answer.succeeded) {
-      this.#revisions.set(name, answer.header?.revision ?? 0n);
+    if (txnResponse.succeeded) {
+      this.#revisions.set(name, txnResponse.header?.revision ?? 0n);
       return;
     }
     // There is no other writer, so a conflict is a fault unless the previous write's outcome was unknown. Like the API
     // server, continue from the revision in the response.
     if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${knownRevision}`);
-    const response = answer.responses[0]?.response;
-    const found = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
-    this.#revisions.set(name, found?.modRevision ?? 0n);
+    const response = txnResponse.responses[0]?.response;
+    const currentObject = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
+    this.#revisions.set(name, currentObject?.modRevision ?? 0n);
   }
 
   /**
@@ -121,21 +121,21 @@ class ApiServer {
   async list(): Promise<number | null> {
     const prefix = encoder.encode('/registry/pods/');
     const rangeEnd = afterPrefix(prefix);
-    let [key, revision, found, writes] = [prefix, 0n, 0, 0];
+    let [key, revision, objectCount, writes] = [prefix, 0n, 0, 0];
     const seen = new Set<string>();
     for (;;) {
-      const request: Partial<EtcdRequest<'range'>> = { key, rangeEnd, limit: BigInt(PAGE), revision };
+      const request: Partial<EtcdRequest<'range'>> = { key, rangeEnd, limit: BigInt(PAGE_SIZE), revision };
       const page = await this.measure('list page', () => this.#client.call('read', 'range', request));
       if (page === null) return null;
       revision ||= page.header?.revision ?? 0n;
       for (const pair of page.kvs) this.#check(pair, revision, seen);
-      found += page.kvs.length;
+      objectCount += page.kvs.length;
       writes += page.kvs.reduce((sum, { version }) => sum + Number(version), 0);
       const last = page.kvs.at(-1);
       if (!page.more || last === undefined) break;
       key = Buffer.concat([last.key, new Uint8Array(1)]);
     }
-    if (found !== OBJECTS) this.faults.push(`list: ${found} objects instead of ${OBJECTS}`);
+    if (objectCount !== OBJECTS) this.faults.push(`list: ${objectCount} objects instead of ${OBJECTS}`);
     return writes;
   }
 
@@ -154,24 +154,24 @@ class ApiServer {
     }
   }
 
-  async grant(): Promise<bigint> {
-    const answer = await this.measure('lease grant', () =>
+  async grantLease(): Promise<bigint> {
+    const response = await this.measure('lease grant', () =>
       this.#client.call('write', 'leaseGrant', { TTL: EVENT_TTL_S }),
     );
-    return answer?.ID ?? 0n;
+    return response?.ID ?? 0n;
   }
 
-  async count(): Promise<void> {
+  async checkNodeLeaseCount(): Promise<void> {
     const key = encoder.encode('/registry/leases/');
     const request = { key, rangeEnd: afterPrefix(key), countOnly: true };
-    const answer = await this.measure('count', () => this.#client.call('read', 'range', request));
-    if (answer !== null && answer.count !== BigInt(NODES))
-      this.faults.push(`count: ${answer.count} instead of ${NODES}`);
+    const response = await this.measure('count', () => this.#client.call('read', 'range', request));
+    if (response !== null && response.count !== BigInt(NODES))
+      this.faults.push(`count: ${response.count} instead of ${NODES}`);
   }
 
   async revision(): Promise<bigint> {
-    const answer = await this.measure('get', () => this.#client.call('read', 'range', { key: podKey(0) }));
-    return answer?.header?.revision ?? 0n;
+    const response = await this.measure('get', () => this.#client.call('read', 'range', { key: podKey(0) }));
+    return response?.header?.revision ?? 0n;
   }
 
   async compact(revision: bigint): Promise<void> {
@@ -252,18 +252,18 @@ export async function benchKubernetes(
   const from = (await server.revision()) + 1n;
   const watches = Array.from({ length: WATCHES }, () => new Watch('pods', server.faults));
   // Most resources rarely change, so their watches get only progress notifications.
-  const idle = Array.from({ length: IDLE_WATCHES }, () => new Watch('configmaps', server.faults));
+  const idleWatches = Array.from({ length: IDLE_WATCHES }, () => new Watch('configmaps', server.faults));
   const clients = await Promise.all(
     cluster.members.map(({ host, clientPort }) => GrpcClient.connect(host, clientPort, 10_000)),
   );
-  const running = [...watches, ...idle].map((watch, i) =>
+  const watchTasks = [...watches, ...idleWatches].map((watch, i) =>
     watch.run(clients[i % MEMBERS] as GrpcClient, from, stop.signal),
   );
   const residentBytesBefore = cluster.residentBytes();
-  const written = await server.countWrites();
+  const writesBefore = await server.countWrites();
   await drive(server, minutes, progress);
   // Count changes by object versions, which also include writes whose response was lost.
-  const podChanges = (await server.countWrites()) - written;
+  const podChanges = (await server.countWrites()) - writesBefore;
 
   // Give the watches time to catch up, because the machine may be busy.
   const endMs = performance.now() + GRACE_MS;
@@ -271,11 +271,12 @@ export async function benchKubernetes(
   const incompleteWatches = watches.filter(({ events }) => events !== podChanges);
   if (incompleteWatches.length > 0)
     server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
-  const silent = idle.filter((watch) => watch.progress === 0 || watch.events > 0);
-  if (silent.length > 0) server.faults.push(`${silent.length} idle watches either got events or got no progress notification`);
+  const faultyIdleWatches = idleWatches.filter((watch) => watch.progress === 0 || watch.events > 0);
+  if (faultyIdleWatches.length > 0)
+    server.faults.push(`${faultyIdleWatches.length} idle watches either got events or got no progress notification`);
   const residentBytesAfter = cluster.residentBytes();
   stop.abort();
-  await Promise.all(running);
+  await Promise.all(watchTasks);
   await Promise.all(clients.map((client) => client.close()));
   server.close();
   await cluster.stop();
@@ -284,7 +285,7 @@ export async function benchKubernetes(
     calls: Object.fromEntries([...server.durations].map(([kind, list]) => [kind, summarize(list)])),
     watches: WATCHES + IDLE_WATCHES,
     events: watches.reduce((sum, { events }) => sum + events, 0),
-    progressNotifications: idle.reduce((sum, each) => sum + each.progress, 0),
+    progressNotifications: idleWatches.reduce((sum, each) => sum + each.progress, 0),
     residentBytesBefore,
     residentBytesAfter,
     faults: server.faults,
@@ -299,35 +300,40 @@ export async function benchKubernetes(
 async function drive(server: ApiServer, minutes: number, progress: (line: string) => void): Promise<void> {
   const startMs = performance.now();
   const endMs = startMs + minutes * 60_000;
-  const lease = await server.grant();
-  let [second, listMs, compactMs, compactTo] = [0, 0, startMs + COMPACT_EVERY_MS, await server.revision()];
+  const lease = await server.grantLease();
+  let [elapsedSeconds, nextListMs, nextCompactionMs, compactTo] = [
+    0,
+    0,
+    startMs + COMPACT_EVERY_MS,
+    await server.revision(),
+  ];
   let listing: Promise<unknown> = Promise.resolve();
   while (performance.now() < endMs) {
-    const first = second * RENEWALS_PER_SECOND;
+    const firstRenewal = elapsedSeconds * RENEWALS_PER_SECOND;
     await Promise.all([
-      runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((first + i) % NODES))),
+      runConcurrently(RENEWALS_PER_SECOND, (i) => server.write('renew node', leaseKey((firstRenewal + i) % NODES))),
       runConcurrently(CHANGES_PER_SECOND, (i) =>
-        server.write('update', podKey((second * CHANGES_PER_SECOND + i) % OBJECTS)),
+        server.write('update', podKey((elapsedSeconds * CHANGES_PER_SECOND + i) % OBJECTS)),
       ),
-      server.write('event', encoder.encode(`/registry/events/default/event-${second}`), lease),
-      server.count(),
+      server.write('event', encoder.encode(`/registry/events/default/event-${elapsedSeconds}`), lease),
+      server.checkNodeLeaseCount(),
     ]);
-    if (performance.now() > listMs) {
+    if (performance.now() > nextListMs) {
       await listing;
       listing = server.list();
-      listMs = performance.now() + LIST_EVERY_MS;
+      nextListMs = performance.now() + LIST_EVERY_MS;
     }
-    if (performance.now() > compactMs) {
+    if (performance.now() > nextCompactionMs) {
       // Compact up to the revision that was current five minutes ago.
       await server.compact(compactTo);
       compactTo = await server.revision();
-      compactMs += COMPACT_EVERY_MS;
+      nextCompactionMs += COMPACT_EVERY_MS;
       progress(
         `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.faults.length} faults, ${server.failures.length} failed calls`,
       );
     }
-    second++;
-    await sleep(Math.max(0, startMs + second * 1_000 - performance.now()));
+    elapsedSeconds++;
+    await sleep(Math.max(0, startMs + elapsedSeconds * 1_000 - performance.now()));
   }
   await listing;
 }
@@ -338,8 +344,8 @@ async function runConcurrently(count: number, act: (i: number) => Promise<unknow
 
 function summarize(durations: readonly number[]): KubernetesReport['calls'][string] {
   const sorted = durations.toSorted((a, b) => a - b);
-  const quantileMs = (share: number): number =>
-    Math.round((sorted[Math.floor(share * (sorted.length - 1))] ?? 0) * 10) / 10;
+  const quantileMs = (fraction: number): number =>
+    Math.round((sorted[Math.floor(fraction * (sorted.length - 1))] ?? 0) * 10) / 10;
   return { count: sorted.length, p50Ms: quantileMs(0.5), p99Ms: quantileMs(0.99), maxMs: quantileMs(1) };
 }
 

@@ -27,7 +27,7 @@ export interface BenchOptions {
 }
 
 /** Throws on an unknown flag or an invalid value. */
-export function parseOptions(args: readonly string[]): { parts: string[]; options: BenchOptions } {
+export function parseOptions(args: readonly string[]): { names: string[]; options: BenchOptions } {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
@@ -61,7 +61,7 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
     out,
     against,
   };
-  return { parts: positionals, options };
+  return { names: positionals, options };
 }
 
 function parseNumber(flag: string, text: string, max: number): number {

@@ -33,11 +33,11 @@ const pareto = (minMs: number, alpha: number): Latency => ({
   alphaThousandths: alpha * 1_000,
 });
 const exponential = (lambda: number): Latency => ({ type: 'exponential', minUs: 0, meanUs: 1_000 / lambda });
-const mixture = (share: number, body: Latency, tail: Latency): Latency => ({
+const mixture = (bodyWeight: number, body: Latency, tail: Latency): Latency => ({
   type: 'mixture',
   parts: [
-    { perMillion: Math.round(share * 1_000_000), latency: body },
-    { perMillion: Math.round((1 - share) * 1_000_000), latency: tail },
+    { perMillion: Math.round(bodyWeight * 1_000_000), latency: body },
+    { perMillion: Math.round((1 - bodyWeight) * 1_000_000), latency: tail },
   ],
 });
 

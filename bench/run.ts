@@ -48,43 +48,43 @@ import { benchStorage, formatStorage } from './storage.ts';
 
 interface Benchmark {
   /** Whether the benchmark runs when none is named on the command line. */
-  readonly usual: boolean;
+  readonly isDefault: boolean;
   /** Returns the data for `--json`, and prints the human-readable report with `print`. */
   readonly run: (print: (text: string) => void, quick: boolean, options: BenchOptions) => unknown;
 }
 
 const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
-  ['kv', { usual: true, run: withTable(benchKv, formatKv, formatKvTable) }],
-  ['against', { usual: false, run: withTable(benchAgainst, formatAgainstTable, formatAgainstTable) }],
-  ['cpu-against', { usual: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
-  ['cpu-ratio', { usual: false, run: withTable(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
-  ['embedded', { usual: true, run: withTable(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
-  ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, formatSqliteTable) }],
+  ['kv', { isDefault: true, run: withTable(benchKv, formatKv, formatKvTable) }],
+  ['against', { isDefault: false, run: withTable(benchAgainst, formatAgainstTable, formatAgainstTable) }],
+  ['cpu-against', { isDefault: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
+  ['cpu-ratio', { isDefault: false, run: withTable(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
+  ['embedded', { isDefault: true, run: withTable(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
+  ['sqlite', { isDefault: false, run: withTable(benchSqlite, formatSqlite, formatSqliteTable) }],
   [
     'consensus',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick) => printReport(await benchConsensus(progress, quick), formatConsensusTable, print),
     },
   ],
   [
     'async',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick, { against }) => ({
         ...printReport(await benchAsyncMembers(), formatAsyncMembers, print),
         express: printReport(await benchExpress(quick, against), formatExpress, print),
       }),
     },
   ],
-  ['registers', { usual: false, run: withTable(benchRegisters, formatRegisters, formatRegistersTable) }],
-  ['rest', { usual: false, run: withTable(benchRest, formatRest, formatRestTable) }],
-  ['failover', { usual: false, run: withTable(benchFailover, formatFailover, formatFailoverTable) }],
-  ['reconnect', { usual: false, run: withTable(benchReconnect, formatReconnect, formatReconnectTable) }],
+  ['registers', { isDefault: false, run: withTable(benchRegisters, formatRegisters, formatRegistersTable) }],
+  ['rest', { isDefault: false, run: withTable(benchRest, formatRest, formatRestTable) }],
+  ['failover', { isDefault: false, run: withTable(benchFailover, formatFailover, formatFailoverTable) }],
+  ['reconnect', { isDefault: false, run: withTable(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
     'idle',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick, options) => {
         const reports = printReport(
           await benchIdle(progress, quick, options),
@@ -96,11 +96,11 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       },
     },
   ],
-  ['up', { usual: false, run: withTable(benchUp, formatUp, formatUpTable) }],
+  ['up', { isDefault: false, run: withTable(benchUp, formatUp, formatUpTable) }],
   [
     'growth',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick, options) =>
         printReport(
           await benchGrowth(progress, quick, options),
@@ -112,7 +112,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   [
     'kubernetes',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick, { minutes }) =>
         printReport(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, print),
     },
@@ -120,7 +120,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   [
     'profile',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick, options) =>
         printReport(await benchProfiles(progress, quick, options), formatProfiles, print),
     },
@@ -128,51 +128,57 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   [
     'size',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, _, options) =>
         printReport(await benchSize(progress, options), options.markdown ? formatSizeTable : formatSize, print),
     },
   ],
-  ['storage', { usual: false, run: async (print) => printReport(await benchStorage(progress), formatStorage, print) }],
+  [
+    'storage',
+    { isDefault: false, run: async (print) => printReport(await benchStorage(progress), formatStorage, print) },
+  ],
   [
     'simulator',
     {
-      usual: true,
+      isDefault: true,
       run: async (print, _, options) => printReport(await benchSimulator(options), formatSimulator, print),
     },
   ],
-  ['anomalies', { usual: true, run: (print) => printReport(benchAnomalies(), formatAnomalies, print) }],
-  ['checkers', { usual: true, run: (print) => printReport(benchCheckers(), formatCheckers, print) }],
-  ['clocks', { usual: true, run: (print) => printReport(benchClocks(), formatClocks, print) }],
-  ['event-log', { usual: true, run: (print) => printReport(benchEventLog(), formatEventLog, print) }],
-  ['explore', { usual: true, run: (print) => printReport(benchExplore(), formatExplore, print) }],
+  ['anomalies', { isDefault: true, run: (print) => printReport(benchAnomalies(), formatAnomalies, print) }],
+  ['checkers', { isDefault: true, run: (print) => printReport(benchCheckers(), formatCheckers, print) }],
+  ['clocks', { isDefault: true, run: (print) => printReport(benchClocks(), formatClocks, print) }],
+  ['event-log', { isDefault: true, run: (print) => printReport(benchEventLog(), formatEventLog, print) }],
+  ['explore', { isDefault: true, run: (print) => printReport(benchExplore(), formatExplore, print) }],
   [
     'resilience',
-    { usual: false, run: async (print) => printReport(await benchResilience(progress), formatResilience, print) },
+    { isDefault: false, run: async (print) => printReport(await benchResilience(progress), formatResilience, print) },
   ],
   [
     'balancer',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print),
     },
   ],
-  ['client', { usual: false, run: withTable(benchClient, formatClient, formatClientTable) }],
-  ['queue-soak', { usual: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
-  ['queue-count', { usual: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
+  ['client', { isDefault: false, run: withTable(benchClient, formatClient, formatClientTable) }],
+  ['queue-soak', { isDefault: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
+  ['queue-count', { isDefault: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
   [
     'lab',
-    { usual: false, run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print) },
+    {
+      isDefault: false,
+      run: async (print, quick) => printReport(await benchLab(progress, quick), formatLabTable, print),
+    },
   ],
-  ['pbs', { usual: false, run: (print, quick) => printReport(benchPbs(progress, quick), formatPbs, print) }],
+  ['pbs', { isDefault: false, run: (print, quick) => printReport(benchPbs(progress, quick), formatPbs, print) }],
   [
     'plan',
     {
-      usual: false,
+      isDefault: false,
       run: async (print, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, print),
     },
   ],
-  ['figure-16', { usual: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
+  ['figure-16', { isDefault: false, run: (print) => printReport(benchElections(progress), formatElections, print) }],
 ]);
 
 /**
@@ -202,9 +208,9 @@ function printReport<Report>(
 }
 
 async function main(args: readonly string[]): Promise<void> {
-  const { parts: named, options } = parseOptions(args);
+  const { names, options } = parseOptions(args);
   const { json, quick } = options;
-  const unknownName = named.find((arg) => !BENCHMARKS.has(arg));
+  const unknownName = names.find((arg) => !BENCHMARKS.has(arg));
   if (unknownName !== undefined)
     throw new Error(`"${unknownName}" is not a benchmark: ${[...BENCHMARKS.keys()].join(', ')}`);
   const print = (text: string): void => {
@@ -215,8 +221,8 @@ async function main(args: readonly string[]): Promise<void> {
   const load = machine.load.map((each) => each.toFixed(2)).join(' ');
   print(`${machine.cores} x ${machine.cpu}, Node ${machine.node}, load before: ${load}`);
   const reports: Record<string, unknown> = { machine };
-  for (const [name, { usual, run }] of BENCHMARKS) {
-    if (named.length === 0 ? usual : named.includes(name)) reports[name] = await run(print, quick, options);
+  for (const [name, { isDefault, run }] of BENCHMARKS) {
+    if (names.length === 0 ? isDefault : names.includes(name)) reports[name] = await run(print, quick, options);
   }
   if (json) console.log(JSON.stringify(reports, null, 2));
 }

@@ -9,8 +9,8 @@ import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { measureSlice } from './embedded.ts';
-import { type Embedded, SCHEMA } from './embedded-member.ts';
-import { startTrio, type Trio } from './embedded-trio.ts';
+import { type EmbeddedMember, SCHEMA } from './embedded-member.ts';
+import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-trio.ts';
 import { describeMachine, median } from './kv/kv.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import type { BenchOptions } from './options.ts';
@@ -28,45 +28,46 @@ export interface SqliteReport {
 
 interface Workload {
   readonly what: string;
-  readonly runOnCluster: (trio: Trio, forMs: number) => Promise<number>;
-  readonly runOnLocal: (localSqlite: LocalSqlite, forMs: number) => number;
+  readonly runOnCluster: (cluster: EmbeddedCluster, durationMs: number) => Promise<number>;
+  readonly runOnLocal: (localSqlite: LocalSqlite, durationMs: number) => number;
 }
 
-async function transactionsPerSecond(trio: Trio, callers: number, forMs: number): Promise<number> {
-  const { latenciesMs, seconds } = await measureSlice(trio, callers, forMs);
+async function transactionsPerSecond(cluster: EmbeddedCluster, callers: number, durationMs: number): Promise<number> {
+  const { latenciesMs, seconds } = await measureSlice(cluster, callers, durationMs);
   return latenciesMs.length / seconds;
 }
 
 function requireSqliteOperations({
-  leader: { reads, writeRandom },
-}: Trio): Required<Pick<Embedded, 'reads' | 'writeRandom'>> {
-  if (reads === undefined || writeRandom === undefined) throw new Error('expected a member that runs SQLite');
-  return { reads, writeRandom };
+  leader: { reader, writeRandom },
+}: EmbeddedCluster): Required<Pick<EmbeddedMember, 'reader' | 'writeRandom'>> {
+  if (reader === undefined || writeRandom === undefined) throw new Error('expected a member that runs SQLite');
+  return { reader, writeRandom };
 }
 
 const WORKLOADS: readonly Workload[] = [
   ...CALLERS.map(
     (callers): Workload => ({
       what: `transactions, ${callers} in flight`,
-      runOnCluster: (trio, forMs) => transactionsPerSecond(trio, callers, forMs),
-      runOnLocal: (localSqlite, forMs) => localSqlite.writesPerSecond(forMs),
+      runOnCluster: (cluster, durationMs) => transactionsPerSecond(cluster, callers, durationMs),
+      runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
     }),
   ),
   {
     what: 'random keys, 64 in flight',
-    runOnCluster: (trio, forMs) =>
+    runOnCluster: (cluster, durationMs) =>
       transactionsPerSecond(
-        { ...trio, leader: { ...trio.leader, write: requireSqliteOperations(trio).writeRandom } },
+        { ...cluster, leader: { ...cluster.leader, write: requireSqliteOperations(cluster).writeRandom } },
         64,
-        forMs,
+        durationMs,
       ),
-    runOnLocal: (localSqlite, forMs) => localSqlite.randomWritesPerSecond(forMs),
+    runOnLocal: (localSqlite, durationMs) => localSqlite.randomWritesPerSecond(durationMs),
   },
   ...[false, true].map(
     (local): Workload => ({
       what: local ? 'local reads' : 'linearizable reads, 64 in flight',
-      runOnCluster: (trio, forMs) => readsPerSecond(requireSqliteOperations(trio).reads, local ? { local } : {}, forMs),
-      runOnLocal: (localSqlite, forMs) => localSqlite.readsPerSecond(forMs),
+      runOnCluster: (cluster, durationMs) =>
+        readsPerSecond(requireSqliteOperations(cluster).reader, local ? { local } : {}, durationMs),
+      runOnLocal: (localSqlite, durationMs) => localSqlite.readsPerSecond(durationMs),
     }),
   ),
 ];
@@ -79,12 +80,12 @@ export async function benchSqlite(
 ): Promise<SqliteReport> {
   const [rounds, sliceMs] = quick ? [3, 500] : [9, 1_000];
   const localSqlite = new LocalSqlite();
-  const trios = [await startTrio('sqlite')];
+  const clusters = [await startEmbeddedCluster('sqlite')];
   const samples = WORKLOADS.map((workload) => ({ ...workload, rates: [] as number[], ratios: [] as number[] }));
   try {
-    if (against !== null) trios.push(await startTrio('sqlite', against));
-    const [ownCluster, otherCluster] = trios as [Trio, Trio?];
-    for (const trio of trios) await measureSlice(trio, 64, 3 * sliceMs);
+    if (against !== null) clusters.push(await startEmbeddedCluster('sqlite', against));
+    const [ownCluster, otherCluster] = clusters as [EmbeddedCluster, EmbeddedCluster?];
+    for (const cluster of clusters) await measureSlice(cluster, 64, 3 * sliceMs);
     for (let round = 1; round <= rounds; round++) {
       progress(`measuring round ${round}`);
       for (const { runOnCluster, runOnLocal, rates, ratios } of samples) {
@@ -97,7 +98,7 @@ export async function benchSqlite(
       }
     }
   } finally {
-    for (const trio of trios) await trio.stop();
+    for (const cluster of clusters) await cluster.stop();
     localSqlite.close();
   }
   const rows = samples.map(({ what, rates, ratios }) => ({
@@ -114,16 +115,16 @@ const READ_QUERY = 'select value from bench where id = ?';
 async function readsPerSecond(
   db: Pick<ReplicatedSqlite, 'read'>,
   readOptions: { local?: boolean },
-  forMs: number,
+  durationMs: number,
 ): Promise<number> {
-  const endMs = performance.now() + forMs;
+  const endMs = performance.now() + durationMs;
   let count = 0;
   const read = async (): Promise<void> => {
     for (; performance.now() < endMs; count++)
       await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
   };
   await Promise.all(Array.from({ length: 64 }, read));
-  return (count * 1_000) / forMs;
+  return (count * 1_000) / durationMs;
 }
 
 /** The baseline: unreplicated `node:sqlite`, which syncs each transaction. */
@@ -136,25 +137,25 @@ class LocalSqlite {
     this.#database.exec(SCHEMA);
   }
 
-  writesPerSecond(forMs: number): number {
+  writesPerSecond(durationMs: number): number {
     const put = this.#database.prepare('insert or replace into bench values (?, ?)');
-    return this.#measureRate(forMs, (count) => put.run(count % 10_000, new Uint8Array(256)));
+    return this.#measureRate(durationMs, (count) => put.run(count % 10_000, new Uint8Array(256)));
   }
 
-  randomWritesPerSecond(forMs: number): number {
+  randomWritesPerSecond(durationMs: number): number {
     const insert = this.#database.prepare('insert into scattered values (?, random(), ?)');
-    return this.#measureRate(forMs, () => insert.run(randomUUID(), new Uint8Array(256)));
+    return this.#measureRate(durationMs, () => insert.run(randomUUID(), new Uint8Array(256)));
   }
 
-  readsPerSecond(forMs: number): number {
+  readsPerSecond(durationMs: number): number {
     const get = this.#database.prepare(READ_QUERY);
-    return this.#measureRate(forMs, (count) => get.get(count % 10_000));
+    return this.#measureRate(durationMs, (count) => get.get(count % 10_000));
   }
 
-  #measureRate(forMs: number, work: (count: number) => void): number {
+  #measureRate(durationMs: number, work: (count: number) => void): number {
     const startMs = performance.now();
     let count = 0;
-    for (; performance.now() < startMs + forMs; count++) work(count);
+    for (; performance.now() < startMs + durationMs; count++) work(count);
     return (count * 1_000) / (performance.now() - startMs);
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { Cluster } from './kv/cluster.ts';
 import { Http2Connection } from './kv/http2-connection.ts';
-import { requestsOf } from './kv/requests.ts';
+import { createKvRequests } from './kv/requests.ts';
 
 /** LMDB stores values above 2 kB in overflow pages of 4 kB with a 24-byte header. */
 const VALUE_BYTES = Number(process.env['POLDER_BENCH_VALUE_BYTES'] ?? 1_024);
@@ -55,10 +55,10 @@ export async function benchStorage(progress: (line: string) => void): Promise<St
   const fillMs = performance.now() - startedMs;
   progress('killing and restarting the member');
   await killMember(member);
-  const restartedMs = performance.now();
+  const restartStartMs = performance.now();
   cluster.startMember(member);
   await cluster.waitUntilServing(member);
-  const restartMs = performance.now() - restartedMs;
+  const restartMs = performance.now() - restartStartMs;
   const readUs = await measureReadUs(member, keys);
   const restarted = readMemory(member);
   const report = {
@@ -95,14 +95,14 @@ export function formatStorage(report: StorageReport): string {
 
 async function fill(member: ProcessMember, keys: number, progress: (line: string) => void): Promise<void> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
-  const { path, at } = requestsOf('put', Buffer.alloc(VALUE_BYTES, 'x'));
+  const { path, buildRequest } = createKvRequests('put', Buffer.alloc(VALUE_BYTES, 'x'));
   let nextKey = 0;
   let failureCount = 0;
   const runCaller = async (): Promise<void> => {
     while (nextKey < keys) {
       const key = nextKey++;
       if (key % 100_000 === 0 && key > 0) progress(`${key} keys`);
-      const bytes = await new Promise<number | null>((resolve) => connection.call(path, at(key), resolve));
+      const bytes = await new Promise<number | null>((resolve) => connection.call(path, buildRequest(key), resolve));
       if (bytes === null) failureCount++;
     }
   };
@@ -113,12 +113,12 @@ async function fill(member: ProcessMember, keys: number, progress: (line: string
 
 async function measureReadUs(member: ProcessMember, keys: number): Promise<number> {
   const connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);
-  const { path, at } = requestsOf('read', new Uint8Array(0));
+  const { path, buildRequest } = createKvRequests('read', new Uint8Array(0));
   const startedMs = performance.now();
   for (let i = 0; i < READS; i++) {
     // Skip key 0, which the readiness probe overwrites.
     const key = 1 + ((i * 7_919_993) % (keys - 1));
-    const bytes = await new Promise<number | null>((resolve) => connection.call(path, at(key), resolve));
+    const bytes = await new Promise<number | null>((resolve) => connection.call(path, buildRequest(key), resolve));
     if (bytes === null) throw new Error(`the read of key ${key} failed`);
     if (bytes < VALUE_BYTES) throw new Error(`key ${key} is missing`);
   }

@@ -6,7 +6,7 @@ import { type HistoryEvent, pairOperations } from '@polder/core/checkers';
 
 interface ListNode {
   readonly operation: number;
-  readonly returns: boolean;
+  readonly isResponse: boolean;
   previous: ListNode | null;
   next: ListNode | null;
   /** For an invocation, the node of its response. */
@@ -26,38 +26,38 @@ export function wingGong(
   const operations = pairOperations(history).filter(
     ({ outcome, f }) => outcome !== 'fail' && !(outcome === 'info' && f === 'read'),
   );
-  const events: { timestamp: number; operation: number; returns: boolean }[] = [];
+  const events: { timestamp: number; operation: number; isResponse: boolean }[] = [];
   for (const [operation, { invokedAt, completedAt }] of operations.entries()) {
     events.push(
-      { timestamp: invokedAt, operation, returns: false },
-      { timestamp: completedAt, operation, returns: true },
+      { timestamp: invokedAt, operation, isResponse: false },
+      { timestamp: completedAt, operation, isResponse: true },
     );
   }
   events.sort((a, b) => (a.timestamp < b.timestamp ? -1 : a.timestamp > b.timestamp ? 1 : a.operation - b.operation));
-  const head: ListNode = { operation: -1, returns: false, previous: null, next: null, match: null };
+  const head: ListNode = { operation: -1, isResponse: false, previous: null, next: null, match: null };
   const invocations: ListNode[] = [];
   let last = head;
-  for (const { operation, returns } of events) {
-    const node: ListNode = { operation, returns, previous: last, next: null, match: null };
-    if (returns) (invocations[operation] as ListNode).match = node;
+  for (const { operation, isResponse } of events) {
+    const node: ListNode = { operation, isResponse, previous: last, next: null, match: null };
+    if (isResponse) (invocations[operation] as ListNode).match = node;
     else invocations[operation] = node;
     last.next = node;
     last = node;
   }
   let unlinearizedCount = operations.filter(({ outcome }) => outcome === 'ok').length;
   let state = initial;
-  let linearized = 0n;
+  let linearizedBits = 0n;
   const seen = new Set<string>();
   const stack: { node: ListNode; state: unknown }[] = [];
   let node = head.next;
   for (let steps = 0; unlinearizedCount > 0; steps++) {
     if (steps > maxSteps) return null;
-    if (node !== null && !node.returns) {
+    if (node !== null && !node.isResponse) {
       const operation = operations[node.operation];
       if (operation === undefined) return null;
       const next = step(state, operation.f, operation.value);
-      const bits = linearized | (1n << BigInt(node.operation));
-      const cacheKey = `${JSON.stringify(next)} ${bits.toString(36)}`;
+      const nextBits = linearizedBits | (1n << BigInt(node.operation));
+      const cacheKey = `${JSON.stringify(next)} ${nextBits.toString(36)}`;
       if (next === undefined || seen.has(cacheKey)) {
         node = node.next;
         continue;
@@ -65,7 +65,7 @@ export function wingGong(
       seen.add(cacheKey);
       stack.push({ node, state });
       state = next;
-      linearized = bits;
+      linearizedBits = nextBits;
       if (operation.outcome === 'ok') unlinearizedCount--;
       unlink(node);
       node = head.next;
@@ -75,7 +75,7 @@ export function wingGong(
     if (backtrack === undefined) return false;
     relink(backtrack.node);
     if (operations[backtrack.node.operation]?.outcome === 'ok') unlinearizedCount++;
-    linearized &= ~(1n << BigInt(backtrack.node.operation));
+    linearizedBits &= ~(1n << BigInt(backtrack.node.operation));
     state = backtrack.state;
     node = backtrack.node.next;
   }

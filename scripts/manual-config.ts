@@ -26,7 +26,7 @@ html .vp-doc :is(th, td) { padding: 6px 10px }`;
 /** The part of markdown-it that is used here. */
 interface Markdown {
   readonly utils: { escapeHtml(text: string): string };
-  readonly renderer: { rules: Record<string, (tokens: { content: string }[], at: number) => string> };
+  readonly renderer: { rules: Record<string, (tokens: { content: string }[], index: number) => string> };
 }
 
 function buildSidebar(titles: Site['titles']) {
@@ -42,7 +42,7 @@ function buildSidebar(titles: Site['titles']) {
     .filter(({ items }) => items.length > 0);
 }
 
-export function configOf({ home, repository, version, titles }: Site): object {
+export function createConfig({ home, repository, version, titles }: Site): object {
   const { pathname } = new URL(home);
   return {
     title: 'Polder',
@@ -59,8 +59,8 @@ export function configOf({ home, repository, version, titles }: Site): object {
       attrs: { disable: true },
       config({ renderer, utils }: Markdown) {
         const escapeText = (text = '') => utils.escapeHtml(text).replaceAll('{', '&#123;');
-        renderer.rules['text'] = (tokens, at) => escapeText(tokens[at]?.content);
-        renderer.rules['code_inline'] = (tokens, at) => `<code>${escapeText(tokens[at]?.content)}</code>`;
+        renderer.rules['text'] = (tokens, index) => escapeText(tokens[index]?.content);
+        renderer.rules['code_inline'] = (tokens, index) => `<code>${escapeText(tokens[index]?.content)}</code>`;
       },
     },
     themeConfig: {

@@ -26,9 +26,9 @@ export function pack(folder: string, repository: Repository | null): string[] {
       cpSync(join(ROOT, directory), copy, { recursive: true, filter: (path) => basename(path) !== 'node_modules' });
       if (repository !== null) addRepositoryLinks(copy, directory, repository);
       const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder];
-      const packed = execFileSync('npm', args, { cwd: copy, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
-      const file = join(folder, `${index + 1}-${packed}`);
-      renameSync(join(folder, packed), file);
+      const tarballName = execFileSync('npm', args, { cwd: copy, encoding: 'utf8', timeout: TIMEOUT_MS }).trim();
+      const file = join(folder, `${index + 1}-${tarballName}`);
+      renameSync(join(folder, tarballName), file);
       return file;
     } finally {
       rmSync(copy, { recursive: true, force: true });

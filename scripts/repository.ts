@@ -15,7 +15,9 @@ export function readRepository(environment: NodeJS.ProcessEnv): Repository | nul
   const { GITHUB_REPOSITORY: name = '', GITHUB_SERVER_URL: server, GITHUB_SHA: commit } = environment;
   if (name === '') return null;
   if (!/^[\w-]+\/[\w.-]+$/.test(name)) {
-    throw new Error(`GITHUB_REPOSITORY is "${name}", which is not a valid repository name. Set it to OWNER/NAME, or unset it.`);
+    throw new Error(
+      `GITHUB_REPOSITORY is "${name}", which is not a valid repository name. Set it to OWNER/NAME, or unset it.`,
+    );
   }
   return { url: `${server || 'https://github.com'}/${name}`, commit: commit || 'HEAD' };
 }
@@ -35,9 +37,9 @@ export function rewriteLinks(
   mapTarget: (path: string, isImage: boolean) => string,
 ): string {
   const codeOrLink = /^ *```[\s\S]*?^ *```|`[^`\n]*`|(!\[[^\]]*)?\]\((?![a-z]+:)([^)\s#]+)(#[^)\s]*)?\)/gm;
-  return page.replace(codeOrLink, (found, image: string = '', link?: string, anchor: string = '') =>
+  return page.replace(codeOrLink, (match, image: string = '', link?: string, anchor: string = '') =>
     link === undefined
-      ? found
+      ? match
       : `${image}](${mapTarget(posix.join(posix.dirname(path), link), image !== '')}${anchor})`,
   );
 }

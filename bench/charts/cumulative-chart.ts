@@ -41,7 +41,7 @@ export interface CumulativeChart {
 
 const WIDTH_PX = 860;
 const PLOT = { leftPx: 64, rightPx: 640, heightPx: 236 };
-const HEAD_PX = 74;
+const HEADER_PX = 74;
 const PANEL_PX = 346;
 /**
  * A warm-to-cool scale, because the lines are ordered. The colours also differ in greyscale and for colour-blind
@@ -63,8 +63,8 @@ const STYLE = `text{font-family:'Helvetica Neue',Helvetica,Arial,'Liberation San
 .n{font-weight:600;paint-order:stroke;stroke:#fff;stroke-width:4;stroke-linejoin:round}`;
 
 export function drawCumulativeChart({ title, subtitle, description, panels, source }: CumulativeChart): string {
-  const heightPx = HEAD_PX + panels.length * PANEL_PX + 26;
-  const drawn = panels.map((panel, i) => drawPanel(panel, HEAD_PX + i * PANEL_PX));
+  const heightPx = HEADER_PX + panels.length * PANEL_PX + 26;
+  const panelMarkup = panels.map((panel, i) => drawPanel(panel, HEADER_PX + i * PANEL_PX));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH_PX} ${heightPx}" width="${WIDTH_PX}" height="${heightPx}" role="img" aria-labelledby="title description">
 <title id="title">${escapeMarkup(title)}</title>
 <desc id="description">${escapeMarkup(description)}</desc>
@@ -72,7 +72,7 @@ export function drawCumulativeChart({ title, subtitle, description, panels, sour
 <rect width="${WIDTH_PX}" height="${heightPx}" rx="10" fill="#fff"/>
 <text class="h" x="24" y="36">${escapeMarkup(title)}</text>
 <text class="s" x="24" y="57">${escapeMarkup(subtitle)}</text>
-${drawn.join('\n')}
+${panelMarkup.join('\n')}
 <text class="s" x="24" y="${heightPx - 16}">${escapeMarkup(source)}</text>
 </svg>
 `;
@@ -82,12 +82,12 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
   const scale: LogScale = { fromMs, toMs, fromPx: PLOT.leftPx, toPx: PLOT.rightPx };
   const plotTopPx = topPx + 54;
   const bottomPx = plotTopPx + PLOT.heightPx;
-  const yPx = (part: number): number => roundPx(bottomPx - part * PLOT.heightPx);
+  const yPx = (fraction: number): number => roundPx(bottomPx - fraction * PLOT.heightPx);
   const parts = [`<text class="t" x="24" y="${topPx + 20}">${escapeMarkup(title)}</text>`];
-  for (const part of [0, 0.25, 0.5, 0.75, 1]) {
-    const y = yPx(part);
-    parts.push(`<path class="${part === 0 ? 'a' : 'g'}" d="M${PLOT.leftPx} ${y}H${PLOT.rightPx}"/>`);
-    parts.push(`<text class="e s" x="${PLOT.leftPx - 8}" y="${y + 4}">${part * 100} %</text>`);
+  for (const fraction of [0, 0.25, 0.5, 0.75, 1]) {
+    const y = yPx(fraction);
+    parts.push(`<path class="${fraction === 0 ? 'a' : 'g'}" d="M${PLOT.leftPx} ${y}H${PLOT.rightPx}"/>`);
+    parts.push(`<text class="e s" x="${PLOT.leftPx - 8}" y="${y + 4}">${fraction * 100} %</text>`);
   }
   for (const ms of ticksMs(scale)) {
     const x = roundPx(positionPx(scale, ms));
@@ -127,13 +127,13 @@ function drawLegendEntry({ name, ms, trials }: Line, toMs: number, yPx: number, 
 }
 
 /** Draws one cumulative curve, omitting points that are less than a pixel apart. A dot marks the slowest trial. */
-function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (part: number) => number, colour: string): string {
+function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (fraction: number) => number, colour: string): string {
   const [first, last] = [ms[0], ms.at(-1)];
   if (first === undefined || last === undefined) return '';
   let path = `M${roundPx(positionPx(scale, first))} ${yPx(0)}`;
   let lastX = Number.NEGATIVE_INFINITY;
-  for (const [i, each] of ms.entries()) {
-    const x = roundPx(positionPx(scale, each));
+  for (const [i, durationMs] of ms.entries()) {
+    const x = roundPx(positionPx(scale, durationMs));
     if (x - lastX < 0.8 && i < ms.length - 1) continue;
     path += `L${x} ${yPx((i + 1) / trials)}`;
     lastX = x;
@@ -149,9 +149,9 @@ function formatMedian(ms: number): string {
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(2)} s`;
 }
 
-function pickColour(line: number, lines: number): string {
-  const step = lines > 1 ? (COLOURS.length - 1) / (lines - 1) : 0;
-  return COLOURS[Math.round(line * step)] ?? '#161c24';
+function pickColour(lineIndex: number, lineCount: number): string {
+  const step = lineCount > 1 ? (COLOURS.length - 1) / (lineCount - 1) : 0;
+  return COLOURS[Math.round(lineIndex * step)] ?? '#161c24';
 }
 
 function roundPx(px: number): number {

@@ -14,10 +14,11 @@ export function positionPx({ fromMs, toMs, fromPx, toPx }: LogScale, ms: number)
 
 /** Returns ticks at 1, 2 and 5 times each power of ten, and more on a short axis. */
 export function ticksMs({ fromMs, toMs }: LogScale): number[] {
-  const digits = toMs / fromMs > 20 ? [1, 2, 5] : [1, 1.5, 2, 3, 5, 7];
+  const multipliers = toMs / fromMs > 20 ? [1, 2, 5] : [1, 1.5, 2, 3, 5, 7];
   const ticks: number[] = [];
   for (let power = 1; power <= toMs; power *= 10) {
-    for (const digit of digits) if (digit * power >= fromMs && digit * power <= toMs) ticks.push(digit * power);
+    for (const multiplier of multipliers)
+      if (multiplier * power >= fromMs && multiplier * power <= toMs) ticks.push(multiplier * power);
   }
   return ticks;
 }

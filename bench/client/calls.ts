@@ -1,5 +1,5 @@
 /** Measures gets and puts of several clients in alternating rounds. */
-import { type Measure, type Measured, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
+import { type LoadSummary, type Measure, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './commands.ts';
 import { SubjectProcess } from './subject.ts';
 
@@ -12,7 +12,7 @@ export interface CallsRow {
   readonly operation: Operation;
   readonly callers: number;
   /** One result per client, in the order of `SUBJECTS`. */
-  readonly measured: readonly (Measured & { readonly subject: Subject })[];
+  readonly measured: readonly (LoadSummary & { readonly subject: Subject })[];
 }
 
 export async function benchCalls(

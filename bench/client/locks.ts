@@ -4,14 +4,14 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type RemoteStore } from '@polder/client';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { median } from '../kv/kv.ts';
 import { track, untrack } from '../kv/running.ts';
 import { SubjectProcess } from './subject.ts';
 
 const ROUNDS = 20;
 const QUICK_ROUNDS = 5;
-const LIMIT_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** Time for a waiter to start watching its predecessor's key. */
 const SETTLE_MS = 50;
 
@@ -48,7 +48,8 @@ export async function benchLocks(
   if (spawnSync('etcdctl', ['version']).status === 0) {
     const startEtcdctlContender = (): Contender => startEtcdctlLock(endpoint, 'locks/etcdctl');
     rows.push(toRow('etcdctl lock', await measureHandOvers(store, 'locks/etcdctl', rounds, startEtcdctlContender)));
-  } else progress('client: etcdctl is not on PATH, so the comparison with etcdctl lock is skipped (Debian: etcd-client)');
+  } else
+    progress('client: etcdctl is not on PATH, so the comparison with etcdctl lock is skipped (Debian: etcd-client)');
   await Promise.all([firstClient.stop(), secondClient.stop(), store.close()]);
   return rows;
 }
@@ -77,7 +78,7 @@ async function measureHandOvers(
 }
 
 async function waitUntilQueued(store: RemoteStore, name: string): Promise<void> {
-  const endMs = performance.now() + LIMIT_MS;
+  const endMs = performance.now() + TIMEOUT_MS;
   while ((await store.range({ prefix: `${name}/` })).entries.length < 2) {
     if (performance.now() > endMs) throw new Error(`no contender queued for the lock ${name}`);
     await sleep(SETTLE_MS);
@@ -87,7 +88,7 @@ async function waitUntilQueued(store: RemoteStore, name: string): Promise<void> 
 
 /** `etcdctl lock` prints the key once it holds the lock, and releases it on SIGINT. */
 function startEtcdctlLock(endpoint: string, name: string): Contender {
-  const [command, args] = tiedToParent('etcdctl', ['--endpoints', endpoint, 'lock', name]);
+  const [command, args] = withParentDeathSignal('etcdctl', ['--endpoints', endpoint, 'lock', name]);
   const child: ChildProcess = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const handle = { stop: async () => handle.kill(), kill: () => void child.kill('SIGKILL') };
   track(handle);

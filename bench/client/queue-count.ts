@@ -36,18 +36,18 @@ export async function benchQueueCount(
     const before = await client.send('usage', null);
     const cpuBeforeMs = cluster.cpuMs();
     const start = await client.send('startQueues', queues);
-    const cpuStartedMs = cluster.cpuMs();
+    const cpuAfterStartMs = cluster.cpuMs();
     const after = await client.send('usage', null);
     const idle = await client.send('idle', IDLE_MS);
     rows.push({
       queues,
       startSeconds: start.seconds,
       clientCpuMs: start.cpuMs,
-      memberCpuMs: cpuStartedMs - cpuBeforeMs,
+      memberCpuMs: cpuAfterStartMs - cpuBeforeMs,
       residentBytes: after.residentBytes - before.residentBytes,
       retainedBytes: after.retainedBytes - before.retainedBytes,
       idleClientShare: idle.cpuMs / IDLE_MS,
-      idleMemberShare: (cluster.cpuMs() - cpuStartedMs) / IDLE_MS,
+      idleMemberShare: (cluster.cpuMs() - cpuAfterStartMs) / IDLE_MS,
     });
     await client.stop();
     await cluster.stop();

@@ -79,7 +79,7 @@ function computePeaks(samples: readonly Sample[]): Sample {
 }
 
 export function formatQueueSoakTable({ load, periods }: SoakReport): string {
-  const head = [
+  const header = [
     'minute',
     'jobs done',
     'backlog',
@@ -99,5 +99,5 @@ export function formatQueueSoakTable({ load, periods }: SoakReport): string {
     (peaks.retainedBytes / 1e6).toFixed(1),
   ]);
   const note = `${JOBS_PER_SECOND} jobs/s of 1 kB each, retention ${RETENTION}; peaks of each period; load ${load.toFixed(1)}`;
-  return `${markdownTable(head, rows)}\n\n${note}`;
+  return `${markdownTable(header, rows)}\n\n${note}`;
 }

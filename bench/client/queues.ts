@@ -4,7 +4,7 @@ import type { BenchOptions } from '../options.ts';
 import type { JobBatch, QueueSubject } from './commands.ts';
 import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './contenders.ts';
 import { redisVersion } from './redis.ts';
-import { benchWorkers, selectShapes, type WorkersRow } from './workers.ts';
+import { benchWorkers, selectWorkerSetups, type WorkersRow } from './workers.ts';
 
 const FULL_PLAN = { rounds: 3, jobCountScale: 1, backlog: 1_000_000 } as const;
 const QUICK_PLAN = { rounds: 1, jobCountScale: 0.2, backlog: 50_000 } as const;
@@ -58,7 +58,7 @@ export async function benchQueues(
   quick: boolean,
   options: Pick<BenchOptions, 'shapes' | 'jobMs'>,
 ): Promise<QueuesReport> {
-  const selection = selectShapes(options);
+  const selection = selectWorkerSetups(options);
   const version = redisVersion();
   if (version === null) progress('client: redis-server is not on PATH, so BullMQ is skipped (Debian: redis-server)');
   const contenders = await startComparedQueues(version !== null);

@@ -1,7 +1,7 @@
 /** A single Redis server on loopback that fsyncs each write before it responds. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { readCpuMs, readDiskBytes, readResidentBytes } from '../kv/cluster.ts';
@@ -28,7 +28,7 @@ export class Redis {
     this.endpoint = `${HOST}:${port}`;
     const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: this.#directory });
     const flags = settings.flatMap(([name, value]) => [`--${name}`, value]);
-    this.#child = spawn(...tiedToParent(REDIS_COMMAND, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
+    this.#child = spawn(...withParentDeathSignal(REDIS_COMMAND, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
     track(this);
   }
 

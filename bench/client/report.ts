@@ -10,7 +10,7 @@ import { MAX_BYTES_READ_WITH_16_WORKERS, MAX_HISTORY_BYTES, type WorkersRow } fr
 
 type Table = readonly (readonly string[])[];
 
-const WORKERS_HEAD = [
+const WORKERS_HEADER = [
   'workers × concurrency',
   'job, ms',
   'polder/s',
@@ -49,7 +49,7 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
   const toCells = ({ addedPerSecond, donePerSecond, cpuUs }: QueueFigures): string[] =>
     [addedPerSecond, donePerSecond, cpuUs].map(formatInteger);
   return [
-    [WORKERS_HEAD, ...workers.map(formatWorkersRow)],
+    [WORKERS_HEADER, ...workers.map(formatWorkersRow)],
     [
       ['concurrency', 'other jobs waiting', ...head],
       ...rows.map(({ atOnce, waiting, measured }) => [

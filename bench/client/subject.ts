@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
 import type { Commands, QueueCommands, QueueSubject, RequestOf, ResponseOf, Subject } from './commands.ts';
@@ -13,7 +13,7 @@ export class SubjectProcess<CommandMap = Commands> {
 
   private constructor(program: string, subject: string, endpoint: string) {
     const file = fileURLToPath(new URL(program, import.meta.url));
-    const [command, args] = tiedToParent(process.execPath, [file, subject, endpoint]);
+    const [command, args] = withParentDeathSignal(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#exitRejection = once(this.#child, 'exit').then(() => {
       throw new Error(`the process of the client "${subject}" exited`);

@@ -52,7 +52,7 @@ export interface Selection {
 }
 
 /** Throws if `--shape` or `--job-ms` has an unknown value. */
-export function selectShapes({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): Selection {
+export function selectWorkerSetups({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): Selection {
   return {
     shapes: selectNames(Object.keys(WORKER_SETUPS) as SetupName[], shapes, '--shape'),
     jobMs: selectNames(JOB_MS, jobMs, '--job-ms').map(Number),
@@ -111,12 +111,12 @@ async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Pro
 }
 
 function computeMedians(rounds: readonly DrainFigures[]): DrainFigures {
-  const histories = rounds.flatMap(({ historyBytes }) => historyBytes ?? []);
+  const historySizes = rounds.flatMap(({ historyBytes }) => historyBytes ?? []);
   return {
     donePerSecond: median(rounds.map(({ donePerSecond }) => donePerSecond)),
     clientCpuUs: median(rounds.map(({ clientCpuUs }) => clientCpuUs)),
     serverCpuUs: median(rounds.map(({ serverCpuUs }) => serverCpuUs)),
     bytesRead: median(rounds.map(({ bytesRead }) => bytesRead)),
-    historyBytes: histories.length === 0 ? null : median(histories),
+    historyBytes: historySizes.length === 0 ? null : median(historySizes),
   };
 }

@@ -2,21 +2,21 @@
 import { open } from 'node:fs/promises';
 import express from 'express';
 
-const isFirst = process.env['MEMBER'] === '1';
+const isPrimary = process.env['MEMBER'] === '1';
 const file = await open('/tmp/notes', 'a');
 const notes = new Map<string, unknown>();
 
 const app = express();
 app.use(express.json());
 app.put('/notes/:key', async ({ params: { key }, body }, response) => {
-  if (isFirst) {
+  if (isPrimary) {
     await file.write(`${JSON.stringify([key, body])}\n`);
     await file.sync();
   } else {
     const headers = { 'content-type': 'application/json' };
     const request = { method: 'PUT', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(500) };
     const stored = await fetch(`http://member-1/notes/${key}`, request)
-      .then((answer) => answer.json())
+      .then((primaryResponse) => primaryResponse.json())
       .catch(() => null);
     if (stored === null) return void response.status(503).json(null);
   }

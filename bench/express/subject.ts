@@ -29,15 +29,18 @@ const workload = direct('notes', 'none', ({ draw, fresh }) => {
   const key = `k${draw(8)}`;
   return draw(2) === 0 ? { f: 'put', key, value: fresh() } : { f: 'get', key, value: null };
 });
-const written = check('Written', (history) => {
+const readsWereWrittenCheck = check('Written', (history) => {
   const values = new Set(history.flatMap(({ type, value }) => (type === 'invoke' ? [value] : [])));
   const isValid = history.every(({ type, value }) => type !== 'ok' || values.has(value));
-  return { result: isValid ? 'valid' : 'invalid', sentence: isValid ? '' : 'a read returned a note that was never written' };
+  return {
+    result: isValid ? 'valid' : 'invalid',
+    sentence: isValid ? '' : 'a read returned a note that was never written',
+  };
 });
 const notes = scenario({ replicas })
   .workload(workload)
   .faults(swarm(partition(), network.any(), crash(), disk.slow()))
-  .check(written);
+  .check(readsWereWrittenCheck);
 
 async function runRound(seeds: { readonly from: number; readonly seeds: number }): Promise<Round> {
   const before = process.cpuUsage();

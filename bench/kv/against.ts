@@ -3,11 +3,11 @@ import { loadavg } from 'node:os';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { measureWatchedPuts, prepareWatchedPuts } from '../size/size.ts';
-import { type Cost, Subject } from '../size/subject.ts';
+import { type Cost, StoreUnderTest } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
-import { type Measured, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
+import { type LoadSummary, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
 import { Load, type Slice } from './load.ts';
-import { type Operation, requestsOf } from './requests.ts';
+import { createKvRequests, type Operation } from './requests.ts';
 
 const ROWS = ['small', '4k', '16k', '64k', 'waits'] as const;
 const LARGE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
@@ -34,10 +34,10 @@ const QUOTA = ['--quota-bytes', String(16 * 1024 ** 3)];
 
 type Plan = typeof FULL | typeof QUICK;
 /** One value per checkout: this checkout first, then the other. */
-type Pair<Each> = readonly [Each, Each];
+type Pair<Value> = readonly [Value, Value];
 
 export interface AgainstReport {
-  readonly loads: readonly { readonly title: string; readonly pair: Pair<Measured> }[];
+  readonly loads: readonly { readonly title: string; readonly pair: Pair<LoadSummary> }[];
   /** Median times over all rounds. */
   readonly times: readonly { readonly title: string; readonly ms: Pair<number> }[];
   readonly load: number;
@@ -69,17 +69,17 @@ async function measureOnFreshClusters(
   row: 'small' | keyof typeof LARGE_BYTES,
   plan: Plan,
 ): Promise<AgainstReport['loads']> {
-  const starts: Slices[] = [];
-  while (starts.length < plan.starts) {
-    starts.push(
+  const runs: Slices[] = [];
+  while (runs.length < plan.starts) {
+    runs.push(
       await (row === 'small'
         ? measureSmallValues(checkouts, plan)
         : measureLargeValues(checkouts, LARGE_BYTES[row], plan)),
     );
   }
-  const summarizeSide = (title: string, side: 0 | 1): Measured =>
-    summarize(starts.flatMap((each) => each.get(title)?.[side] ?? []));
-  return [...(starts[0]?.keys() ?? [])].map((title) => ({
+  const summarizeSide = (title: string, side: 0 | 1): LoadSummary =>
+    summarize(runs.flatMap((each) => each.get(title)?.[side] ?? []));
+  return [...(runs[0]?.keys() ?? [])].map((title) => ({
     title,
     pair: [summarizeSide(title, 0), summarizeSide(title, 1)],
   }));
@@ -105,9 +105,14 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
   return withLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
     for (const load of loads) {
       // Warm up with small values, because too few large puts complete per second to trigger V8's optimizer.
-      const small = await Load.start({ cluster: load.cluster, requestsOf, keys: 1_000, valueBytes: 256 });
-      await warmUpByCount((ms) => small.run('put', LARGE_CALLERS, ms));
-      small.close();
+      const smallValueLoad = await Load.start({
+        cluster: load.cluster,
+        createRequests: createKvRequests,
+        keys: 1_000,
+        valueBytes: 256,
+      });
+      await warmUpByCount((ms) => smallValueLoad.run('put', LARGE_CALLERS, ms));
+      smallValueLoad.close();
     }
     await measure(loads, 'put', LARGE_CALLERS, WARM_UP);
     const pair = await measure(loads, 'put', LARGE_CALLERS, { rounds: LARGE_ROUNDS, sliceMs: 3 * plan.sliceMs });
@@ -117,13 +122,13 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
 
 async function withLoads<Result>(
   checkouts: Checkouts,
-  shape: { readonly keys: number; readonly valueBytes: number },
+  dataset: { readonly keys: number; readonly valueBytes: number },
   use: (loads: readonly Load<Operation>[]) => Promise<Result>,
 ): Promise<Result> {
   const loads: Load<Operation>[] = [];
   for (const checkout of checkouts) {
     const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, flagsOf: () => QUOTA });
-    const load = await Load.start({ cluster, requestsOf, ...shape });
+    const load = await Load.start({ cluster, createRequests: createKvRequests, ...dataset });
     await load.fill('put');
     loads.push(load);
   }
@@ -142,16 +147,19 @@ async function measure(
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Pair<Slice[]>> {
   const measures = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
-  const [here = [], there = []] = await measureAlternating(measures, plan);
-  return [here, there];
+  const [current = [], other = []] = await measureAlternating(measures, plan);
+  return [current, other];
 }
 
 /** Measures on a single member how long a put takes while other puts and watches are active, and after a restart. */
 async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<AgainstReport['times']> {
-  const subjects: Subject[] = [];
-  for (const checkout of checkouts) subjects.push(await Subject.start('polder', checkout));
+  const subjects: StoreUnderTest[] = [];
+  for (const checkout of checkouts) subjects.push(await StoreUnderTest.start('polder', checkout));
   for (const subject of subjects) await prepareWatchedPuts(subject, WATCHES);
-  const measureMedianMs = async (count: number, run: (subject: Subject) => Promise<Cost>): Promise<Pair<number>> => {
+  const measureMedianMs = async (
+    count: number,
+    run: (subject: StoreUnderTest) => Promise<Cost>,
+  ): Promise<Pair<number>> => {
     const ms: Pair<number[]> = [[], []];
     for (let round = 0; round < count; round++) {
       for (const [i, subject] of subjects.entries()) ms[i]?.push((await run(subject)).putMs);
@@ -170,8 +178,8 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
 }
 
 export function formatAgainstTable({ loads, times, load }: AgainstReport): string {
-  const ratio = ([here, there]: Pair<Measured>, figure: keyof Measured): string =>
-    (here[figure] / there[figure]).toFixed(2);
+  const ratio = ([current, other]: Pair<LoadSummary>, figure: keyof LoadSummary): string =>
+    (current[figure] / other[figure]).toFixed(2);
   const loadRows = loads.map(({ title, pair }) => [
     title,
     ...pair.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),

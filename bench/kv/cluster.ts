@@ -11,7 +11,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { isAlive, ProcessCluster, type ProcessMember, type ServerProgram } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { Http2Connection } from './http2-connection.ts';
-import { requestsOf } from './requests.ts';
+import { createKvRequests } from './requests.ts';
 import { track, untrack } from './running.ts';
 
 const PUT_TIMEOUT_MS = 1_000;
@@ -41,7 +41,7 @@ const PROGRAMS = { polder: polderProgram, etcd: () => etcdProgram(), antietcd: a
 export class Cluster extends ProcessCluster {
   readonly name: StoreName;
   readonly #put: typeof put;
-  readonly #tracked = { stop: () => this.stop() };
+  readonly #cleanupHandle = { stop: () => this.stop() };
 
   private constructor(options: ClusterOptions, addresses: Awaited<ReturnType<typeof loopbackMembers>>) {
     super(PROGRAMS[options.name](options), addresses);
@@ -59,7 +59,7 @@ export class Cluster extends ProcessCluster {
   /** Returns as soon as the processes are spawned, without waiting for them to serve requests. */
   static async spawn(options: ClusterOptions): Promise<Cluster> {
     const cluster = new Cluster(options, await loopbackMembers(options.members));
-    track(cluster.#tracked);
+    track(cluster.#cleanupHandle);
     for (const member of cluster.members) cluster.startMember(member);
     return cluster;
   }
@@ -95,7 +95,7 @@ export class Cluster extends ProcessCluster {
   /** Shuts down gracefully, so that the members flush their data. */
   async stop(): Promise<void> {
     await this.close('SIGTERM');
-    untrack(this.#tracked);
+    untrack(this.#cleanupHandle);
   }
 }
 
@@ -126,8 +126,8 @@ export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, ti
   }
   const response = new Promise<boolean>((resolve) => {
     const timer = setTimeout(() => resolve(false), timeoutMs);
-    const { path, at } = requestsOf('put', new Uint8Array(1));
-    connection.call(path, at(0), (bytes) => {
+    const { path, buildRequest } = createKvRequests('put', new Uint8Array(1));
+    connection.call(path, buildRequest(0), (bytes) => {
       clearTimeout(timer);
       resolve(bytes !== null);
     });

@@ -1,9 +1,9 @@
 /** `bytes` is the size of the response message, or null if the request failed. */
-export type Done = (bytes: number | null) => void;
+export type ResponseCallback = (bytes: number | null) => void;
 
 /** The protocol-independent interface through which the load generator sends requests. */
 export interface Connection {
   /** The caller may reuse `message` as soon as this returns. */
-  call(path: string, message: Uint8Array, done: Done): void;
+  call(path: string, message: Uint8Array, done: ResponseCallback): void;
   close(): void;
 }

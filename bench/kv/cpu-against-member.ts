@@ -7,8 +7,8 @@ import type { startMember } from '@polder/server';
 
 const KEYS = 10_000;
 const BURST = 250;
-const WARM_UP = 20_000;
-const MEASURED = 40_000;
+const WARM_UP_CALLS = 20_000;
+const MEASURED_CALLS = 40_000;
 
 const [checkout = '.'] = process.argv.slice(2);
 const entry = pathToFileURL(join(checkout, 'packages/server/dist/index.js'));
@@ -27,12 +27,12 @@ async function measureCpuUs(call: (key: string) => Promise<unknown>, count: numb
 }
 
 try {
-  const us: number[] = [];
+  const cpuUs: number[] = [];
   for (const call of [(key: string) => member.put(key, value), (key: string) => member.get(key)]) {
-    await measureCpuUs(call, WARM_UP);
-    us.push(await measureCpuUs(call, MEASURED));
+    await measureCpuUs(call, WARM_UP_CALLS);
+    cpuUs.push(await measureCpuUs(call, MEASURED_CALLS));
   }
-  process.stdout.write(`${JSON.stringify({ put: us[0], read: us[1] })}\n`);
+  process.stdout.write(`${JSON.stringify({ put: cpuUs[0], read: cpuUs[1] })}\n`);
 } finally {
   await member.close();
   rmSync(dataDirectory, { recursive: true });

@@ -13,7 +13,7 @@ import { median } from './kv.ts';
 
 const OPERATIONS = ['put', 'read'] as const;
 const THIS_CHECKOUT = join(import.meta.dirname, '../..');
-const MEMBER = join(import.meta.dirname, 'cpu-against-member.ts');
+const MEMBER_SCRIPT = join(import.meta.dirname, 'cpu-against-member.ts');
 const RUN_TIMEOUT_MS = 300_000;
 
 type CpuUs = Readonly<Record<(typeof OPERATIONS)[number], number>>;
@@ -43,7 +43,9 @@ export async function benchCpuAgainst(
 }
 
 async function measure(checkout: string): Promise<CpuUs> {
-  const { stdout } = await promisify(execFile)(process.execPath, [MEMBER, checkout], { timeout: RUN_TIMEOUT_MS });
+  const { stdout } = await promisify(execFile)(process.execPath, [MEMBER_SCRIPT, checkout], {
+    timeout: RUN_TIMEOUT_MS,
+  });
   return JSON.parse(stdout) as CpuUs;
 }
 

@@ -9,7 +9,7 @@ import { type BenchOptions, selectNames } from '../options.ts';
 import { Cluster } from './cluster.ts';
 import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';
 import { Load } from './load.ts';
-import { requestsOf } from './requests.ts';
+import { createKvRequests } from './requests.ts';
 
 const ROWS = ['16k', '64k', 'kubernetes'] as const;
 const VALUE_BYTES = { '16k': 16_384, '64k': 65_536 } as const;
@@ -22,7 +22,7 @@ const OBJECT_ROUNDS = 4;
 
 interface Workload {
   /** Resolves with the number of operations. */
-  round(): Promise<number>;
+  runRound(): Promise<number>;
   stop(): Promise<void>;
 }
 
@@ -67,19 +67,19 @@ const KUBERNETES: Plan = {
   start: async (cluster) => {
     const server = await KubeApiServer.start(cluster);
     const count = OBJECTS / OBJECT_ROUNDS;
-    return { round: () => server.create(count).then(() => count), stop: () => server.stop() };
+    return { runRound: () => server.create(count).then(() => count), stop: () => server.stop() };
   },
 };
 
 function createPutPlan(valueBytes: number, quick: boolean): Plan {
   const start = async (cluster: Cluster): Promise<Workload> => {
-    const load = await Load.start({ cluster, requestsOf, keys: 1_000, valueBytes });
-    const round = async (): Promise<number> => {
+    const load = await Load.start({ cluster, createRequests: createKvRequests, keys: 1_000, valueBytes });
+    const runRound = async (): Promise<number> => {
       let puts = 0;
       while (puts * valueBytes < ROUND_BYTES) puts += (await load.run('put', CALLERS, SLICE_MS)).latenciesMs.length;
       return puts;
     };
-    return { round, stop: async () => load.close() };
+    return { runRound, stop: async () => load.close() };
   };
   const title = `put, ${valueBytes / 1_024} KiB, ${CALLERS} in flight`;
   return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
@@ -95,10 +95,10 @@ async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioRep
     const cluster = await Cluster.start({ name, members: 3, checkout: checkout ?? undefined });
     sides.push({ cluster, workload: await plan.start(cluster), operations: 0 });
   }
-  for (let round = 0; round < plan.warmUpRounds; round++) for (const { workload } of sides) await workload.round();
+  for (let round = 0; round < plan.warmUpRounds; round++) for (const { workload } of sides) await workload.runRound();
   const beforeMs = sides.map(({ cluster }) => cluster.cpuMs());
   for (let round = 0; round < plan.rounds; round++) {
-    for (const side of sides) side.operations += await side.workload.round();
+    for (const side of sides) side.operations += await side.workload.runRound();
   }
   const [polderUs = 0, etcdUs = 0] = sides.map(
     ({ cluster, operations }, side) => (1_000 * (cluster.cpuMs() - (beforeMs[side] ?? 0))) / operations,

@@ -27,13 +27,13 @@ const RESPONSE_TIMEOUT_MS = 5_000;
 const RETRY_MS = 5;
 const OUTAGE_MAX_MS = 60_000;
 
-type Loss = keyof typeof SIGNALS;
+type FailureMode = keyof typeof SIGNALS;
 
 export interface Failover {
   readonly store: StoreName;
   /** Polder's protocol, or etcd with its version. */
   readonly title: string;
-  readonly loss: Loss;
+  readonly loss: FailureMode;
   /** Outage durations in ascending order. */
   readonly outagesMs: readonly number[];
 }
@@ -41,7 +41,7 @@ export interface Failover {
 /** The clusters alternate, so that load on the machine affects all of them. */
 export async function benchFailover(progress: (line: string) => void, quick: boolean): Promise<Failover[]> {
   const clusters = await startClusters();
-  const rows = (Object.keys(SIGNALS) as Loss[]).flatMap((loss) =>
+  const rows = (Object.keys(SIGNALS) as FailureMode[]).flatMap((loss) =>
     [...clusters].map(([title, cluster]) => ({ title, cluster, loss, outagesMs: [] as number[] })),
   );
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
@@ -75,18 +75,18 @@ async function startClusters(): Promise<Map<string, Cluster>> {
   return clusters;
 }
 
-async function measureFailover(cluster: Cluster, loss: Loss): Promise<number> {
+async function measureFailover(cluster: Cluster, loss: FailureMode): Promise<number> {
   const leader = await cluster.leader();
   const { child } = leader;
   if (child === null) throw new Error(`${leader.name} has no process`);
   const survivors = cluster.members.filter((member) => member !== leader);
-  const ended = once(child, 'exit');
+  const exited = once(child, 'exit');
   child.kill(SIGNALS[loss]);
   const startMs = performance.now();
   // The earliest acknowledgement ends the outage, because a client can use any member.
   const outagesMs = await Promise.all(survivors.map((member) => measureOutageMs(member, startMs)));
   child.kill('SIGKILL');
-  await ended;
+  await exited;
   cluster.startMember(leader);
   await cluster.waitUntilServing(leader);
   await sleep(SETTLE_MS);

@@ -46,12 +46,12 @@ function merge(root: Frame, profile: CpuProfile): void {
     selfUs.set(id, (selfUs.get(id) ?? 0) + (profile.timeDeltas[i] ?? 0));
   });
   const byId = new Map(profile.nodes.map((node) => [node.id, node]));
-  const walk = (node: ProfileNode, into: Frame): void => {
-    into.selfUs += selfUs.get(node.id) ?? 0;
+  const walk = (node: ProfileNode, frame: Frame): void => {
+    frame.selfUs += selfUs.get(node.id) ?? 0;
     for (const id of node.children ?? []) {
       const child = byId.get(id);
       if (child === undefined || isIdleOrProfiler(child)) continue;
-      walk(child, getOrAddChild(into, formatFrameName(child)));
+      walk(child, getOrAddChild(frame, formatFrameName(child)));
     }
   };
   const [first] = profile.nodes;
@@ -132,12 +132,12 @@ function drawFlameGraph(root: Frame, title: string, minWidth: number): string {
 
 function drawBox(frame: Frame, root: Frame, x: number, depth: number, width: number): string {
   const y = (depth + 1) * ROW_HEIGHT + 4;
-  const share = ((frame.totalUs / root.totalUs) * 100).toFixed(1);
-  const letters = Math.floor(width / 6.2) - 1;
+  const percent = ((frame.totalUs / root.totalUs) * 100).toFixed(1);
+  const maxCharacters = Math.floor(width / 6.2) - 1;
   const label =
-    letters < 3
+    maxCharacters < 3
       ? ''
-      : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escapeMarkup(frame.name.slice(0, letters))}</text>`;
+      : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escapeMarkup(frame.name.slice(0, maxCharacters))}</text>`;
   const color = COLORS[(frame.name.length + depth) % COLORS.length];
-  return `<g><title>${escapeMarkup(frame.name)}: ${share} %</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(0.2, width - 0.3).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${color}"/>${label}</g>`;
+  return `<g><title>${escapeMarkup(frame.name)}: ${percent} %</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(0.2, width - 0.3).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${color}"/>${label}</g>`;
 }

@@ -5,10 +5,10 @@ import { dirname } from 'node:path';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
-import { type Measured, measureAlternating, summarize, warmUpByCount } from './kv.ts';
+import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { Load } from './load.ts';
 import { drawPanels, type Panel } from './log-chart.ts';
-import { type Operation, requestsOf } from './requests.ts';
+import { createKvRequests, type Operation } from './requests.ts';
 
 const FILE = 'bench-profiles/growth.svg';
 const CALLERS = 64;
@@ -34,11 +34,11 @@ const AXES = [
 
 type Plan = typeof FULL | typeof QUICK;
 type Axis = (typeof AXES)[number]['name'];
-type Shape = Readonly<Record<Axis, number>>;
+type PointConfig = Readonly<Record<Axis, number>>;
 
 interface StorePoint {
   readonly store: StoreName;
-  readonly put: Measured;
+  readonly put: LoadSummary;
   /** Disk usage of all members at the end. */
   readonly diskBytes: number;
 }
@@ -93,18 +93,29 @@ export async function benchGrowth(
 }
 
 /** A failure skips only this point. */
-async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pick<Point, 'measured' | 'missing'>> {
+async function measurePoint(
+  config: PointConfig,
+  plan: Plan,
+  elapsedMs: number,
+): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'no time was left' };
   const { bavail, bsize } = statfsSync(tmpdir());
-  const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * DISK_AMPLIFICATION;
-  if (bavail * bsize < needBytes)
-    return { measured: [], missing: `free disk space is below ${(needBytes / 1e9).toFixed(0)} GB` };
+  const requiredBytes = MIN_FREE_BYTES + config.keys * config.valueBytes * config.members * DISK_AMPLIFICATION;
+  if (bavail * bsize < requiredBytes)
+    return { measured: [], missing: `free disk space is below ${(requiredBytes / 1e9).toFixed(0)} GB` };
   const loads: Load<Operation>[] = [];
   try {
     for (const name of installedStores()) {
-      const cluster = await Cluster.start({ name, members: shape.members });
-      if (shape.valueBytes > BASE.valueBytes) await warmUp(cluster, plan);
-      loads.push(await Load.start({ cluster, requestsOf, keys: shape.keys, valueBytes: shape.valueBytes }));
+      const cluster = await Cluster.start({ name, members: config.members });
+      if (config.valueBytes > BASE.valueBytes) await warmUp(cluster, plan);
+      loads.push(
+        await Load.start({
+          cluster,
+          createRequests: createKvRequests,
+          keys: config.keys,
+          valueBytes: config.valueBytes,
+        }),
+      );
     }
     return { measured: await measure(loads, plan), missing: null };
   } catch (error) {
@@ -119,7 +130,12 @@ async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promis
 
 /** Warms up the JIT compiler with small values, because too few large puts complete per second. */
 async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
-  const load = await Load.start({ cluster, requestsOf, keys: BASE.keys, valueBytes: BASE.valueBytes });
+  const load = await Load.start({
+    cluster,
+    createRequests: createKvRequests,
+    keys: BASE.keys,
+    valueBytes: BASE.valueBytes,
+  });
   await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
   load.close();
 }
@@ -139,7 +155,7 @@ async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<S
 function buildPanels(points: readonly Point[]): Panel[] {
   return AXES.filter(({ name }) => points.some(({ axis }) => axis === name)).flatMap(({ name, title }) => {
     const axisPoints = points.filter(({ axis }) => axis === name);
-    const lines = (figure: (put: Measured) => number): Panel['lines'] =>
+    const lines = (figure: (put: LoadSummary) => number): Panel['lines'] =>
       (['polder', 'etcd'] as const).map((store) => ({
         name: store,
         color: COLORS[store],
@@ -190,7 +206,9 @@ export function formatGrowthTable({ points }: GrowthReport): string {
     const title = `${formatInteger(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
     return [
       title,
-      ...figures.flatMap(([, of]) => [polder, etcd].map((point) => (point === undefined ? '' : of(point)))),
+      ...figures.flatMap(([, formatCell]) =>
+        [polder, etcd].map((point) => (point === undefined ? '' : formatCell(point))),
+      ),
     ];
   });
   return markdownTable(header, rows);

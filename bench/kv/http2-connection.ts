@@ -3,7 +3,7 @@
  * share a write, and headers use HPACK's dynamic table, as grpc-go's do.
  */
 import { connect, type Socket } from 'node:net';
-import type { Connection, Done } from './connection.ts';
+import type { Connection, ResponseCallback } from './connection.ts';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const FRAME_HEADER_BYTES = 9;
@@ -27,14 +27,14 @@ const ACK = 1;
 const END_HEADERS = 4;
 
 interface Call {
-  readonly done: Done;
+  readonly done: ResponseCallback;
   bytes: number;
   /** The stream's remaining send window. */
   window: number;
 }
 
 /** The part of a message that is blocked by flow control. */
-interface Unsent {
+interface BlockedMessage {
   readonly stream: number;
   readonly call: Call;
   readonly rest: Uint8Array;
@@ -47,18 +47,18 @@ export class Http2Connection implements Connection {
   readonly #onClosed: (error: Error) => void;
   #nextStream = 1;
   /** HPACK's dynamic table: the insertion index of each field. */
-  readonly #inserted = new Map<string, number>();
-  readonly #blocks = new Map<string, Buffer>();
+  readonly #dynamicTable = new Map<string, number>();
+  readonly #headerBlockCache = new Map<string, Buffer>();
   #window = DEFAULT_WINDOW_BYTES;
   #streamWindow = DEFAULT_WINDOW_BYTES;
   /** Ordered by stream id. */
-  #unsent: Unsent[] = [];
-  #received = 0;
-  #rest: Buffer = Buffer.alloc(0);
+  #unsent: BlockedMessage[] = [];
+  #bytesSinceWindowUpdate = 0;
+  #partialFrame: Buffer = Buffer.alloc(0);
   #out: Buffer = Buffer.allocUnsafe(64 * 1024);
   #outLength = 0;
   #receiving = false;
-  #flushing = false;
+  #isFlushScheduled = false;
   #closed = false;
 
   private constructor(socket: Socket, authority: string, onClosed: (error: Error) => void) {
@@ -91,7 +91,7 @@ export class Http2Connection implements Connection {
   }
 
   /** The message is copied before this returns. */
-  call(path: string, message: Uint8Array, done: Done): void {
+  call(path: string, message: Uint8Array, done: ResponseCallback): void {
     if (this.#closed) return done(null);
     const stream = this.#nextStream;
     this.#nextStream += 2;
@@ -132,17 +132,17 @@ export class Http2Connection implements Connection {
     for (const { stream, call, rest } of unsent) {
       let offset = 0;
       while (offset < rest.length) {
-        const take = Math.min(rest.length - offset, MAX_FRAME_BYTES, this.#window, call.window);
-        if (take <= 0) break;
+        const chunkBytes = Math.min(rest.length - offset, MAX_FRAME_BYTES, this.#window, call.window);
+        if (chunkBytes <= 0) break;
         this.#writeFrame(
           DATA,
-          offset + take === rest.length ? END_STREAM : 0,
+          offset + chunkBytes === rest.length ? END_STREAM : 0,
           stream,
-          rest.subarray(offset, offset + take),
+          rest.subarray(offset, offset + chunkBytes),
         );
-        this.#window -= take;
-        call.window -= take;
-        offset += take;
+        this.#window -= chunkBytes;
+        call.window -= chunkBytes;
+        offset += chunkBytes;
       }
       if (offset < rest.length && this.#calls.has(stream))
         this.#unsent.push({ stream, call, rest: rest.subarray(offset) });
@@ -152,9 +152,9 @@ export class Http2Connection implements Connection {
   // ── HPACK ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   #encodeHeaders(path: string): Buffer {
-    const cachedBlock = this.#blocks.get(path);
+    const cachedBlock = this.#headerBlockCache.get(path);
     if (cachedBlock !== undefined) return cachedBlock;
-    const before = this.#inserted.size;
+    const before = this.#dynamicTable.size;
     const parts = [
       Buffer.from([0x83, 0x86]),
       this.#encodeField(4, ':path', path),
@@ -165,18 +165,21 @@ export class Http2Connection implements Connection {
     ];
     const block = Buffer.concat(parts);
     // A header block that inserts into the table is not cached, because it shifts the indexes of earlier entries.
-    if (this.#inserted.size === before) this.#blocks.set(path, block);
-    else this.#blocks.clear();
+    if (this.#dynamicTable.size === before) this.#headerBlockCache.set(path, block);
+    else this.#headerBlockCache.clear();
     return block;
   }
 
-  #encodeField(staticName: number, name: string, value: string): Buffer {
+  #encodeField(staticNameIndex: number, name: string, value: string): Buffer {
     const key = `${name}:${value}`;
-    const ordinal = this.#inserted.get(key);
-    if (ordinal !== undefined) return Buffer.from([0x80 | (FIRST_DYNAMIC_INDEX + this.#inserted.size - 1 - ordinal)]);
-    this.#inserted.set(key, this.#inserted.size);
+    const ordinal = this.#dynamicTable.get(key);
+    if (ordinal !== undefined)
+      return Buffer.from([0x80 | (FIRST_DYNAMIC_INDEX + this.#dynamicTable.size - 1 - ordinal)]);
+    this.#dynamicTable.set(key, this.#dynamicTable.size);
     const encodedName =
-      staticName > 0 ? Buffer.from([0x40 | staticName]) : Buffer.from([0x40, name.length, ...Buffer.from(name)]);
+      staticNameIndex > 0
+        ? Buffer.from([0x40 | staticNameIndex])
+        : Buffer.from([0x40, name.length, ...Buffer.from(name)]);
     return Buffer.concat([encodedName, Buffer.from([value.length]), Buffer.from(value)]);
   }
 
@@ -215,10 +218,10 @@ export class Http2Connection implements Connection {
    * tick.
    */
   #flushLater(): void {
-    if (this.#receiving || this.#flushing) return;
-    this.#flushing = true;
+    if (this.#receiving || this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     process.nextTick(() => {
-      this.#flushing = false;
+      this.#isFlushScheduled = false;
       this.#flush();
     });
   }
@@ -226,17 +229,17 @@ export class Http2Connection implements Connection {
   #flush(): void {
     if (this.#outLength === 0 || this.#closed) return;
     // The socket may retain this buffer, so later frames go into a new one.
-    const full = this.#out.subarray(0, this.#outLength);
+    const frames = this.#out.subarray(0, this.#outLength);
     this.#out = Buffer.allocUnsafe(Math.max(4 * 1024, this.#outLength));
     this.#outLength = 0;
-    this.#socket.write(full);
+    this.#socket.write(frames);
   }
 
   // ── reading ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #onData(chunk: Buffer): void {
     this.#receiving = true;
-    const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    const bytes = this.#partialFrame.length === 0 ? chunk : Buffer.concat([this.#partialFrame, chunk]);
     let offset = 0;
     while (bytes.length - offset >= FRAME_HEADER_BYTES) {
       const length = bytes.readUIntBE(offset, 3);
@@ -253,7 +256,7 @@ export class Http2Connection implements Connection {
       );
       offset = end;
     }
-    this.#rest = offset === bytes.length ? Buffer.alloc(0) : bytes.subarray(offset);
+    this.#partialFrame = offset === bytes.length ? Buffer.alloc(0) : bytes.subarray(offset);
     this.#receiving = false;
     this.#flush();
   }
@@ -279,7 +282,7 @@ export class Http2Connection implements Connection {
         if ((flags & ACK) === 0) this.#writeFrame(PING, ACK, 0, bytes.subarray(offset, offset + length));
         return;
       case WINDOW_UPDATE:
-        return this.#onWindow(stream, bytes.readUInt32BE(offset));
+        return this.#onWindowUpdate(stream, bytes.readUInt32BE(offset));
       case GOAWAY:
         this.#socket.destroy();
         return;
@@ -289,11 +292,11 @@ export class Http2Connection implements Connection {
   }
 
   #onReceived(length: number): void {
-    this.#received += length;
-    if (this.#received < WINDOW_BYTES / 2) return;
+    this.#bytesSinceWindowUpdate += length;
+    if (this.#bytesSinceWindowUpdate < WINDOW_BYTES / 2) return;
     const window = Buffer.alloc(4);
-    window.writeUInt32BE(this.#received);
-    this.#received = 0;
+    window.writeUInt32BE(this.#bytesSinceWindowUpdate);
+    this.#bytesSinceWindowUpdate = 0;
     this.#writeFrame(WINDOW_UPDATE, 0, 0, window);
   }
 
@@ -308,7 +311,7 @@ export class Http2Connection implements Connection {
     this.#sendPending();
   }
 
-  #onWindow(stream: number, bytes: number): void {
+  #onWindowUpdate(stream: number, bytes: number): void {
     const call = this.#calls.get(stream);
     if (stream === 0) this.#window += bytes;
     else if (call !== undefined) call.window += bytes;

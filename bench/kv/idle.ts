@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { markdownTable } from '../markdown.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { track, untrack } from './running.ts';
@@ -21,7 +21,7 @@ export interface IdleOptions {
   readonly busy: number;
 }
 
-export interface Idle {
+export interface IdleReport {
   readonly store: StoreName;
   readonly idleMs: number;
   /** Load average at the end. */
@@ -39,7 +39,7 @@ export async function benchIdle(
   progress: (line: string) => void,
   quick: boolean,
   { minutes, busy }: IdleOptions,
-): Promise<Idle[]> {
+): Promise<IdleReport[]> {
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
   const samplers: IdleSampler[] = [];
   for (const name of installedStores()) samplers.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
@@ -60,23 +60,23 @@ export async function benchIdle(
 
 /** Spawns busy-loop processes that exit after `maxMs` at the latest. */
 function spawnBusyLoops(count: number, maxMs: number): () => void {
-  const spinning = `for (const end = Date.now() + ${maxMs}; Date.now() < end; );`;
-  const [command, args] = tiedToParent(process.execPath, ['-e', spinning]);
+  const busyLoopScript = `for (const end = Date.now() + ${maxMs}; Date.now() < end; );`;
+  const [command, args] = withParentDeathSignal(process.execPath, ['-e', busyLoopScript]);
   const children = Array.from({ length: count }, () => spawn(command, args, { stdio: 'ignore' }));
   const kill = (): void => {
     for (const child of children) child.kill('SIGKILL');
-    untrack(started);
+    untrack(handle);
   };
-  const started = { stop: async () => kill(), kill };
-  track(started);
+  const handle = { stop: async () => kill(), kill };
+  track(handle);
   return kill;
 }
 
 class IdleSampler {
   readonly cluster: Cluster;
   #startMs = 0;
-  #cpuMs: readonly number[] = [];
-  #counts: readonly number[] = [];
+  #initialCpuMs: readonly number[] = [];
+  #initialElectionCounts: readonly number[] = [];
   #elections = 0;
   #residentBytes: readonly number[];
 
@@ -86,21 +86,21 @@ class IdleSampler {
   }
 
   async start(): Promise<void> {
-    this.#counts = await readElectionCounts(this.cluster);
+    this.#initialElectionCounts = await readElectionCounts(this.cluster);
     this.#startMs = performance.now();
-    this.#cpuMs = this.cluster.cpuMsByMember();
+    this.#initialCpuMs = this.cluster.cpuMsByMember();
   }
 
   async sample(): Promise<void> {
     const bytes = this.cluster.residentBytes();
     this.#residentBytes = this.#residentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
     const counts = await readElectionCounts(this.cluster);
-    this.#elections = Math.max(...counts.map((count, i) => count - (this.#counts[i] ?? 0)));
+    this.#elections = Math.max(...counts.map((count, i) => count - (this.#initialElectionCounts[i] ?? 0)));
   }
 
-  report(): Idle {
+  report(): IdleReport {
     const idleMs = performance.now() - this.#startMs;
-    const coreShares = this.cluster.cpuMsByMember().map((cpuMs, i) => (cpuMs - (this.#cpuMs[i] ?? 0)) / idleMs);
+    const coreShares = this.cluster.cpuMsByMember().map((cpuMs, i) => (cpuMs - (this.#initialCpuMs[i] ?? 0)) / idleMs);
     const { name: store } = this.cluster;
     const load = loadavg()[0] ?? 0;
     return { store, idleMs, load, coreShares, residentBytes: this.#residentBytes, elections: this.#elections };
@@ -126,11 +126,11 @@ function readElectionCounts(cluster: Cluster): Promise<number[]> {
 }
 
 /** Whether Polder held an election although nothing failed, which counts as a missed target. */
-export function hadSpuriousElection(reports: readonly Idle[]): boolean {
+export function hadSpuriousElection(reports: readonly IdleReport[]): boolean {
   return reports.some(({ store, elections }) => store === 'polder' && elections > 0);
 }
 
-export function formatIdle(reports: readonly Idle[]): string {
+export function formatIdle(reports: readonly IdleReport[]): string {
   const lines = ['store   idle s    load  % of a core, each member  resident MB, each member  elections'];
   for (const { store, idleMs, load, coreShares, residentBytes, elections } of reports) {
     lines.push(
@@ -155,7 +155,7 @@ export function formatIdle(reports: readonly Idle[]): string {
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
-export function formatIdleTable(reports: readonly Idle[]): string {
+export function formatIdleTable(reports: readonly IdleReport[]): string {
   const formatRange = (values: readonly number[], digits: number): string =>
     [Math.min(...values), Math.max(...values)].map((value) => value.toFixed(digits)).join('–');
   const rows = reports.map(({ store, coreShares, residentBytes, elections }) => {

@@ -12,8 +12,8 @@ import type { Cluster } from './cluster.ts';
 import { track, untrack } from './running.ts';
 
 const HOST = '127.0.0.1';
-const START_MS = 180_000;
-const REQUEST_MS = 60_000;
+const START_TIMEOUT_MS = 180_000;
+const REQUEST_TIMEOUT_MS = 60_000;
 const CALLERS = 16;
 const OBJECT_BYTES = 1_000;
 
@@ -25,12 +25,12 @@ export class KubeApiServer {
   readonly #directory = temporaryDirectory();
   readonly #token = randomUUID();
   readonly #agent = new Agent({ keepAlive: true });
-  readonly #tracked = { stop: () => this.stop() };
+  readonly #cleanupHandle = { stop: () => this.stop() };
   readonly #port: number;
   readonly #child: ChildProcess;
   readonly #exited: Promise<unknown>;
   #ca: Buffer | undefined;
-  #created = 0;
+  #createdCount = 0;
 
   private constructor({ members }: Cluster, port: number) {
     this.#port = port;
@@ -53,21 +53,24 @@ export class KubeApiServer {
     ];
     this.#child = spawn('kube-apiserver', flags, { stdio: 'ignore' });
     this.#exited = once(this.#child, 'exit');
-    track(this.#tracked);
+    track(this.#cleanupHandle);
   }
 
   static async start(cluster: Cluster): Promise<KubeApiServer> {
     const server = new KubeApiServer(cluster, await freePort());
-    await waitFor('kube-apiserver to be ready', () => server.#isReady(), { pollMs: 250, timeoutMs: START_MS });
+    await waitFor('kube-apiserver to be ready', () => server.#isReady(), { pollMs: 250, timeoutMs: START_TIMEOUT_MS });
     return server;
   }
 
   /** Creates `count` ConfigMaps. Throws if any request is rejected. */
   async create(count: number): Promise<void> {
-    const end = this.#created + count;
+    const end = this.#createdCount + count;
     const caller = async (): Promise<void> => {
-      while (this.#created < end) {
-        const object = { metadata: { name: `object-${this.#created++}` }, data: { text: 'x'.repeat(OBJECT_BYTES) } };
+      while (this.#createdCount < end) {
+        const object = {
+          metadata: { name: `object-${this.#createdCount++}` },
+          data: { text: 'x'.repeat(OBJECT_BYTES) },
+        };
         const status = await this.#request('/api/v1/namespaces/default/configmaps', JSON.stringify(object));
         if (status !== 201) throw new Error(`kube-apiserver rejected a create request with status ${status}`);
       }
@@ -79,7 +82,7 @@ export class KubeApiServer {
     this.#agent.destroy();
     this.#child.kill('SIGKILL');
     await this.#exited;
-    untrack(this.#tracked);
+    untrack(this.#cleanupHandle);
   }
 
   async #isReady(): Promise<boolean> {
@@ -95,7 +98,7 @@ export class KubeApiServer {
     const headers = { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' };
     const target = { host: HOST, port: this.#port, path, method: json === undefined ? 'GET' : 'POST', headers };
     return new Promise((resolve, reject) => {
-      const options = { ...target, agent: this.#agent, ca: this.#ca, signal: AbortSignal.timeout(REQUEST_MS) };
+      const options = { ...target, agent: this.#agent, ca: this.#ca, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) };
       request(options, (response) => response.resume().on('end', () => resolve(response.statusCode ?? 0)))
         .on('error', reject)
         .end(json);

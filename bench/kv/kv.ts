@@ -5,7 +5,7 @@ import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { Cluster, installedStores } from './cluster.ts';
 import { Load, type Slice } from './load.ts';
-import { type Operation, requestsOf } from './requests.ts';
+import { createKvRequests, type Operation } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
@@ -19,7 +19,7 @@ const WARM_UP_CALLERS = 64;
 /** The magic number of tmpfs, where fsync is free and put figures mean little. */
 const TMPFS = 0x01021994;
 
-export interface Measured {
+export interface LoadSummary {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -33,8 +33,8 @@ export interface Measured {
 export interface Row {
   readonly operation: Operation;
   readonly callers: number;
-  readonly polder: Measured;
-  readonly etcd: Measured | null;
+  readonly polder: LoadSummary;
+  readonly etcd: LoadSummary | null;
 }
 
 export interface KvReport {
@@ -55,7 +55,7 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
   const loads: Load<Operation>[] = [];
   for (const name of installedStores()) {
     const cluster = await Cluster.start({ name, members: MEMBERS });
-    loads.push(await Load.start({ cluster, requestsOf, keys: KEYS, valueBytes: VALUE_BYTES }));
+    loads.push(await Load.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }));
   }
   await warmUp(loads);
   const rows: Row[] = [];
@@ -118,7 +118,7 @@ export async function measureAlternating(
 }
 
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all requests. */
-export function summarize(slices: readonly Slice[]): Measured {
+export function summarize(slices: readonly Slice[]): LoadSummary {
   const latenciesMs = new Float64Array(slices.reduce((sum, slice) => sum + slice.latenciesMs.length, 0));
   let count = 0;
   for (const slice of slices) {
@@ -126,7 +126,7 @@ export function summarize(slices: readonly Slice[]): Measured {
     count += slice.latenciesMs.length;
   }
   latenciesMs.sort();
-  const quantile = (share: number): number => latenciesMs[Math.min(count - 1, Math.floor(count * share))] ?? 0;
+  const quantile = (fraction: number): number => latenciesMs[Math.min(count - 1, Math.floor(count * fraction))] ?? 0;
   const medianOverSlices = (measure: (slice: Slice) => number): number => median(slices.map(measure));
   return {
     opsPerSecond: medianOverSlices(({ latenciesMs: { length }, seconds }) => length / seconds),
@@ -159,12 +159,12 @@ export function formatKv(report: KvReport): string {
 
 /** Returns the notes that go with the figures. */
 export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
-  const peer =
+  const baselineNote =
     report.etcdVersion === null
       ? 'NO BASELINE: etcd is not on PATH, so there is nothing to compare with. Install etcd and run again.'
       : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same loader; load at the end ${report.load.toFixed(1)}.`;
   const tmpfsWarning = 'The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.';
-  return report.memoryFileSystem ? [peer, tmpfsWarning] : [peer];
+  return report.memoryFileSystem ? [baselineNote, tmpfsWarning] : [baselineNote];
 }
 
 const NAMES: Readonly<Record<Operation, string>> = {
@@ -189,7 +189,7 @@ export function formatTimesTable(stores: readonly (readonly [string, readonly nu
 export function formatKvTable({ rows }: KvReport): string {
   const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
   const lines = rows.map(({ operation, callers, polder, etcd }) => {
-    const ratio = (figure: (measured: Measured) => number): string =>
+    const ratio = (figure: (measured: LoadSummary) => number): string =>
       etcd === null ? '' : (figure(polder) / figure(etcd)).toFixed(2);
     return [
       NAMES[operation],
@@ -206,7 +206,7 @@ export function formatKvTable({ rows }: KvReport): string {
   return markdownTable(['operation', 'callers', ...columns], lines);
 }
 
-function formatLine({ operation, callers }: Row, store: string, measured: Measured): string {
+function formatLine({ operation, callers }: Row, store: string, measured: LoadSummary): string {
   return [
     operation.padEnd(12),
     String(callers).padStart(7),
@@ -220,7 +220,7 @@ function formatLine({ operation, callers }: Row, store: string, measured: Measur
   ].join('  ');
 }
 
-function formatRatio(polder: Measured, etcd: Measured): string {
+function formatRatio(polder: LoadSummary, etcd: LoadSummary): string {
   const ratios: readonly [number, number][] = [
     [polder.opsPerSecond / etcd.opsPerSecond, 11],
     [polder.p50Ms / etcd.p50Ms, 8],

@@ -26,7 +26,7 @@ export type RequestFactory<Operation extends string> = (operation: Operation, va
 export interface LoadOptions<Operation extends string> {
   readonly cluster: Cluster;
   /** Builds the requests of an operation. */
-  readonly requestsOf: RequestFactory<Operation>;
+  readonly createRequests: RequestFactory<Operation>;
   readonly keys: number;
   readonly valueBytes: number;
   /** Opens a connection to a member. Default: gRPC. */
@@ -37,16 +37,16 @@ export interface LoadOptions<Operation extends string> {
 
 export class Load<Operation extends string> {
   readonly cluster: Cluster;
-  readonly #requestsOf: RequestFactory<Operation>;
+  readonly #createRequests: RequestFactory<Operation>;
   readonly #keys: number;
   readonly #value: Uint8Array;
   readonly #connections: readonly Connection[];
-  #next = 0;
-  #slices = 0;
+  #nextKeyIndex = 0;
+  #sliceCount = 0;
 
   private constructor(options: LoadOptions<Operation>, connections: readonly Connection[]) {
     this.cluster = options.cluster;
-    this.#requestsOf = options.requestsOf;
+    this.#createRequests = options.createRequests;
     this.#keys = options.keys;
     this.#value = new Uint8Array(options.valueBytes).fill(0x61);
     this.#connections = connections;
@@ -66,13 +66,13 @@ export class Load<Operation extends string> {
 
   /** Writes every key once, so that reads find them. */
   async fill(write: Operation): Promise<void> {
-    const { path, at } = this.#requestsOf(write, this.#value);
+    const { path, buildRequest } = this.#createRequests(write, this.#value);
     let next = 0;
     const callers = Math.min(FILLING_CALLERS, Math.ceil(FILLING_BYTES / this.#value.length));
     await this.#runCallers(callers, (connection, finish) => {
       const step = (): void => {
         if (next >= this.#keys) return finish(null);
-        connection.call(path, at(next++), (bytes) => {
+        connection.call(path, buildRequest(next++), (bytes) => {
           if (bytes === null) finish(new Error(`${this.cluster.name} rejected a ${write}`));
           else step();
         });
@@ -83,7 +83,7 @@ export class Load<Operation extends string> {
 
   /** Measures one time slice. A failed request ends the benchmark, so that errors never count as throughput. */
   async run(operation: Operation, callers: number, durationMs: number): Promise<Slice> {
-    const { path, minResponseBytes, at } = this.#requestsOf(operation, this.#value);
+    const { path, minResponseBytes, buildRequest } = this.#createRequests(operation, this.#value);
     const latenciesMs = new Float64Array(LATENCIES_MAX);
     let count = 0;
     const serverBefore = this.cluster.cpuMs();
@@ -100,9 +100,9 @@ export class Load<Operation extends string> {
         latenciesMs[count++] = nowMs - sentMs;
         if (nowMs >= endMs) return finish(null);
         sentMs = nowMs;
-        connection.call(path, at(this.#next++ % this.#keys), onResponse);
+        connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keys), onResponse);
       };
-      connection.call(path, at(this.#next++ % this.#keys), onResponse);
+      connection.call(path, buildRequest(this.#nextKeyIndex++ % this.#keys), onResponse);
     });
     const seconds = (performance.now() - startMs) / 1_000;
     const { user, system } = process.cpuUsage(loaderBefore);
@@ -122,7 +122,7 @@ export class Load<Operation extends string> {
     callers: number,
     start: (connection: Connection, finish: (error: Error | null) => void) => void,
   ): Promise<void> {
-    const offset = this.#slices++;
+    const offset = this.#sliceCount++;
     return new Promise((resolve, reject) => {
       let runningCallers = callers;
       for (let caller = 0; caller < callers; caller++) {

@@ -24,8 +24,8 @@ export function drawPanels(panels: readonly Panel[], columns: number): string {
     return `<g transform="translate(${x} ${y})">${draw(panel)}</g>`;
   });
   const [width, height] = [WIDTH * columns, HEIGHT * Math.ceil(panels.length / columns)];
-  const open = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}"`;
-  return `${open} font-family="system-ui, sans-serif" font-size="11">\n${panelSvgs.join('\n')}\n</svg>\n`;
+  const openingTag = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}"`;
+  return `${openingTag} font-family="system-ui, sans-serif" font-size="11">\n${panelSvgs.join('\n')}\n</svg>\n`;
 }
 
 function draw({ title, xLabel, lines }: Panel): string {
@@ -40,26 +40,28 @@ function draw({ title, xLabel, lines }: Panel): string {
     text(LEFT, 14, title, 'font-weight="600"'),
     text(WIDTH - RIGHT, HEIGHT - 6, xLabel, 'text-anchor="end"'),
   ];
-  for (const share of [0, 0.5, 1]) {
-    const at = y(yMax * share);
+  for (const fraction of [0, 0.5, 1]) {
+    const gridY = y(yMax * fraction);
     parts.push(
-      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${round(at)}" y2="${round(at)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
-      text(LEFT - 6, at + 4, (yMax * share).toLocaleString('en'), 'text-anchor="end"'),
+      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${round(gridY)}" y2="${round(gridY)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
+      text(LEFT - 6, gridY + 4, (yMax * fraction).toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const value of xs) {
     parts.push(text(x(value), HEIGHT - BOTTOM + 14, value.toLocaleString('en'), 'text-anchor="middle"'));
   }
   for (const [i, line] of lines.entries()) {
-    const path = line.points.map((point, at) => `${at === 0 ? 'M' : 'L'}${round(x(point.x))} ${round(y(point.y))}`);
+    const path = line.points.map(
+      (point, index) => `${index === 0 ? 'M' : 'L'}${round(x(point.x))} ${round(y(point.y))}`,
+    );
     parts.push(`<path d="${path.join('')}" fill="none" stroke="${line.color}" stroke-width="1.8"/>`);
     for (const point of line.points) {
       parts.push(`<circle cx="${round(x(point.x))}" cy="${round(y(point.y))}" r="2.5" fill="${line.color}"/>`);
     }
-    const at = LEFT + i * 80;
+    const legendX = LEFT + i * 80;
     parts.push(
-      `<line x1="${at}" x2="${at + 14}" y1="25" y2="25" stroke="${line.color}" stroke-width="2.5"/>`,
-      text(at + 18, 29, line.name, 'font-size="10"'),
+      `<line x1="${legendX}" x2="${legendX + 14}" y1="25" y2="25" stroke="${line.color}" stroke-width="2.5"/>`,
+      text(legendX + 18, 29, line.name, 'font-size="10"'),
     );
   }
   return parts.join('\n');
@@ -68,7 +70,7 @@ function draw({ title, xLabel, lines }: Panel): string {
 /** Rounds up to 1, 2 or 5 times a power of ten. */
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
-  return power * ([1, 2, 5, 10].find((times) => times * power >= value) ?? 10);
+  return power * ([1, 2, 5, 10].find((factor) => factor * power >= value) ?? 10);
 }
 
 function text(x: number, y: number, content: string, attributes: string): string {

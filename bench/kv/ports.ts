@@ -6,13 +6,13 @@ export const HOST = '127.0.0.1';
  * The range lies below the ephemeral ports, so that no outgoing connection can take a port between the check and its
  * use.
  */
-const FIRST = 15_000;
-const COUNT = 15_000;
+const FIRST_PORT = 15_000;
+const PORT_COUNT = 15_000;
 
 /** Returns the first of `count` consecutive free ports. */
-export async function freePorts(count: number): Promise<number> {
+export async function findFreePorts(count: number): Promise<number> {
   for (;;) {
-    const first = FIRST + Math.floor(Math.random() * (COUNT - count));
+    const first = FIRST_PORT + Math.floor(Math.random() * (PORT_COUNT - count));
     const ports = Array.from({ length: count }, (_, i) => first + i);
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
   }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { measureSlice } from '../embedded.ts';
-import { startTrio } from '../embedded-trio.ts';
+import { startEmbeddedCluster } from '../embedded-trio.ts';
 import { selectNames } from '../options.ts';
 import { createPolderRequests, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
@@ -100,7 +100,7 @@ async function profileLoad(
   directory: string,
 ): Promise<string> {
   const cluster = await startProfiledCluster(directory);
-  const load = await Load.start({ cluster, requestsOf: createPolderRequests, keys: 10_000, valueBytes: 256 });
+  const load = await Load.start({ cluster, createRequests: createPolderRequests, keys: 10_000, valueBytes: 256 });
   await load.fill('put');
   await load.run(operation, callers, plan.warmUpMs);
   await recordMembers(cluster, directory, () => load.run(operation, callers, plan.measureMs));
@@ -144,14 +144,14 @@ async function waitForFiles(directory: string, suffix: string): Promise<void> {
 
 /** Profiles the process that holds both proposer and leader. */
 async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Promise<string> {
-  const trio = await startTrio('store');
+  const cluster = await startEmbeddedCluster('store');
   try {
-    await measureSlice(trio, EMBEDDED_CALLERS, warmUpMs);
+    await measureSlice(cluster, EMBEDDED_CALLERS, warmUpMs);
     const recording = await startRecording();
-    await measureSlice(trio, EMBEDDED_CALLERS, measureMs);
+    await measureSlice(cluster, EMBEDDED_CALLERS, measureMs);
     writeFileSync(join(directory, 'leader.cpuprofile'), await recording.stop());
   } finally {
-    await trio.stop();
+    await cluster.stop();
   }
   return `leader and proposer in one process, ${EMBEDDED_CALLERS} proposals in flight`;
 }

@@ -8,7 +8,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { type ComparedStore, installedStores } from './cluster.ts';
@@ -23,19 +23,19 @@ const MEMBERS = [1, 2, 3];
 const PARTITION_SECONDS = [2, 9];
 const ROUNDS = 10;
 const QUICK_ROUNDS = 2;
-const ATTEMPT_MS = 1_000;
+const ATTEMPT_TIMEOUT_MS = 1_000;
 const RETRY_MS = 20;
-const OUTAGE_MS = 30_000;
+const MAX_OUTAGE_MS = 30_000;
 
-export interface Reconnect {
+export interface ReconnectReport {
   readonly store: ComparedStore;
   /** Duration of the partition in seconds. */
   readonly cutS: number;
   readonly outagesMs: readonly number[];
 }
 
-export async function benchReconnect(progress: (line: string) => void, quick: boolean): Promise<Reconnect[]> {
-  const reports: Reconnect[] = [];
+export async function benchReconnect(progress: (line: string) => void, quick: boolean): Promise<ReconnectReport[]> {
+  const reports: ReconnectReport[] = [];
   for (const store of installedStores()) {
     progress(`cutting members of ${store} off for ${PARTITION_SECONDS.join(' and ')} s`);
     reports.push(...(await runInNamespace(store, quick ? QUICK_ROUNDS : ROUNDS)));
@@ -44,21 +44,21 @@ export async function benchReconnect(progress: (line: string) => void, quick: bo
 }
 
 /** Runs this file as a child process in an isolated network namespace. */
-async function runInNamespace(store: ComparedStore, rounds: number): Promise<Reconnect[]> {
-  const self = [process.execPath, fileURLToPath(import.meta.url), store, String(rounds)];
-  const child = spawn(...tiedToParent('unshare', ['--net', '--mount', ...self]), {
+async function runInNamespace(store: ComparedStore, rounds: number): Promise<ReconnectReport[]> {
+  const selfCommand = [process.execPath, fileURLToPath(import.meta.url), store, String(rounds)];
+  const child = spawn(...withParentDeathSignal('unshare', ['--net', '--mount', ...selfCommand]), {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  const started = { stop: async () => started.kill(), kill: () => void child.kill('SIGKILL') };
-  track(started);
+  const handle = { stop: async () => handle.kill(), kill: () => void child.kill('SIGKILL') };
+  track(handle);
   let output = '';
   child.stdout.on('data', (chunk: Buffer) => {
     output += chunk.toString();
   });
   const code = await new Promise((resolve) => child.once('close', resolve));
-  untrack(started);
+  untrack(handle);
   if (code !== 0) throw new Error('per-member network namespaces require Linux, root and iproute2');
-  return JSON.parse(output) as Reconnect[];
+  return JSON.parse(output) as ReconnectReport[];
 }
 
 function ip(...args: readonly string[]): void {
@@ -85,15 +85,15 @@ function connectMembers(): void {
     ip('addr', 'add', `10.8.${id}.1/24`, 'dev', `client${id}`);
     ip('link', 'set', `client${id}`, 'up');
     ip('link', 'set', `peer${id}`, 'up');
-    plug(id);
+    attachToBridge(id);
   }
 }
 
-function plug(id: number): void {
+function attachToBridge(id: number): void {
   ip('link', 'set', `peer${id}`, 'master', 'switch');
 }
 
-function unplug(id: number): void {
+function detachFromBridge(id: number): void {
   ip('link', 'set', `peer${id}`, 'nomaster');
 }
 
@@ -122,7 +122,11 @@ function buildCommand(store: ComparedStore, id: number, root: string): string[] 
 }
 
 async function put(id: number): Promise<boolean> {
-  const request = { method: 'POST', body: '{"key":"aw==","value":"dg=="}', signal: AbortSignal.timeout(ATTEMPT_MS) };
+  const request = {
+    method: 'POST',
+    body: '{"key":"aw==","value":"dg=="}',
+    signal: AbortSignal.timeout(ATTEMPT_TIMEOUT_MS),
+  };
   try {
     const response = await fetch(`http://10.8.${id}.2:2379/v3/kv/put`, request);
     await response.text();
@@ -142,39 +146,40 @@ async function putUntilAcknowledged(id: number): Promise<void> {
  */
 async function measureOutageMs(id: number): Promise<number> {
   const startMs = performance.now();
-  let doneMs = 0;
+  let outageMs = 0;
   const attempts: Promise<void>[] = [];
-  while (doneMs === 0) {
-    if (performance.now() - startMs > OUTAGE_MS) throw new Error(`member ${id} acknowledged no put after the partition`);
-    const attempt = put(id).then((isDone) => {
-      if (isDone && doneMs === 0) doneMs = performance.now() - startMs;
+  while (outageMs === 0) {
+    if (performance.now() - startMs > MAX_OUTAGE_MS)
+      throw new Error(`member ${id} acknowledged no put after the partition`);
+    const attempt = put(id).then((isAcknowledged) => {
+      if (isAcknowledged && outageMs === 0) outageMs = performance.now() - startMs;
     });
     attempts.push(attempt);
     await sleep(RETRY_MS);
   }
   await Promise.all(attempts);
-  return doneMs;
+  return outageMs;
 }
 
 async function main(store: ComparedStore, rounds: number): Promise<void> {
   const root = temporaryDirectory();
   connectMembers();
   const children = MEMBERS.map((id) => {
-    const [command, args] = tiedToParent('ip', ['netns', 'exec', `m${id}`, ...buildCommand(store, id, root)]);
+    const [command, args] = withParentDeathSignal('ip', ['netns', 'exec', `m${id}`, ...buildCommand(store, id, root)]);
     return spawn(command, args, { stdio: 'ignore' });
   });
   try {
     await Promise.all(MEMBERS.map(putUntilAcknowledged));
-    const reports: Reconnect[] = [];
+    const reports: ReconnectReport[] = [];
     for (const cutS of PARTITION_SECONDS) {
       const outagesMs: number[] = [];
       for (let round = 0; round < rounds; round++) {
         // Rotates over the members, because any of them may lead.
         const id = MEMBERS[round % MEMBERS.length] as number;
-        unplug(id);
+        detachFromBridge(id);
         // Varies the duration by a fraction of a second, because both stores act at fixed intervals.
         await sleep(cutS * 1_000 + (round / rounds) * 1_000);
-        plug(id);
+        attachToBridge(id);
         outagesMs.push(await measureOutageMs(id));
         await Promise.all(MEMBERS.map(putUntilAcknowledged));
       }
@@ -186,7 +191,7 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
   }
 }
 
-export function formatReconnect(reports: readonly Reconnect[]): string {
+export function formatReconnect(reports: readonly ReconnectReport[]): string {
   const lines = reports.map(({ store, cutS, outagesMs }) => {
     const figures = [median(outagesMs), Math.min(...outagesMs), Math.max(...outagesMs)];
     return [store.padEnd(6), `${cutS} s`.padStart(5), ...figures.map((ms) => ms.toFixed(0).padStart(8))].join('  ');
@@ -195,7 +200,7 @@ export function formatReconnect(reports: readonly Reconnect[]): string {
   return [title, 'store   fault    median       min       max', ...lines].join('\n');
 }
 
-export function formatReconnectTable(reports: readonly Reconnect[]): string {
+export function formatReconnectTable(reports: readonly ReconnectReport[]): string {
   return formatTimesTable(
     reports.map(({ store, cutS, outagesMs }) => [`${store === 'polder' ? 'Polder' : store}, ${cutS} s`, outagesMs]),
   );

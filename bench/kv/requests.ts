@@ -6,11 +6,14 @@ export type Operation = 'put' | 'read' | 'serializable';
 
 const KEY = placeholderKey('bench/');
 
-export function requestsOf(operation: Operation, value: Uint8Array): Requests {
-  const at = createTemplate(Buffer.concat([bytesField(1, Buffer.from(KEY)), encodeOtherFields(operation, value)]), KEY);
+export function createKvRequests(operation: Operation, value: Uint8Array): Requests {
+  const buildRequest = createTemplate(
+    Buffer.concat([bytesField(1, Buffer.from(KEY)), encodeOtherFields(operation, value)]),
+    KEY,
+  );
   return operation === 'put'
-    ? { path: '/etcdserverpb.KV/Put', minResponseBytes: 1, at }
-    : { path: '/etcdserverpb.KV/Range', minResponseBytes: value.length, at };
+    ? { path: '/etcdserverpb.KV/Put', minResponseBytes: 1, buildRequest }
+    : { path: '/etcdserverpb.KV/Range', minResponseBytes: value.length, buildRequest };
 }
 
 function encodeOtherFields(operation: Operation, value: Uint8Array): Uint8Array {

@@ -1,6 +1,6 @@
 /** Tracks what a benchmark has started, so that no process outlives it. */
 
-interface Running {
+interface Stoppable {
   /** Shuts down gracefully. */
   stop(): Promise<void>;
   /**
@@ -10,14 +10,14 @@ interface Running {
   kill?(): void;
 }
 
-const running = new Set<Running>();
+const running = new Set<Stoppable>();
 
-export function track(started: Running): void {
-  running.add(started);
+export function track(resource: Stoppable): void {
+  running.add(resource);
 }
 
-export function untrack(ended: Running): void {
-  running.delete(ended);
+export function untrack(resource: Stoppable): void {
+  running.delete(resource);
 }
 
 export async function stopAll(): Promise<void> {

@@ -6,7 +6,7 @@ export interface Requests {
   /** Minimum size of a valid response. For a read, a smaller response means that the key was not found. */
   readonly minResponseBytes: number;
   /** Returns the request for a key number. The buffer is reused, so send or copy it before the next call. */
-  readonly at: (number: number) => Uint8Array;
+  readonly buildRequest: (number: number) => Uint8Array;
 }
 
 const KEY_DIGITS = 10;
@@ -17,12 +17,12 @@ export function placeholderKey(prefix: string): string {
 }
 
 /** Returns a function that writes a number over the digits of `key` in `message`. */
-export function createTemplate(message: Buffer, key: string): Requests['at'] {
-  const digits = message.indexOf(key) + key.length - KEY_DIGITS;
+export function createTemplate(message: Buffer, key: string): Requests['buildRequest'] {
+  const digitsOffset = message.indexOf(key) + key.length - KEY_DIGITS;
   return (number) => {
     let remaining = number;
-    for (let at = digits + KEY_DIGITS - 1; at >= digits; at--) {
-      message[at] = 0x30 + (remaining % 10);
+    for (let offset = digitsOffset + KEY_DIGITS - 1; offset >= digitsOffset; offset--) {
+      message[offset] = 0x30 + (remaining % 10);
       remaining = Math.floor(remaining / 10);
     }
     return message;

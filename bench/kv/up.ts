@@ -5,25 +5,25 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { Cluster, installedStores, put, type StoreName } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
-import { freePorts, HOST } from './ports.ts';
+import { findFreePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = 3;
 const ROUNDS = 10;
 const QUICK_ROUNDS = 3;
-const ATTEMPT_MS = 1_000;
+const ATTEMPT_TIMEOUT_MS = 1_000;
 const RETRY_MS = 10;
-const START_MS = 30_000;
-const STOP_MS = 10_000;
+const START_TIMEOUT_MS = 30_000;
+const STOP_TIMEOUT_MS = 10_000;
 /** Lets the previous cluster's writes reach the disk before the next start. */
 const SETTLE_MS = 500;
 
-export interface Up {
+export interface StartupReport {
   readonly store: StoreName;
   /** Times in round order. The first round may be slower, because the code is not yet in the page cache. */
   readonly firstWritesMs: readonly number[];
@@ -32,7 +32,7 @@ export interface Up {
 type Endpoint = Parameters<typeof put>[0];
 
 /** Measures the stores in alternating rounds. */
-export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<Up[]> {
+export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<StartupReport[]> {
   const stores = installedStores();
   const firstWritesMs = stores.map((): number[] => []);
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
@@ -48,38 +48,38 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
 
 /** Measures `polder up`, which starts and supervises the members. */
 export async function measurePolderStart(nodeFlags: readonly string[] = []): Promise<number> {
-  const basePort = await freePorts(2 * MEMBERS);
+  const basePort = await findFreePorts(2 * MEMBERS);
   const root = temporaryDirectory();
   const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: basePort + 2 * i }));
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(basePort)];
-  const [command, args] = tiedToParent(process.execPath, [POLDER, 'up', ...flags]);
+  const [command, args] = withParentDeathSignal(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
   // `polder up` saves the most recent cluster in the state directory. Redirect it, so that the user's state is not
   // overwritten.
   const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
   const child = spawn(command, args, { stdio: 'ignore', env });
-  const ended = new Promise<void>((resolve) => {
+  const exited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());
     child.once('error', () => resolve());
   });
-  const started = {
+  const handle = {
     stop: async (): Promise<void> => {
       child.kill('SIGTERM');
-      await Promise.race([ended, sleep(STOP_MS, undefined, { ref: false })]);
-      started.kill();
+      await Promise.race([exited, sleep(STOP_TIMEOUT_MS, undefined, { ref: false })]);
+      handle.kill();
     },
     /** The members exit together with their supervisor. */
     kill: (): void => {
       child.kill('SIGKILL');
-      untrack(started);
+      untrack(handle);
     },
   };
-  track(started);
+  track(handle);
   try {
     await waitForFirstWrite(endpoints);
     return performance.now() - startMs;
   } finally {
-    await started.stop();
+    await handle.stop();
   }
 }
 
@@ -96,19 +96,19 @@ async function measureEtcdStart(): Promise<number> {
 
 /** Resolves on the first acknowledgement from any member, because a client can use any of them. */
 async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> {
-  const endMs = performance.now() + START_MS;
+  const endMs = performance.now() + START_TIMEOUT_MS;
   let isWritten = false;
   const attempts = endpoints.map(async (endpoint) => {
     while (!isWritten && performance.now() < endMs) {
-      if (await put(endpoint, ATTEMPT_MS)) isWritten = true;
+      if (await put(endpoint, ATTEMPT_TIMEOUT_MS)) isWritten = true;
       else await sleep(RETRY_MS);
     }
   });
   await Promise.race(attempts);
-  if (!isWritten) throw new Error(`no write was acknowledged within ${START_MS / 1_000} s of the start`);
+  if (!isWritten) throw new Error(`no write was acknowledged within ${START_TIMEOUT_MS / 1_000} s of the start`);
 }
 
-export function formatUp(reports: readonly Up[]): string {
+export function formatUp(reports: readonly StartupReport[]): string {
   const lines = [
     `time from starting ${MEMBERS} members on an empty directory to the first acknowledged write, ms`,
     'store    median       min       max  rounds',
@@ -122,6 +122,6 @@ export function formatUp(reports: readonly Up[]): string {
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
-export function formatUpTable(reports: readonly Up[]): string {
+export function formatUpTable(reports: readonly StartupReport[]): string {
   return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs]));
 }

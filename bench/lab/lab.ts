@@ -28,7 +28,7 @@ const EVENTS = 100_000;
 const RUNS_PER_HOUR = 12;
 const RUN_US = 12_000_000;
 /** The writes and faults that a simulated visitor injects in each run. */
-const CHANGES = [
+const VISITOR_ACTIONS = [
   '1000000:write1.1',
   '2000000:stop1',
   '3000000:write2.2',
@@ -77,11 +77,11 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
     progress('simulating hours of use');
     const hourBytes = await measureMemory(lab, quick ? 2 : 4);
     const growth = ((hourBytes.at(-1) ?? 0) / (hourBytes[0] ?? 1) - 1) * 100;
-    const picture = 'picture of 100 replicas, 1,000 messages in flight';
+    const frameLabel = 'picture of 100 replicas, 1,000 messages in flight';
     const figures: LabFigure[] = [
       { what: 'first event drawn after opening the page', value: p95(openMs), unit: 'ms', target: 1_000 },
       { what: 'page and Raft engine, compressed', value: bytes / 1_000, unit: 'kB', target: 160 },
-      { what: picture, value: p95(connectedMs), unit: 'ms', target: 8 },
+      { what: frameLabel, value: p95(connectedMs), unit: 'ms', target: 8 },
       { what: 'the same, with the network cut into halves', value: p95(partitionedMs), unit: 'ms', target: 8 },
       { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: p95(jumpMs), unit: 'ms', target: 50 },
       { what: 'memory growth after the first hour of use', value: growth, unit: '%', target: 10 },
@@ -109,7 +109,7 @@ async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openM
   return { openMs, bytes };
 }
 
-interface PictureOptions {
+interface FrameOptions {
   readonly members: number;
   /** Number of messages in flight. */
   readonly flights: number;
@@ -122,7 +122,7 @@ interface PictureOptions {
  * Measures frame times. The simulator does not support this many members, so picture.tsx renders them without the
  * engine.
  */
-async function measureFrames(lab: ServedLab, options: PictureOptions): Promise<number[]> {
+async function measureFrames(lab: ServedLab, options: FrameOptions): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   await page.keyboard.press('Space');
@@ -152,12 +152,12 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: nu
   await lab.open(page, `#cluster?raft=5&seed=63&at=${LONG_RUN_US}`);
   const events = await waitForValue(page, 'events');
   if (events < EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
-  const strip = await page.locator('.strip svg').boundingBox();
+  const timeline = await page.locator('.strip svg').boundingBox();
   const end = Number(await page.locator('.now-knob').getAttribute('cx'));
-  if (strip === null || !(end > 0)) throw new Error('The page has no timeline.');
+  if (timeline === null || !(end > 0)) throw new Error('The page has no timeline.');
   for (let jump = 1; jump <= count; jump++) {
-    const share = (jump * 0.618) % 1;
-    await page.mouse.click(strip.x + share * end, strip.y + strip.height / 2);
+    const fraction = (jump * 0.618) % 1;
+    await page.mouse.click(timeline.x + fraction * end, timeline.y + timeline.height / 2);
     await page.waitForFunction(`jumps.length === ${jump}`);
   }
   const jumpMs = await page.evaluate<number[]>('jumps');
@@ -170,14 +170,14 @@ async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: nu
  * Returns the memory after each simulated hour, in which a visitor opens and plays a series of runs with injected
  * faults.
  */
-async function measureMemory(lab: ServedLab, count: number): Promise<number[]> {
+async function measureMemory(lab: ServedLab, hours: number): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   const bytes: number[] = [];
-  for (let run = 1; run <= count * RUNS_PER_HOUR; run++) {
+  for (let run = 1; run <= hours * RUNS_PER_HOUR; run++) {
     // Each run ends at a different time, so that the page's clock identifies the run on screen.
     const atUs = RUN_US + run * 1_000;
-    await page.evaluate(`location.hash = '#cluster?raft=5&seed=${run}&do=${CHANGES}&at=${atUs}'`);
+    await page.evaluate(`location.hash = '#cluster?raft=5&seed=${run}&do=${VISITOR_ACTIONS}&at=${atUs}'`);
     await page
       .locator('.clock')
       .getByText(`${(atUs / 1e6).toFixed(3)} s`)

@@ -9,7 +9,7 @@ import { playbackSpeedAt } from '../../packages/lab/src/run/pace.ts';
 import { type Flight, type MemberState, Recording } from '../../packages/lab/src/run/recording.ts';
 import { sceneAt } from '../../packages/lab/src/run/scene.ts';
 
-export interface PictureOptions {
+export interface FrameOptions {
   readonly members: number;
   /** Number of messages in flight. */
   readonly flights: number;
@@ -22,11 +22,11 @@ const FLIGHT_US = 13_000;
 const HEARTBEAT_US = 40_000;
 const ELECTION_TIMEOUT_US = 240_000;
 /** Frames that are not measured, while the browser compiles the code. */
-const WARM_UP = 60;
+const WARM_UP_FRAMES = 60;
 const FRAME_S = 1 / 60;
 
 /** Returns each frame's time in milliseconds: scene computation, rendering and layout. */
-async function timesOf({ members, flights, frames, isCut }: PictureOptions): Promise<number[]> {
+async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
   if (stage === null) throw new Error('The page has no .stage element.');
   const box = document.createElement('div');
@@ -35,15 +35,15 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
   const recording = buildRecording(members, flights, isCut);
   const times: number[] = [];
   let atUs = FLIGHT_US;
-  for (let frame = 0; frame < WARM_UP + frames; frame++) {
+  for (let frame = 0; frame < WARM_UP_FRAMES + frames; frame++) {
     await new Promise(requestAnimationFrame);
     const startMs = performance.now();
-    const pace = playbackSpeedAt(recording, atUs);
-    const scene = sceneAt(recording, atUs, pace);
+    const playbackSpeed = playbackSpeedAt(recording, atUs);
+    const scene = sceneAt(recording, atUs, playbackSpeed);
     render(<Ring scene={scene} />, box);
     box.getBoundingClientRect();
-    if (frame >= WARM_UP) times.push(performance.now() - startMs);
-    atUs += pace * FRAME_S;
+    if (frame >= WARM_UP_FRAMES) times.push(performance.now() - startMs);
+    atUs += playbackSpeed * FRAME_S;
     if (scene.flights.length < flights * 0.95) throw new Error(`Only ${scene.flights.length} messages are in flight.`);
   }
   const drawnCount = box.querySelectorAll('.replica').length;

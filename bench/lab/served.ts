@@ -11,7 +11,7 @@ import { track, untrack } from '../kv/running.ts';
 const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const VIEWPORT = { width: 1440, height: 900 };
 /** Timeout for a page that hangs. It is generous, because the machine may be busy. */
-const WAIT_MS = 300_000;
+const PAGE_TIMEOUT_MS = 300_000;
 
 export class ServedLab {
   readonly url: string;
@@ -53,7 +53,7 @@ export class ServedLab {
    */
   async newPage(): Promise<Page> {
     const page = await this.#browser.newPage({ viewport: VIEWPORT, bypassCSP: true });
-    page.setDefaultTimeout(WAIT_MS);
+    page.setDefaultTimeout(PAGE_TIMEOUT_MS);
     return page;
   }
 

@@ -56,8 +56,8 @@ export async function fetchPrice(url: string, symbol: string, signal?: AbortSign
 }
 
 /** The outcome of a call, as the caller sees it. */
-export type Label = 'ok' | 'fallback' | 'timed out' | 'refused' | 'failed';
+export type CallOutcome = 'ok' | 'fallback' | 'timed out' | 'refused' | 'failed';
 
 export interface PriceClient {
-  price(symbol: string): Promise<Label>;
+  price(symbol: string): Promise<CallOutcome>;
 }

@@ -4,10 +4,10 @@
  * docs/MIGRATING.md allows.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Label, type PriceClient, type ServiceMode, startPriceService } from './prices.ts';
+import { type CallOutcome, type PriceClient, type ServiceMode, startPriceService } from './prices.ts';
 
 interface ScenarioResult {
-  readonly labels: readonly Label[][];
+  readonly outcomes: readonly CallOutcome[][];
   readonly requests: number;
 }
 
@@ -23,17 +23,17 @@ const PHASES: readonly (readonly [ServiceMode, number])[] = [
 async function runScenario(createClient: (url: string) => PriceClient): Promise<ScenarioResult> {
   const service = await startPriceService();
   const client = createClient(service.url);
-  const labels: Label[][] = [];
+  const outcomes: CallOutcome[][] = [];
   for (const [mode, calls] of PHASES) {
     // Wait long enough for an open breaker to become half-open.
     await sleep(400);
     service.set(mode);
-    const phaseLabels: Label[] = [];
-    for (let call = 0; call < calls; call++) phaseLabels.push(await client.price('ACME'));
-    labels.push(phaseLabels);
+    const phaseOutcomes: CallOutcome[] = [];
+    for (let call = 0; call < calls; call++) phaseOutcomes.push(await client.price('ACME'));
+    outcomes.push(phaseOutcomes);
   }
   service.stop();
-  return { labels, requests: service.requests };
+  return { outcomes, requests: service.requests };
 }
 
 let hasMismatch = false;
@@ -41,14 +41,14 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
   const { before, after } = (await import(`./${name}.ts`)) as Record<'before' | 'after', (url: string) => PriceClient>;
   const results = { before: await runScenario(before), after: await runScenario(after) };
   console.log(`\n${name}`);
-  for (const [when, { labels, requests }] of Object.entries(results)) {
+  for (const [variant, { outcomes, requests }] of Object.entries(results)) {
     console.log(
-      `  ${when.padEnd(6)} ${labels.map((phaseLabels) => summarize(phaseLabels)).join(' | ')} (${requests} requests)`,
+      `  ${variant.padEnd(6)} ${outcomes.map((phaseOutcomes) => summarize(phaseOutcomes)).join(' | ')} (${requests} requests)`,
     );
   }
   // The breakers may open one call apart. But the same calls must succeed.
   const successPattern = (result: ScenarioResult): string =>
-    JSON.stringify(result.labels.map((phaseLabels) => phaseLabels.map((label) => label === 'ok')));
+    JSON.stringify(result.outcomes.map((phaseOutcomes) => phaseOutcomes.map((outcome) => outcome === 'ok')));
   if (
     successPattern(results.before) !== successPattern(results.after) ||
     results.after.requests > results.before.requests
@@ -59,8 +59,8 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
 }
 process.exitCode = hasMismatch ? 1 : 0;
 
-function summarize(phaseLabels: readonly Label[]): string {
-  const counts = new Map<Label, number>();
-  for (const label of phaseLabels) counts.set(label, (counts.get(label) ?? 0) + 1);
-  return [...counts].map(([label, count]) => `${count} ${label}`).join(', ');
+function summarize(phaseOutcomes: readonly CallOutcome[]): string {
+  const counts = new Map<CallOutcome, number>();
+  for (const outcome of phaseOutcomes) counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
+  return [...counts].map(([outcome, count]) => `${count} ${outcome}`).join(', ');
 }

@@ -5,11 +5,11 @@ import { type Calibration, estimateDiskMs, quantile } from './calibration.ts';
 const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** Samples in milliseconds. */
-export interface Measured {
+export interface Measurements {
   /** Latencies of strong requests, by `read` or `write` and member. */
   readonly strong: Map<string, number[]>;
   /** Times from the acknowledgement of a write until it was visible, by writer and reader. */
-  readonly sightings: Map<string, number[]>;
+  readonly visibilityDelays: Map<string, number[]>;
 }
 
 interface Row {
@@ -19,7 +19,7 @@ interface Row {
   readonly measured: readonly number[];
 }
 
-interface Sighting {
+interface VisibilityDelay {
   readonly writer: string;
   readonly reader: string;
   /** The time after the acknowledgement at which half of the writes were visible. */
@@ -34,7 +34,7 @@ export interface AgreementReport {
   readonly diskMs: readonly [number, number];
   readonly rows: readonly Row[];
   /** The visibility delay for each pair of writer and reader. */
-  readonly sightings: readonly Sighting[];
+  readonly sightings: readonly VisibilityDelay[];
   /** The largest relative error of any row, for the median and for the 90th percentile. */
   readonly medianError: number;
   readonly p90Error: number;
@@ -46,10 +46,12 @@ export interface AgreementReport {
   readonly sightingError: number;
 }
 
-export function compare(calibration: Calibration, measurements: Measured, plan: PlanReport): AgreementReport {
+export function compare(calibration: Calibration, measurements: Measurements, plan: PlanReport): AgreementReport {
   const clientMs = quantile(calibration.client, 0.5);
   const rows = [...measurements.strong].map(([name, samples]) => buildRow(plan, name, samples));
-  const sightings = [...measurements.sightings].map(([name, samples]) => buildSighting(plan, name, samples));
+  const sightings = [...measurements.visibilityDelays].map(([name, samples]) =>
+    buildVisibilityDelay(plan, name, samples),
+  );
   const maxError = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
   return {
     links: [...calibration.links].map(([between, samples]) => ({
@@ -62,7 +64,7 @@ export function compare(calibration: Calibration, measurements: Measured, plan: 
     sightings,
     medianError: maxError(0),
     p90Error: maxError(1),
-    sightingsWithin: sightings.filter((sighting) => distanceFromInterval(sighting) === 0).length,
+    sightingsWithin: sightings.filter((delay) => distanceFromInterval(delay) === 0).length,
     sightingError: Math.max(...sightings.map(distanceFromInterval)),
   };
 }
@@ -79,7 +81,11 @@ function buildRow({ requests }: PlanReport, name: string, samples: readonly numb
   };
 }
 
-function buildSighting({ visibility, probedUs }: PlanReport, name: string, samples: readonly number[]): Sighting {
+function buildVisibilityDelay(
+  { visibility, probedUs }: PlanReport,
+  name: string,
+  samples: readonly number[],
+): VisibilityDelay {
   const [writer = '', reader = ''] = name.split(' ');
   const planned = visibility.find(
     (each) =>
@@ -90,7 +96,7 @@ function buildSighting({ visibility, probedUs }: PlanReport, name: string, sampl
   return { writer, reader, measuredMs: quantile(samples, 0.5), plannedMs: [step > 0 ? atMs(step - 1) : 0, atMs(step)] };
 }
 
-function distanceFromInterval({ measuredMs, plannedMs: [from, to] }: Sighting): number {
+function distanceFromInterval({ measuredMs, plannedMs: [from, to] }: VisibilityDelay): number {
   return Math.max(0, from - measuredMs, measuredMs - to) / measuredMs;
 }
 

@@ -8,7 +8,7 @@ import { setLinks } from '@polder/test-support/links';
 import { startBreakablePolder } from '@polder/test-support/polder-process';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
-import { type AgreementReport, compare, type Measured } from './agreement-report.ts';
+import { type AgreementReport, compare, type Measurements } from './agreement-report.ts';
 import { buildPlan } from './build-plan.ts';
 import { type Calibration, linkName } from './calibration.ts';
 import { callRegisters } from './registers-client.ts';
@@ -35,7 +35,7 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
   const cluster = await startBreakablePolder();
   const { members } = cluster;
   const calibration: Calibration = { links: new Map(), client: [], weakWrites: [], eventualWrites: [] };
-  const measurements: Measured = { strong: new Map(), sightings: new Map() };
+  const measurements: Measurements = { strong: new Map(), visibilityDelays: new Map() };
   try {
     for (const member of members) await waitUntilJoined(member);
     for (const [from, peer, delayMs] of DELAYS) await setLinks(findMember(members, from), 'delay', { peer, delayMs });
@@ -93,7 +93,7 @@ function configuredDelayMs(from: string, to: string): number {
   return DELAYS.find(([a, b]) => a === from && b === to)?.[2] ?? 0;
 }
 
-async function measure(members: Members, measurements: Measured, sizes: Sizes): Promise<void> {
+async function measure(members: Members, measurements: Measurements, sizes: Sizes): Promise<void> {
   for (const member of members) {
     for (const operation of ['read', 'write'] as const) {
       await sampleLatencies(
@@ -109,7 +109,7 @@ async function measure(members: Members, measurements: Measured, sizes: Sizes): 
     for (const reader of members) {
       if (reader === writer) continue;
       for (let i = 0; i < sizes.sightings; i++) {
-        getOrCreateList(measurements.sightings, `${writer.name} ${reader.name}`).push(
+        getOrCreateList(measurements.visibilityDelays, `${writer.name} ${reader.name}`).push(
           await measureVisibilityMs(writer, reader),
         );
       }
@@ -136,11 +136,11 @@ async function sampleLatencies(
   }
 }
 
-let sightings = 0;
+let probeCount = 0;
 
 /** Returns how long after its acknowledgement by one member a write is visible at another. */
 async function measureVisibilityMs(writer: ProcessMember, reader: ProcessMember): Promise<number> {
-  const [key, value] = [`sighting ${writer.name} ${reader.name}`, String(++sightings)];
+  const [key, value] = [`sighting ${writer.name} ${reader.name}`, String(++probeCount)];
   await callRegisters(writer, 'write', { key, value, level: 'eventual' });
   const acknowledgedMs = performance.now();
   for (;;) {

@@ -7,14 +7,14 @@ import {
   describeMachine,
   formatNotes,
   type KvReport,
+  type LoadSummary,
   type Measure,
-  type Measured,
   measureAlternating,
   summarize,
   warmUpByCount,
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
-import { requestsOf } from '../kv/requests.ts';
+import { createKvRequests } from '../kv/requests.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
@@ -28,7 +28,7 @@ const WARM_UP_CALLERS = 64;
 export interface RegisterRow {
   readonly operation: RegisterOperation | 'KV put' | 'etcd put';
   readonly callers: number;
-  readonly measured: Measured;
+  readonly measured: LoadSummary;
   /** Quorum round trips per strong read; null for other operations. */
   readonly roundsPerRead: number | null;
 }
@@ -78,12 +78,19 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
 }
 
 async function start(): Promise<Loads> {
-  const shape = { keys: KEYS, valueBytes: VALUE_BYTES };
+  const dataset = { keys: KEYS, valueBytes: VALUE_BYTES };
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
-  const polder = await Load.start<RegisterOperation | 'put'>({ ...shape, cluster, requestsOf: createPolderRequests });
+  const polder = await Load.start<RegisterOperation | 'put'>({
+    ...dataset,
+    cluster,
+    createRequests: createPolderRequests,
+  });
   if (!installedStores().includes('etcd')) return { polder, etcd: null };
-  const peer = await Cluster.start({ name: 'etcd', members: MEMBERS });
-  return { polder, etcd: await Load.start<'put'>({ ...shape, cluster: peer, requestsOf }) };
+  const etcdCluster = await Cluster.start({ name: 'etcd', members: MEMBERS });
+  return {
+    polder,
+    etcd: await Load.start<'put'>({ ...dataset, cluster: etcdCluster, createRequests: createKvRequests }),
+  };
 }
 
 function createSubjects({ polder, etcd }: Loads): Subject[] {
@@ -183,8 +190,8 @@ export function formatRegistersTable({ rows, load }: RegistersReport): string {
 }
 
 function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow, kv?: number, etcd?: number): string {
-  const formatRatio = (peer: number | undefined): string =>
-    peer === undefined ? '' : `x${(measured.opsPerSecond / peer).toFixed(2)}`;
+  const formatRatio = (baselineRate: number | undefined): string =>
+    baselineRate === undefined ? '' : `x${(measured.opsPerSecond / baselineRate).toFixed(2)}`;
   return [
     operation.padEnd(14),
     String(callers).padStart(7),

@@ -1,6 +1,6 @@
 /** Encodes requests for the registers' gRPC service. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
-import { type Operation, requestsOf } from '../kv/requests.ts';
+import { createKvRequests, type Operation } from '../kv/requests.ts';
 import { createTemplate, placeholderKey, type Requests } from '../kv/template.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
@@ -24,18 +24,18 @@ function createRegisterRequests(operation: RegisterOperation, value: Uint8Array)
   switch (kind) {
     case 'write': {
       const message = Buffer.concat([keyField, bytesField(2, value), bytesField(3, levelField)]);
-      return { path: `${SERVICE}/Write`, minResponseBytes: 1, at: createTemplate(message, key) };
+      return { path: `${SERVICE}/Write`, minResponseBytes: 1, buildRequest: createTemplate(message, key) };
     }
     case 'read': {
       const message = Buffer.concat([keyField, bytesField(2, levelField)]);
-      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, at: createTemplate(message, key) };
+      return { path: `${SERVICE}/Read`, minResponseBytes: value.length, buildRequest: createTemplate(message, key) };
     }
   }
 }
 
 /** Returns the requests for a register operation or a key-value operation. Both use the same connections. */
 export function createPolderRequests(operation: RegisterOperation | Operation, value: Uint8Array): Requests {
-  return isRegisterOperation(operation) ? createRegisterRequests(operation, value) : requestsOf(operation, value);
+  return isRegisterOperation(operation) ? createRegisterRequests(operation, value) : createKvRequests(operation, value);
 }
 
 function isRegisterOperation(operation: RegisterOperation | Operation): operation is RegisterOperation {

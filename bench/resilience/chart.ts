@@ -51,29 +51,30 @@ function drawPanel(chart: Chart): string {
     `<rect x="${formatCoordinate(x(from))}" y="${TOP}" width="${formatCoordinate(x(to) - x(from))}" height="${height}" fill="${GREY}" opacity="0.18"/>`,
     drawText(x((from + to) / 2), TOP + 10, label, 'text-anchor="middle" font-size="9"'),
   );
-  for (const share of [0, 0.5, 1]) {
-    const value = chart.maxY * share;
+  for (const fraction of [0, 0.5, 1]) {
+    const value = chart.maxY * fraction;
     parts.push(
       `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${formatCoordinate(y(value))}" y2="${formatCoordinate(y(value))}" stroke="${GREY}" stroke-opacity="0.35"/>`,
       drawText(LEFT - 5, y(value) + 4, value.toLocaleString('en'), 'text-anchor="end"'),
     );
   }
-  for (const share of [0, 0.25, 0.5, 0.75, 1]) {
+  for (const fraction of [0, 0.25, 0.5, 0.75, 1]) {
     parts.push(
-      drawText(x(chart.maxX * share), HEIGHT - BOTTOM + 14, String(chart.maxX * share), 'text-anchor="middle"'),
+      drawText(x(chart.maxX * fraction), HEIGHT - BOTTOM + 14, String(chart.maxX * fraction), 'text-anchor="middle"'),
     );
   }
   parts.push(drawText(WIDTH - RIGHT, HEIGHT - 6, chart.xLabel, 'text-anchor="end" font-size="10"'));
   parts.push(drawText(LEFT, HEIGHT - 6, chart.yLabel, 'font-size="10"'));
   for (const [index, line] of chart.lines.entries()) {
     const path = line.points.map(
-      (point, at) => `${at === 0 ? 'M' : 'L'}${formatCoordinate(x(point.x))} ${formatCoordinate(y(point.y))}`,
+      (point, pointIndex) =>
+        `${pointIndex === 0 ? 'M' : 'L'}${formatCoordinate(x(point.x))} ${formatCoordinate(y(point.y))}`,
     );
     parts.push(`<path d="${path.join('')}" fill="none" stroke="${line.color}" stroke-width="1.8"/>`);
-    const at = LEFT + index * 80;
+    const legendX = LEFT + index * 80;
     parts.push(
-      `<line x1="${at}" x2="${at + 14}" y1="26" y2="26" stroke="${line.color}" stroke-width="2.5"/>`,
-      drawText(at + 18, 30, line.name, 'font-size="10"'),
+      `<line x1="${legendX}" x2="${legendX + 14}" y1="26" y2="26" stroke="${line.color}" stroke-width="2.5"/>`,
+      drawText(legendX + 18, 30, line.name, 'font-size="10"'),
     );
   }
   return parts.join('\n');

@@ -123,8 +123,8 @@ export interface OutageResult {
 }
 
 export async function simulateOutage(
-  setUp: keyof typeof SETUPS,
-  outage: keyof typeof LOAD_MODELS,
+  library: keyof typeof SETUPS,
+  loadModel: keyof typeof LOAD_MODELS,
   seed: number,
 ): Promise<OutageResult> {
   const clock = new VirtualPlatform(seed);
@@ -133,7 +133,7 @@ export async function simulateOutage(
     const target = new Target(clock);
     const receivedIds = new Set<number>();
     const successesPerSecond = new Array<number>(DURATION_SECONDS).fill(0);
-    const guardedCall = SETUPS[setUp](target, clock);
+    const guardedCall = SETUPS[library](target, clock);
     const call = async (): Promise<void> => {
       const startedMs = clock.now();
       const { id, status } = (await guardedCall().catch((error: unknown) => error)) as Partial<TargetResponse>;
@@ -142,7 +142,7 @@ export async function simulateOutage(
       const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < DURATION_SECONDS;
       if (status === 200 && inTime) successesPerSecond[second] = (successesPerSecond[second] ?? 0) + 1;
     };
-    startLoad(outage, clock, call);
+    startLoad(loadModel, clock, call);
     // Run for an extra minute, so that calls in flight can finish.
     await clock.advance(DURATION_SECONDS * 1_000 + 60_000);
     const answered = successesPerSecond.reduce((sum, count) => sum + count, 0);
@@ -156,9 +156,9 @@ export async function simulateOutage(
   }
 }
 
-function startLoad(outage: keyof typeof LOAD_MODELS, clock: VirtualPlatform, call: () => Promise<void>): void {
+function startLoad(loadModel: keyof typeof LOAD_MODELS, clock: VirtualPlatform, call: () => Promise<void>): void {
   const isOver = (): boolean => clock.now() >= DURATION_SECONDS * 1_000;
-  if (outage === 'steady') {
+  if (loadModel === 'steady') {
     const next = (): void => {
       if (isOver()) return;
       void call();
@@ -248,8 +248,8 @@ function installFakeTime(clock: VirtualPlatform): () => void {
     const self = { cancel, ref: () => self, unref: () => self };
     return self;
   };
-  const clear = (each?: { cancel?(): void }): void => each?.cancel?.();
-  const restore = [
+  const clear = (handle?: { cancel?(): void }): void => handle?.cancel?.();
+  const restorers = [
     replace(globalThis, {
       setTimeout: (callback: Callback, delayMs = 1, ...parameters: unknown[]) => {
         const alarm = clock.schedule(delayMs, () => callback(...parameters));
@@ -270,7 +270,7 @@ function installFakeTime(clock: VirtualPlatform): () => void {
     replace(Math, { random: () => clock.random() }),
   ];
   return () => {
-    for (const each of restore) each();
+    for (const restoreOriginals of restorers) restoreOriginals();
   };
 }
 

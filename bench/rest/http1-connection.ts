@@ -1,6 +1,6 @@
 /** A minimal HTTP/1.1 client for JSON, so that the load generator uses little CPU. It does not pipeline requests. */
 import { connect, type Socket } from 'node:net';
-import type { Connection, Done } from '../kv/connection.ts';
+import type { Connection, ResponseCallback } from '../kv/connection.ts';
 
 const HEAD_END = '\r\n\r\n';
 const OK_STATUS_LINE = 'HTTP/1.1 200 ';
@@ -9,7 +9,7 @@ const MAX_IDLE_MS = 3_000;
 
 interface Request {
   readonly bytes: Buffer;
-  readonly done: Done;
+  readonly done: ResponseCallback;
 }
 
 export class Http1Connection implements Connection {
@@ -27,7 +27,7 @@ export class Http1Connection implements Connection {
   }
 
   /** Sends a POST request. `done` gets the length of the response body, or null if the status is not 200. */
-  call(path: string, body: Uint8Array, done: Done): void {
+  call(path: string, body: Uint8Array, done: ResponseCallback): void {
     const head = `POST ${path} HTTP/1.1\r\nhost: ${this.#host}:${this.#port}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
     this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), done });
     if (this.#requests.length === 1) this.#send();

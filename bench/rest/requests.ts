@@ -14,13 +14,13 @@ export function createJsonRequests(operation: JsonOperation, value: Uint8Array):
         uniqueValue.write(String(putCount++).padStart(10, '0'), 'latin1');
         return Buffer.from(`{"key":"${encodeKey(keyIndex)}","value":"${uniqueValue.toString('base64')}"}`);
       };
-      return { path: '/v3/kv/put', minResponseBytes: 1, at: buildRequest };
+      return { path: '/v3/kv/put', minResponseBytes: 1, buildRequest };
     }
     case 'read':
       return {
         path: '/v3/kv/range',
         minResponseBytes: value.length,
-        at: (keyIndex) => Buffer.from(`{"key":"${encodeKey(keyIndex)}"}`),
+        buildRequest: (keyIndex) => Buffer.from(`{"key":"${encodeKey(keyIndex)}"}`),
       };
   }
 }

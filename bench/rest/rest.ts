@@ -8,7 +8,7 @@ import { Cluster, type ClusterOptions, installedStores } from '../kv/cluster.ts'
 import {
   describeMachine,
   type KvReport,
-  type Measured,
+  type LoadSummary,
   measureAlternating,
   summarize,
   warmUpByCount,
@@ -46,7 +46,7 @@ export interface RestRow {
   readonly keys: number;
   readonly callers: number;
   readonly subject: string;
-  readonly measured: Measured;
+  readonly measured: LoadSummary;
 }
 
 export interface RestReport extends Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'> {
@@ -129,7 +129,7 @@ async function waitForAllFollowers({ members }: Cluster): Promise<void> {
 function startLoad(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
   return Load.start({
     cluster,
-    requestsOf: createJsonRequests,
+    createRequests: createJsonRequests,
     keys,
     valueBytes: VALUE_BYTES,
     connect: ({ host, clientPort }) => new Http1Connection(host, clientPort),
@@ -140,9 +140,9 @@ function startLoad(cluster: Cluster, keys: number): Promise<Load<JsonOperation>>
 /** Preloads keys in batches, because antietcd writes to disk once per transaction. */
 async function preloadKeys({ name, members }: Cluster, keys: number): Promise<void> {
   const [member] = members;
-  const { at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
+  const { buildRequest } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
   for (let key = 0; key < keys; key += PUTS_PER_TRANSACTION) {
-    const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
+    const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${buildRequest(key + i)}}`);
     const isOk =
       member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_TIMEOUT_MS));
     if (!isOk) throw new Error(`${name} rejected a transaction`);
@@ -150,8 +150,8 @@ async function preloadKeys({ name, members }: Cluster, keys: number): Promise<vo
 }
 
 async function putJson(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
-  const { path, at } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
-  return post(member, path, String(at(0)), timeoutMs);
+  const { path, buildRequest } = createJsonRequests('put', new Uint8Array(VALUE_BYTES));
+  return post(member, path, String(buildRequest(0)), timeoutMs);
 }
 
 async function post(

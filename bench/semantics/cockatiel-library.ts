@@ -49,7 +49,7 @@ export const library: Library = {
     const breaker = new cockatiel.ConsecutiveBreaker(1);
     return toBreakerGuard(cockatiel.circuitBreaker(handle, { halfOpenAfter: openForMs, breaker }));
   },
-  bulkhead: (running, queued) => toGuard(cockatiel.bulkhead(running, queued)),
+  bulkhead: (maxConcurrent, maxQueued) => toGuard(cockatiel.bulkhead(maxConcurrent, maxQueued)),
   timeout: (afterMs) => toGuard(cockatiel.timeout(afterMs, cockatiel.TimeoutStrategy.Aggressive)),
   breakerFleet: (size, openForMs) =>
     Array.from({ length: size }, () =>

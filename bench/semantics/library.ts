@@ -28,7 +28,7 @@ export interface Library {
   retry(retries: number, baseMs: number, onRetry?: () => void): Guard | null;
   /** Creates a breaker that counts a returned 503 as a failure. */
   breakerCounting503(openForMs: number): BreakerGuard | null;
-  bulkhead(running: number, queued: number): Guard | null;
+  bulkhead(maxConcurrent: number, maxQueued: number): Guard | null;
   timeout(afterMs: number): Guard | null;
   /** Creates several breakers, with as much jitter on their open duration as the library supports. */
   breakerFleet(size: number, openForMs: number): BreakerGuard[] | null;

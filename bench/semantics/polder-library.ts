@@ -26,7 +26,7 @@ export const library: Library = {
   retry: (retries, baseMs, onRetry = () => {}) => toGuard(retry({ maxRetries: retries, baseDelay: baseMs, onRetry })),
   breakerCounting503: (openForMs) =>
     toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs, on: isTransient })),
-  bulkhead: (running, queued) => toGuard(bulkhead({ limit: running, queue: queued })),
+  bulkhead: (maxConcurrent, maxQueued) => toGuard(bulkhead({ limit: maxConcurrent, queue: maxQueued })),
   timeout: (afterMs) => toGuard(timeout(afterMs)),
   breakerFleet: (size, openForMs) =>
     Array.from({ length: size }, () => toBreakerGuard(breaker({ consecutiveFailures: 1, openFor: openForMs }))),

@@ -372,7 +372,8 @@ export const scenarios: readonly Scenario[] = [
         const next = trackPromise(guard.run(successfulWork));
         await sleep(5);
         const isFreed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
-        const seen = queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its slot stays occupied';
+        const seen =
+          queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its slot stays occupied';
         return verdict(isFreed, seen);
       }),
   },

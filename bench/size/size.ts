@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ComparedStore, installedStores } from '../kv/cluster.ts';
 import { describeMachine, type KvReport, median } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { type Cost, formatKey, Subject } from './subject.ts';
+import { type Cost, formatKey, StoreUnderTest } from './subject.ts';
 
 const SIZES = { keys: [10_000, 100_000, 1_000_000], watches: [100, 1_000, 10_000] } as const;
 const QUICK_SIZES = { keys: [10_000], watches: [100] } as const;
@@ -39,7 +39,7 @@ interface Row {
   readonly title: string;
   /** Whether the operation can be repeated immediately, with the same cost. */
   readonly isRepeatable: boolean;
-  readonly run: (subject: Subject, keys: number, revisions: Revisions, round: number) => Promise<void>;
+  readonly run: (subject: StoreUnderTest, keys: number, revisions: Revisions, round: number) => Promise<void>;
 }
 
 /** The order matters, because the later rows modify the data. */
@@ -146,7 +146,7 @@ class SizeRun {
       (subject) => fill(subject, keys),
       async (subjects) => {
         for (const row of rows) {
-          const run = (subject: Subject, revisions: Revisions, round: number): Promise<Cost> =>
+          const run = (subject: StoreUnderTest, revisions: Revisions, round: number): Promise<Cost> =>
             row.name === 'restart'
               ? subject.restart()
               : measureRepeatedly(subject, row, () => row.run(subject, keys, revisions, round));
@@ -159,7 +159,7 @@ class SizeRun {
   /** Measures puts while the given number of watches is open on unrelated prefixes. */
   async measureWithWatches(watches: number): Promise<void> {
     if (!this.#rows.includes(PUTS_ROW)) return;
-    const prepare = (subject: Subject): Promise<void> => prepareWatchedPuts(subject, watches);
+    const prepare = (subject: StoreUnderTest): Promise<void> => prepareWatchedPuts(subject, watches);
     const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
     await this.#withSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
       this.#measure({ row: PUTS_ROW, title, size: watches }, subjects, measureWatchedPuts),
@@ -169,16 +169,16 @@ class SizeRun {
   /** Starts and fills the stores, and stops them at the end. */
   async #withSubjects<State>(
     description: string,
-    prepare: (subject: Subject) => Promise<State>,
-    measure: (subjects: ReadonlyMap<Subject, State>) => Promise<void>,
+    prepare: (subject: StoreUnderTest) => Promise<State>,
+    measure: (subjects: ReadonlyMap<StoreUnderTest, State>) => Promise<void>,
   ): Promise<void> {
     this.#log(`preparing ${description}`);
     this.#fillErrors = {};
-    const subjects = new Map<Subject, State>();
-    const startedSubjects: Subject[] = [];
+    const subjects = new Map<StoreUnderTest, State>();
+    const startedSubjects: StoreUnderTest[] = [];
     try {
       for (const name of this.#stores) {
-        const subject = await Subject.start(name);
+        const subject = await StoreUnderTest.start(name);
         startedSubjects.push(subject);
         try {
           const remainingMs = BUDGET_MS - this.elapsedMs;
@@ -196,8 +196,8 @@ class SizeRun {
 
   async #measure<State>(
     row: Pick<RowResult, 'row' | 'title' | 'size'>,
-    subjects: ReadonlyMap<Subject, State>,
-    run: (subject: Subject, state: State, round: number) => Promise<Cost>,
+    subjects: ReadonlyMap<StoreUnderTest, State>,
+    run: (subject: StoreUnderTest, state: State, round: number) => Promise<Cost>,
   ): Promise<void> {
     this.#log(`measuring ${row.title}, ${row.size.toLocaleString('en')}`);
     const costs = { polder: [] as Cost[], etcd: [] as Cost[] };
@@ -230,7 +230,7 @@ class SizeRun {
 }
 
 /** Writes all keys, overwrites every tenth, and then makes the writes that resumed watches will replay. */
-async function fill(subject: Subject, keys: number): Promise<Revisions> {
+async function fill(subject: StoreUnderTest, keys: number): Promise<Revisions> {
   await subject.fill(keys);
   const afterFill = await subject.revision();
   await subject.fill(keys, 10);
@@ -241,18 +241,18 @@ async function fill(subject: Subject, keys: number): Promise<Revisions> {
   return { afterFill, beforeReplay };
 }
 
-export async function prepareWatchedPuts(subject: Subject, watches: number): Promise<void> {
+export async function prepareWatchedPuts(subject: StoreUnderTest, watches: number): Promise<void> {
   await subject.fill(WATCHED_PUTS.keys);
   await watchUnrelatedPrefixes(subject, watches);
   await subject.putUnwatchedKeys(WATCHED_PUTS.warmUp, WATCHED_PUTS.callers);
 }
 
-export function measureWatchedPuts(subject: Subject): Promise<Cost> {
+export function measureWatchedPuts(subject: StoreUnderTest): Promise<Cost> {
   return subject.measure(() => subject.putUnwatchedKeys(WATCHED_PUTS.puts, WATCHED_PUTS.callers));
 }
 
-async function watchUnrelatedPrefixes(subject: Subject, count: number): Promise<void> {
-  const watches = subject.watches();
+async function watchUnrelatedPrefixes(subject: StoreUnderTest, count: number): Promise<void> {
+  const watches = subject.openWatchStream();
   for (let i = 0; i < count; i++) watches.create({ key: `${formatKey(i)}/`, rangeEnd: `${formatKey(i)}0` });
   await withTimeout(
     OPERATION_TIMEOUT_MS,
@@ -260,7 +260,11 @@ async function watchUnrelatedPrefixes(subject: Subject, count: number): Promise<
   );
 }
 
-async function measureRepeatedly(subject: Subject, { isRepeatable }: Row, run: () => Promise<void>): Promise<Cost> {
+async function measureRepeatedly(
+  subject: StoreUnderTest,
+  { isRepeatable }: Row,
+  run: () => Promise<void>,
+): Promise<Cost> {
   let count = 0;
   const cost = await subject.measure(async () => {
     const startMs = performance.now();

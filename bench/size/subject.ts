@@ -5,7 +5,7 @@ import { isAlive, type ProcessMember } from '@polder/test-support/process-cluste
 import { Cluster, type ComparedStore } from '../kv/cluster.ts';
 import { Http2Connection } from '../kv/http2-connection.ts';
 import { bytesField, varintField } from '../kv/protobuf.ts';
-import { Watches } from './watches.ts';
+import { WatchStream } from './watches.ts';
 
 const VALUE = Buffer.alloc(100, 0x61);
 const PREFIX = 'size/';
@@ -38,7 +38,7 @@ export function formatKey(number: number): string {
   return PREFIX + String(number).padStart(8, '0');
 }
 
-export class Subject {
+export class StoreUnderTest {
   readonly name: ComparedStore;
   readonly #cluster: Cluster;
   #connection: Http2Connection;
@@ -56,9 +56,9 @@ export class Subject {
     this.#probeConnection = probeConnection;
   }
 
-  static async start(name: ComparedStore, checkout?: string): Promise<Subject> {
+  static async start(name: ComparedStore, checkout?: string): Promise<StoreUnderTest> {
     const cluster = await Cluster.start({ name, members: 1, checkout });
-    return new Subject(name, cluster, await connectToMember(cluster), await connectToMember(cluster));
+    return new StoreUnderTest(name, cluster, await connectToMember(cluster), await connectToMember(cluster));
   }
 
   get #member(): ProcessMember {
@@ -132,8 +132,8 @@ export class Subject {
     return Number(header.revision);
   }
 
-  watches(): Watches {
-    return new Watches(this.#member.host, this.#member.clientPort);
+  openWatchStream(): WatchStream {
+    return new WatchStream(this.#member.host, this.#member.clientPort);
   }
 
   /**
@@ -141,7 +141,7 @@ export class Subject {
    * events.
    */
   async resume(count: number, startRevision: number, eventsEach: number): Promise<void> {
-    const watches = this.watches();
+    const watches = this.openWatchStream();
     try {
       for (let i = 0; i < count; i++) watches.create({ key: PREFIX, rangeEnd: RANGE_END, startRevision });
       await watches.waitUntil(() => watches.eventCount >= count * eventsEach);

@@ -14,7 +14,7 @@ export interface WatchRequest {
   readonly startRevision?: number;
 }
 
-export class Watches {
+export class WatchStream {
   readonly #session: ClientHttp2Session;
   readonly #stream: ClientHttp2Stream;
   #buffered: Buffer = Buffer.alloc(0);

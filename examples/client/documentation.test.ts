@@ -2,7 +2,7 @@
 
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
-import { runSamples, samplesOf } from './run-samples.test-support.ts';
+import { readSamples, runSamples } from './run-samples.test-support.ts';
 
 /** Code that starts a web server at `address`, whose first response is a 503. */
 const SERVER = `
@@ -48,44 +48,44 @@ async function sample(work: (store: RemoteStore, signal: AbortSignal) => Promise
 `;
 
 /** Returns an expression that starts a single-member cluster and evaluates to its endpoints. */
-async function cluster(name: string): Promise<string> {
+async function buildClusterExpression(name: string): Promise<string> {
   const options = { name: 'm1', cluster: name, members: await loopbackMembers(1), dataDirectory: name };
   return `await start(${JSON.stringify(options)})`;
 }
 
-async function runWithStore(name: string, before: string, samples: readonly string[]): Promise<readonly string[]> {
+async function runWithStore(name: string, prelude: string, samples: readonly string[]): Promise<readonly string[]> {
   const calls = samples.map((code) => `await sample(async (store, signal) => {\nvoid store, signal;\n${code}});\n`);
-  const endpoints = `const endpoints = ${await cluster('first')};`;
-  return runSamples(name, [SERVER, CLIENT, endpoints, before, ...calls].join('\n'));
+  const endpoints = `const endpoints = ${await buildClusterExpression('first')};`;
+  return runSamples(name, [SERVER, CLIENT, endpoints, prelude, ...calls].join('\n'));
 }
 
 it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
-  const samples = (await samplesOf('CLIENT')).map((code) =>
+  const samples = (await readSamples('CLIENT')).map((code) =>
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')
       .replace("'http://10.0.0.1:2379'", "'http://' + endpoints[0]")
       .replace('await using store', 'await using mine'),
   );
   expect(samples).toHaveLength(13);
-  const before = `requests++; const [clusterA, clusterB] = [${await cluster('a')}, ${await cluster('b')}];`;
-  const printed = await runWithStore('client', before, samples);
+  const prelude = `requests++; const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buildClusterExpression('b')}];`;
+  const printed = await runWithStore('client', prelude, samples);
   for (const line of ['nothing yet', 'fence true', 'leads', '100', 'changed 200', '200', 'null'])
     expect(printed).toContain(line);
   expect(printed).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
 });
 
 it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
-  const [jobs = '', rateLimit = '', schedule = '', ...others] = await samplesOf('QUEUES');
-  const [page = '', metrics = '', ...rest] = await samplesOf('QUEUE-PAGE');
+  const [jobs = '', rateLimit = '', schedule = '', ...others] = await readSamples('QUEUES');
+  const [page = '', metrics = '', ...rest] = await readSamples('QUEUE-PAGE');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
-  const before = `
+  const prelude = `
 import express from 'express';
 const app = express();
 app.listen(${port}, '127.0.0.1');
 const userOf = async ({ headers }: { headers: object }) => ('cookie' in headers ? { isOperator: false } : null);
 const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/admin/queues/', { headers })).status;`;
-  const printed = await runWithStore('queues', before, [
+  const printed = await runWithStore('queues', prelude, [
     jobs,
     "console.log('order', (await store.get('orders/A-17')).entry?.text);",
     rateLimit,
@@ -105,16 +105,20 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
 });
 
 it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
-  const [, first = '', ...rest] = await samplesOf('EMBEDDING');
+  const [, first = '', ...rest] = await readSamples('EMBEDDING');
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()];
-  const [listed = '', reads, apply, store, session, change, backup, local, ...others] = rest.map((code) =>
-    code
-      .replaceAll(/'10\.0\.0\.(\d)', peerPort: 7001/g, (_, at) => `'127.0.0.1', peerPort: ${ports[Number(at) - 1]}`)
-      .replaceAll('/var/lib/', 'data-')
-      .replaceAll('/backups/', 'backup-'),
+  const [membersSample = '', reads, apply, store, session, membershipChange, backup, local, ...others] = rest.map(
+    (code) =>
+      code
+        .replaceAll(
+          /'10\.0\.0\.(\d)', peerPort: 7001/g,
+          (_, hostNumber) => `'127.0.0.1', peerPort: ${ports[Number(hostNumber) - 1]}`,
+        )
+        .replaceAll('/var/lib/', 'data-')
+        .replaceAll('/backups/', 'backup-'),
   );
   expect(others).toEqual([]);
-  const [options, start] = listed.split(/(?=const counter)/);
+  const [options, start] = membersSample.split(/(?=const counter)/);
   const printed = await runSamples(
     'embedding',
     `
@@ -130,7 +134,7 @@ console.log('reads', total, now, perhapsOld);
 { ${session} }
 const four = { name: 'd', id: 4, peerHost: '127.0.0.1', peerPort: ${ports[3]} };
 await startReplicated({ name: 'd', members: [four], join: true, stateMachine });
-${change}
+${membershipChange}
 console.log('members', counter.membership.list().map(({ name }) => name).join());
 ${backup}
 console.log('restored', await (await startReplicated({ name: 'a', dataDirectory: 'new/a', stateMachine })).read((total) => total));
@@ -149,8 +153,8 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
 });
 
 it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
-  const [registers] = await samplesOf('REGISTERS');
-  const [seats = '', , backup = ''] = await samplesOf('SQLITE');
+  const [registers] = await readSamples('REGISTERS');
+  const [seats = '', , backup = ''] = await readSamples('SQLITE');
   const printed = await runSamples(
     'stores',
     `
@@ -169,15 +173,15 @@ console.log('restored', await restored.read((sql) => sql.prepare('select custome
 });
 
 it('the samples in docs/RESILIENCE.md retry after a 503 and poll until a job ends', async () => {
-  const [fetching = '', piped = '', polling = ''] = await samplesOf('RESILIENCE');
-  const blocks = [fetching, piped].map((code) => {
+  const [fetchSample = '', pipelineSample = '', pollingSample = ''] = await readSamples('RESILIENCE');
+  const blocks = [fetchSample, pipelineSample].map((code) => {
     const local = code.replace("'https://example.org/users'", "'http://' + address");
     return `{ requests = 0;\n${local}console.log(response.status, requests); }`;
   });
   const query = 'const query = async (_: AbortSignal) => [];';
   const job =
     "const states = ['processing', 'processing', 'done']; const fetch = async (_: string) => new Response(states.shift());";
-  const polled = `{ ${job}\n${polling.replace(/^import .*|https:\/\/example.org/gm, '')}console.log(outcome.ok && outcome.value); }`;
-  const printed = await runSamples('resilience', [SERVER, query, ...blocks, polled].join('\n'));
+  const pollingBlock = `{ ${job}\n${pollingSample.replace(/^import .*|https:\/\/example.org/gm, '')}console.log(outcome.ok && outcome.value); }`;
+  const printed = await runSamples('resilience', [SERVER, query, ...blocks, pollingBlock].join('\n'));
   expect(printed).toEqual(['200 2', '200 2', 'done', '']);
 });

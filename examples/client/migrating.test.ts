@@ -2,10 +2,10 @@
 
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
-import { runSamples, samplesOf } from './run-samples.test-support.ts';
+import { readSamples, runSamples } from './run-samples.test-support.ts';
 
 it('the sample for migrating from etcd3 compiles and behaves as documented', async () => {
-  const [sample = ''] = await samplesOf('MIGRATING');
+  const [sample = ''] = await readSamples('MIGRATING');
   const members = await loopbackMembers(1);
   const printed = await runSamples(
     'migrating',

@@ -11,7 +11,7 @@ const IMPORT = /^import .*\n/gm;
 const PLACEHOLDER = /\b10\.0\.\d+\.\d+|example\.org|'\/(?:var|backups)\//;
 
 /** Returns the TypeScript blocks of a page in `docs`, including those inside lists. */
-export async function samplesOf(page: string): Promise<string[]> {
+export async function readSamples(page: string): Promise<string[]> {
   const text = await readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
   return [...text.matchAll(/^ *```ts\n(.*?)^ *```$/gms)].map(([, code = '']) => code);
 }
@@ -21,8 +21,9 @@ export async function samplesOf(page: string): Promise<string[]> {
  * statements may appear in any block, and duplicates are removed.
  */
 export async function runSamples(name: string, program: string): Promise<readonly string[]> {
-  const left = PLACEHOLDER.exec(program);
-  if (left !== null) throw new Error(`A sample would use ${left[0]}. Replace it with a test-local address or path.`);
+  const placeholder = PLACEHOLDER.exec(program);
+  if (placeholder !== null)
+    throw new Error(`A sample would use ${placeholder[0]}. Replace it with a test-local address or path.`);
   const imports = [...new Set(program.match(IMPORT))].join('');
   const folder = fileURLToPath(new URL(`dist/${name}/`, import.meta.url));
   const file = join(folder, 'samples.ts');

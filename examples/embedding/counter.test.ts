@@ -29,12 +29,14 @@ async function fetchTotal(url: string, method: string): Promise<number> {
 describe('the counter', () => {
   it('counts POST requests to any of three in-process members', async () => {
     const network = new LocalNetwork();
-    const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+    const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
     const urls = await Promise.all(
       members.map(async ({ name }) => listen(await startCounter({ name, members, network, timing }))),
     );
-    const totals = await Promise.all(Array.from({ length: 30 }, (_, at) => fetchTotal(urls[at % 3] ?? '', 'POST')));
-    expect(totals.toSorted((one, other) => one - other)).toEqual(Array.from({ length: 30 }, (_, at) => at + 1));
+    const totals = await Promise.all(
+      Array.from({ length: 30 }, (_, index) => fetchTotal(urls[index % 3] ?? '', 'POST')),
+    );
+    expect(totals.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 30 }, (_, index) => index + 1));
     expect(await Promise.all(urls.map((url) => fetchTotal(url, 'GET')))).toEqual([30, 30, 30]);
   });
 

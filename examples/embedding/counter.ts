@@ -20,10 +20,10 @@ class Counter {
 
 export async function startCounter(options: EmbeddedOptions & Placement): Promise<Server> {
   const counter = await startReplicated({ stateMachine: () => new Counter(), ...options });
-  const answer = (method = ''): Promise<number> =>
+  const handle = (method = ''): Promise<number> =>
     method === 'POST' ? counter.propose({ add: 1 }) : counter.read((total) => total);
   const server = createServer(({ method }, response) => {
-    answer(method).then(
+    handle(method).then(
       (total) => response.end(`${total}\n`),
       (error: Error) => response.writeHead(503).end(`${error.message}\n`),
     );
@@ -33,6 +33,6 @@ export async function startCounter(options: EmbeddedOptions & Placement): Promis
 
 const [, script = '', name = '', port] = process.argv;
 if (script.endsWith('counter.ts')) {
-  const members = ['a', 'b', 'c'].map((each, at) => ({ name: each, id: at + 1, peerPort: 7001 + at }));
+  const members = ['a', 'b', 'c'].map((each, index) => ({ name: each, id: index + 1, peerPort: 7001 + index }));
   (await startCounter({ name, members, dataDirectory: `counter-${name}` })).listen(Number(port));
 }

@@ -3,18 +3,18 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Claim, Jobs, runJobs, type Scheduler } from './job-scheduler.ts';
 
 const TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-const JOBS = Array.from({ length: 20 }, (_, at) => `job ${at}`);
+const JOBS = Array.from({ length: 20 }, (_, index) => `job ${index}`);
 
-let running: Scheduler[] = [];
+let schedulers: Scheduler[] = [];
 
 afterEach(async () => {
-  await Promise.all(running.map((scheduler) => scheduler.close({ handOver: false })));
-  running = [];
+  await Promise.all(schedulers.map((scheduler) => scheduler.close({ handOver: false })));
+  schedulers = [];
 });
 
 /** The external system that jobs write to. It records completed jobs and rejects stale fencing tokens. */
 class Ledger {
-  readonly done: string[] = [];
+  readonly completedJobs: string[] = [];
   readonly rejected: Claim[] = [];
   duplicates = 0;
   readonly #tokens = new Map<string, number>();
@@ -23,8 +23,8 @@ class Ledger {
     const { job, token } = claim;
     if (token < (this.#tokens.get(job) ?? 0)) return void this.rejected.push(claim);
     this.#tokens.set(job, token);
-    if (this.done.includes(job)) this.duplicates++;
-    else this.done.push(job);
+    if (this.completedJobs.includes(job)) this.duplicates++;
+    else this.completedJobs.push(job);
   }
 }
 
@@ -43,16 +43,16 @@ class Deferred<Value> {
   }
 }
 
-async function startSchedulers(network: LocalNetwork, perform: (claim: Claim, by: Scheduler) => Promise<void>) {
-  const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+async function startSchedulers(network: LocalNetwork, perform: (claim: Claim, scheduler: Scheduler) => Promise<void>) {
+  const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const options = { members, network, timing: TIMING, stateMachine: () => new Jobs(), verifyDeterminism: true };
-  running = await Promise.all(members.map(({ name }) => startReplicated({ name, ...options })));
-  const session = await running[0]?.session();
+  schedulers = await Promise.all(members.map(({ name }) => startReplicated({ name, ...options })));
+  const session = await schedulers[0]?.session();
   for (const job of JOBS) await session?.propose({ type: 'add', job });
   // The cluster tolerates a member failure only after every member has joined.
-  for (const each of running) await each.read((jobs) => jobs.length);
-  for (const each of running) runJobs(each, (claim) => perform(claim, each));
-  return running;
+  for (const each of schedulers) await each.read((jobs) => jobs.length);
+  for (const each of schedulers) runJobs(each, (claim) => perform(claim, each));
+  return schedulers;
 }
 
 /** Resolves once this member's state says that every job is finished. */
@@ -68,43 +68,43 @@ describe('the job scheduler', () => {
   it('applies each job’s effect once if the leader dies between the effect and its commit', async () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
-    const died = new Deferred<Scheduler>();
+    const killedLeader = new Deferred<Scheduler>();
     let isFirst = true;
-    const all = await startSchedulers(network, async (claim, by) => {
+    const cluster = await startSchedulers(network, async (claim, scheduler) => {
       ledger.write(claim);
       if (claim.job !== 'job 7' || !isFirst) return;
       isFirst = false;
-      died.resolve(by);
-      await by.close({ handOver: false });
+      killedLeader.resolve(scheduler);
+      await scheduler.close({ handOver: false });
     });
-    const victim = await died.promise;
-    const survivor = all.find((each) => each !== victim);
+    const victim = await killedLeader.promise;
+    const survivor = cluster.find((each) => each !== victim);
     if (survivor === undefined) throw new Error('expected a surviving member');
     await waitUntilFinished(survivor);
-    expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
+    expect(ledger.completedJobs.toSorted()).toEqual(JOBS.toSorted());
     expect(ledger.duplicates, 'job 7 was started again').toBeGreaterThan(0);
   });
 
   it('applies each job’s effect once if a partitioned leader writes late', async () => {
     const ledger = new Ledger();
     const network = new LocalNetwork();
-    const takenOver = new Deferred<Scheduler>();
+    const newLeader = new Deferred<Scheduler>();
     let staleWrite: Promise<unknown> | null = null;
-    const all = await startSchedulers(network, async (claim, by) => {
+    const cluster = await startSchedulers(network, async (claim, scheduler) => {
       if (claim.job === 'job 7' && staleWrite === null) {
-        network.cut(by.name);
-        staleWrite = takenOver.promise.then(() => ledger.write(claim));
+        network.cut(scheduler.name);
+        staleWrite = newLeader.promise.then(() => ledger.write(claim));
         await staleWrite;
         return;
       }
       ledger.write(claim);
-      if (claim.job === 'job 7') takenOver.resolve(by);
+      if (claim.job === 'job 7') newLeader.resolve(scheduler);
     });
-    const survivor = await takenOver.promise;
+    const survivor = await newLeader.promise;
     await staleWrite;
-    for (const { name } of all) network.heal(name);
+    for (const { name } of cluster) network.heal(name);
     await waitUntilFinished(survivor);
-    expect(ledger.done.toSorted()).toEqual(JOBS.toSorted());
+    expect(ledger.completedJobs.toSorted()).toEqual(JOBS.toSorted());
     expect(ledger.rejected.map(({ job }) => job)).toContain('job 7');
   });
 });

@@ -29,7 +29,7 @@ interface JobState {
 }
 
 /** A claim of an earlier term no longer counts, because its member may have stopped leading. */
-function isFree(job: JobState, term: number): boolean {
+function isClaimable(job: JobState, term: number): boolean {
   return !job.finished && job.term < term;
 }
 
@@ -45,7 +45,7 @@ export class Jobs
         return null;
       case 'claim': {
         if (command.term !== term) return null;
-        const next = [...this.#jobs.values()].find((job) => isFree(job, term));
+        const next = [...this.#jobs.values()].find((job) => isClaimable(job, term));
         if (next === undefined) return null;
         this.#put({ ...next, token: index, term });
         return { job: next.job, token: index };
@@ -113,6 +113,6 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
  */
 function termToWorkIn(scheduler: Scheduler): number | null {
   const { role, term } = scheduler.status();
-  const hasWork = scheduler.readLocal((jobs) => jobs.some((job) => isFree(job, term)));
+  const hasWork = scheduler.readLocal((jobs) => jobs.some((job) => isClaimable(job, term)));
   return role === 'leader' && hasWork ? term : null;
 }

@@ -10,16 +10,16 @@ const PROGRAMS = new Map([
 ]);
 
 const requested = process.argv.slice(2);
-const unknown = requested.find((name) => !PROGRAMS.has(name));
-if (unknown === undefined) {
+const unknownName = requested.find((name) => !PROGRAMS.has(name));
+if (unknownName === undefined) {
   for (const name of requested.length > 0 ? requested : PROGRAMS.keys()) {
     console.log(`# ${PROGRAMS.get(name)} (examples/fundamentals/${name}.ts)`);
     await import(`./${name}.ts`);
     console.log();
   }
 } else {
-  const isHelp = unknown === '--help' || unknown === '-h';
-  if (!isHelp) console.error(`Unknown program "${unknown}".`);
+  const isHelp = unknownName === '--help' || unknownName === '-h';
+  if (!isHelp) console.error(`Unknown program "${unknownName}".`);
   const list = [...PROGRAMS].map(([name, title]) => `  ${name.padEnd(15)}${title}`);
   console[isHelp ? 'log' : 'error'](['Usage: npm run fundamentals -- [NAME...]', ...list].join('\n'));
   process.exitCode = isHelp ? 0 : 2;

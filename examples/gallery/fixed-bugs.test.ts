@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '@polder/testing';
 import { describe, expect, test } from 'vitest';
-import { BUGS, scenarioOf } from './fixed-bugs/bugs.ts';
+import { BUGS, createBugScenario } from './fixed-bugs/bugs.ts';
 
 const MAX_SEEDS = 200;
 const MIN_SEEDS_AFTER = 5;
@@ -55,9 +55,9 @@ test('the score on the page equals the number of bugs that this test detects', (
 describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
   test.each(Object.entries(SYMPTOMS))('%s is detected before its fix, but not after', async (name, symptom) => {
     const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
-    const [found] = (await run(await scenarioOf(name, 'before'), search)).violations;
-    expect(found?.sentence, `seed ${found?.seed}`).toMatch(symptom);
-    const seeds = Math.max(found?.seed ?? 0, MIN_SEEDS_AFTER);
-    expect((await run(await scenarioOf(name, 'after'), { seeds })).violations).toEqual([]);
+    const [firstViolation] = (await run(await createBugScenario(name, 'before'), search)).violations;
+    expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(symptom);
+    const seeds = Math.max(firstViolation?.seed ?? 0, MIN_SEEDS_AFTER);
+    expect((await run(await createBugScenario(name, 'after'), { seeds })).violations).toEqual([]);
   });
 });

@@ -36,7 +36,7 @@ const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/GALLERY.md'), 'utf8');
 /** The rows of the table "Nothing found" name their scenarios and numbers of seeds. */
-const PASSED = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
+const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
   ([, name = '', seeds]) => [name, Number(seeds)] as const,
 );
 
@@ -56,10 +56,10 @@ const OMITTED_CLAUSES = new RegExp(
 );
 
 /** Shortens a story to the lines that match `excerptPattern`, without source locations. */
-function makeExcerpt(story: string, shows: RegExp): string[] {
+function makeExcerpt(story: string, excerptPattern: RegExp): string[] {
   return story
     .split('\n')
-    .filter((line) => /^ *[\d.]+ ms /.test(line) && (shows.test(line) || line.includes('This violates')))
+    .filter((line) => /^ *[\d.]+ ms /.test(line) && (excerptPattern.test(line) || line.includes('This violates')))
     .map((line) => line.replace(/ \((?:[\w./-]+:\d+|sent )[^)]*\)/g, ''))
     .map((line) =>
       line
@@ -72,11 +72,12 @@ function makeExcerpt(story: string, shows: RegExp): string[] {
 describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
   let readme = readFileSync(README, 'utf8');
 
-  test.each(FINDINGS)('a search of %s finds its bug', { timeout: 900_000 }, async (name, says, shows) => {
+  test.each(FINDINGS)('a search of %s finds its bug', { timeout: 900_000 }, async (name, message, excerptPattern) => {
     const scenario = await loadScenario(name);
-    const [found] = (await run(scenario, { seeds: 1_000, onSeed: ({ violation }) => violation === null })).violations;
-    expect(found?.sentence, `seed ${found?.seed}`).toMatch(says);
-    const seed = found?.seed ?? 0;
+    const [firstViolation] = (await run(scenario, { seeds: 1_000, onSeed: ({ violation }) => violation === null }))
+      .violations;
+    expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(message);
+    const seed = firstViolation?.seed ?? 0;
     const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
     const { story } = await tellRun(scenario, seed, trace);
     const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
@@ -85,18 +86,18 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
       `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
       `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
       `  ${report.violation?.sentence.replace('examples/gallery/', '')}\n`,
-      ...makeExcerpt(text, shows),
+      ...makeExcerpt(text, excerptPattern),
     ];
-    const old = new RegExp(`^${command}.*\n\`\`\`\n\n\`\`\`\n[^]*?^\`\`\`$`, 'm');
-    expect(readme).toMatch(old);
-    readme = readme.replace(old, () => `${block.join('\n')}\n\`\`\``);
+    const existingBlock = new RegExp(`^${command}.*\n\`\`\`\n\n\`\`\`\n[^]*?^\`\`\`$`, 'm');
+    expect(readme).toMatch(existingBlock);
+    readme = readme.replace(existingBlock, () => `${block.join('\n')}\n\`\`\``);
   });
 
   test('the README has these seeds and stories', () => expect(readme).toMatchFileSnapshot(README));
 
-  test('the page lists packages without findings', () => expect(PASSED).not.toEqual([]));
+  test('the page lists packages without findings', () => expect(PASSING_SCENARIOS).not.toEqual([]));
 
-  test.each(PASSED)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
+  test.each(PASSING_SCENARIOS)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
     const report = await run(await loadScenario(name), { seeds });
     expect(report.violations).toEqual([]);
   });

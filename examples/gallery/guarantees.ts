@@ -1,7 +1,7 @@
 /** What the packages guarantee, as functions of the states that the programs expose. Simulated and real runs share them. */
 import type { States } from '@polder/testing';
 
-export interface Turns {
+export interface LockState {
   /** Number of times that the lock has been held. */
   readonly turns: number;
   /** Describes the first violation of mutual exclusion, if any. */
@@ -27,21 +27,21 @@ export interface Migration {
 
 export type Values = Readonly<Record<string, number>>;
 
-export function exclusive([state]: States<Turns>): true | string {
+export function checkMutualExclusion([state]: States<LockState>): true | string {
   return state?.overlap ?? true;
 }
 
 export function leadersOf(states: States<Role>): number[] {
-  return states.flatMap((state, at) => (state?.leads ? [at + 1] : []));
+  return states.flatMap((state, index) => (state?.leads ? [index + 1] : []));
 }
 
-export function oneLeader(states: States<Role>): string | null {
+export function checkOneLeader(states: States<Role>): string | null {
   const leaders = leadersOf(states);
   if (leaders.length === 1) return null;
   return leaders.length === 0 ? 'no member leads' : `members ${leaders.join(' and ')} lead`;
 }
 
-export function oneLeaderPerTerm(states: States<Role>): true | string {
+export function checkOneLeaderPerTerm(states: States<Role>): true | string {
   for (const term of new Set(states.map((state) => state?.term))) {
     const leaders = leadersOf(states).filter((member) => states[member - 1]?.term === term);
     if (leaders.length > 1) return `members ${leaders.join(' and ')} lead in term ${term}`;
@@ -50,24 +50,27 @@ export function oneLeaderPerTerm(states: States<Role>): true | string {
 }
 
 /** Compares messages by position, because MQTT preserves the order of a client's messages on a topic. */
-export function eachOnce([state]: States<Messages>): true | string {
-  const at = state?.received.findIndex((message, index) => message !== state.published[index]) ?? -1;
-  return at < 0 || `message ${state?.received[at]} was received where ${state?.published[at] ?? 'none'} was due`;
+export function checkExactlyOnce([state]: States<Messages>): true | string {
+  const mismatchIndex = state?.received.findIndex((message, index) => message !== state.published[index]) ?? -1;
+  return (
+    mismatchIndex < 0 ||
+    `message ${state?.received[mismatchIndex]} was received where ${state?.published[mismatchIndex] ?? 'none'} was due`
+  );
 }
 
-export function allReceived([state]: States<Messages>): string | null {
+export function checkAllReceived([state]: States<Messages>): string | null {
   const missing = state?.published.find((message) => !state.received.includes(message));
   return missing === undefined ? null : `message ${missing} was not received`;
 }
 
-export function agreed(states: States<Values>): string | null {
+export function checkConvergence(states: States<Values>): string | null {
   const keys = new Set(states.flatMap((state) => Object.keys(state ?? {})));
   const key = [...keys].find((each) => states.some((state) => state?.[each] !== states[0]?.[each]));
   if (key === undefined) return null;
   return `the members have ${key} = ${states.map((state) => state?.[key] ?? 'nothing').join(', ')}`;
 }
 
-export function migrated(states: States<Migration>): string | null {
+export function checkAllMigrated(states: States<Migration>): string | null {
   const stuck = states.find((state) => state?.isMigrated === false);
   return stuck ? `the lock table has ${stuck.lockRows} rows, and migrating fails with "${stuck.error}"` : null;
 }

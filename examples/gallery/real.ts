@@ -6,17 +6,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
-  agreed,
-  allReceived,
-  eachOnce,
+  checkAllMigrated,
+  checkAllReceived,
+  checkConvergence,
+  checkExactlyOnce,
+  checkOneLeader,
+  checkOneLeaderPerTerm,
+  type LockState,
   leadersOf,
   type Messages,
   type Migration,
-  migrated,
-  oneLeader,
-  oneLeaderPerTerm,
   type Role,
-  type Turns,
   type Values,
 } from './guarantees.ts';
 import { DATABASE_URL, sql, startPostgres } from './queues/real-postgres.ts';
@@ -56,7 +56,7 @@ function statesOf<State>(children: readonly ChildProcess[]): Promise<(State | nu
   return Promise.all(children.map((child) => stateOf<State>(child)));
 }
 
-async function until<Found>(poll: () => Promise<Found | false | null | undefined>): Promise<Found> {
+async function pollUntil<Found>(poll: () => Promise<Found | false | null | undefined>): Promise<Found> {
   for (;;) {
     const found = await poll();
     if (found) return found;
@@ -66,26 +66,26 @@ async function until<Found>(poll: () => Promise<Found | false | null | undefined
 
 /** Waits for two processes to hold a lock together. Each group of contenders has its own directory and lock. */
 async function findOverlap(file: string, groups: number): Promise<string> {
-  const children = Array.from({ length: groups }, (_, at) => start(file, at + 1));
-  return until(async () => (await statesOf<Turns>(children)).find((state) => state?.overlap)?.overlap);
+  const children = Array.from({ length: groups }, (_, index) => start(file, index + 1));
+  return pollUntil(async () => (await statesOf<LockState>(children)).find((state) => state?.overlap)?.overlap);
 }
 
 /** Pauses the leader while the other two members restart. */
 async function liferaft(): Promise<string> {
   for (;;) {
     const members = [1, 2, 3].map((member) => start('elections/liferaft.mjs', member));
-    const leader = await until(async () => leadersOf(await statesOf<Role>(members))[0]);
+    const leader = await pollUntil(async () => leadersOf(await statesOf<Role>(members))[0]);
     const states = await statesOf<Role>(members);
     members[leader - 1]?.kill('SIGSTOP');
     const others = [1, 2, 3].filter((member) => member !== leader);
-    await Promise.all(members.filter((_, at) => at !== leader - 1).map(kill));
+    await Promise.all(members.filter((_, index) => index !== leader - 1).map(kill));
     const restarted = others.map((member) => start('elections/liferaft.mjs', member));
-    const later = await until(async () => {
+    const statesAfterRestart = await pollUntil(async () => {
       const found = await statesOf<Role>(restarted);
       return leadersOf(found).length > 0 && found;
     });
     // The paused leader is still in the state that it last reported.
-    const verdict = oneLeaderPerTerm(later.toSpliced(leader - 1, 0, states[leader - 1] ?? null));
+    const verdict = checkOneLeaderPerTerm(statesAfterRestart.toSpliced(leader - 1, 0, states[leader - 1] ?? null));
     if (verdict !== true) return verdict;
     await Promise.all([...running].map(kill));
   }
@@ -93,15 +93,17 @@ async function liferaft(): Promise<string> {
 
 /** Retries until both members start in the same millisecond, which gives them equal weights. */
 async function nodeDiscover(): Promise<string> {
-  return until(async () => {
+  return pollUntil(async () => {
     const env = { BEGIN_AT: String(Date.now() + 1_000) };
     const members = [1, 2].map((member) => start('elections/node-discover.mjs', member, env));
-    const weights = await Promise.all(members.map((child) => until(async () => (await stateOf<Role>(child))?.weight)));
+    const weights = await Promise.all(
+      members.map((child) => pollUntil(async () => (await stateOf<Role>(child))?.weight)),
+    );
     if (weights[0] === weights[1]) await sleep(3_000);
     if (leadersOf(await statesOf<Role>(members)).length > 1) await sleep(20_000);
     const states = await statesOf<Role>(members);
     await Promise.all(members.map(kill));
-    return weights[0] === weights[1] && leadersOf(states).length > 1 && `${oneLeader(states)} after 20 s`;
+    return weights[0] === weights[1] && leadersOf(states).length > 1 && `${checkOneLeader(states)} after 20 s`;
   });
 }
 
@@ -126,13 +128,13 @@ async function antietcd(): Promise<string> {
       members[round % 3]?.kill('SIGCONT');
     }
   };
-  const crashes = members.map(async (child, at) => {
+  const crashes = members.map(async (child, index) => {
     let errors = '';
     child.stderr?.on('data', (chunk) => (errors += chunk));
     const [code] = await once(child, 'close');
     const error = /^Error: BUG: revision \d+ not locked/m.exec(errors);
-    if (error === null) throw new Error(`Member ${at + 1} ended for another reason: ${errors}`);
-    return `member ${at + 1} exits with ${code}: ${error[0]}`;
+    if (error === null) throw new Error(`Member ${index + 1} ended for another reason: ${errors}`);
+    return `member ${index + 1} exits with ${code}: ${error[0]}`;
   });
   return Promise.race([...crashes, pause(), ...[1, 2, 3, 1, 2, 3].map(write)]);
 }
@@ -142,11 +144,11 @@ async function aedes(): Promise<string> {
   start('stores/aedes-broker.mjs', 2);
   const client = start('stores/aedes-client.mjs', 1);
   let count = 0;
-  return until(async () => {
+  return pollUntil(async () => {
     await fetch(`http://127.0.0.1:23342/to/${++count}`).catch(() => {});
-    if (eachOnce(await statesOf<Messages>([client])) === true) return null;
+    if (checkExactlyOnce(await statesOf<Messages>([client])) === true) return null;
     await sleep(10_000);
-    const missing = allReceived(await statesOf<Messages>([client]));
+    const missing = checkAllReceived(await statesOf<Messages>([client]));
     return missing && `${missing} within 10 s`;
   });
 }
@@ -156,24 +158,24 @@ async function redlock(): Promise<string> {
   await once(redis, 'spawn');
   running.add(redis);
   const workers = [1, 2, 3].map((member) => start('locks/redlock.mjs', member));
-  return until(async () => (await statesOf<string>(workers)).find((state) => state !== null));
+  return pollUntil(async () => (await statesOf<string>(workers)).find((state) => state !== null));
 }
 
 /** Member 2 requests member 3's changes while the server is paused, and receives a write in the meantime. */
 async function tinybase(): Promise<string> {
   const write = (member: number, key: string) =>
-    until(() => fetch(`http://127.0.0.${member}:23342/${key}/1`).catch(() => null));
+    pollUntil(() => fetch(`http://127.0.0.${member}:23342/${key}/1`).catch(() => null));
   const run = (member: number) => start('stores/tinybase.mjs', member);
-  return until(async () => {
+  return pollUntil(async () => {
     const [server, second] = [run(1), run(2)];
     await write(1, 'first');
-    await until(async () => (await stateOf<Values>(second))?.['first']);
+    await pollUntil(async () => (await stateOf<Values>(second))?.['first']);
     await sleep(2_000);
     for (const child of [server, second]) child.kill('SIGSTOP');
     const members = [server, second, run(3)];
     await write(3, 'news');
     server.kill('SIGCONT');
-    await until(async () => (await stateOf<Values>(server))?.['news']);
+    await pollUntil(async () => (await stateOf<Values>(server))?.['news']);
     server.kill('SIGSTOP');
     second.kill('SIGCONT');
     await sleep(1_500);
@@ -182,7 +184,7 @@ async function tinybase(): Promise<string> {
     await sleep(20_000);
     const states = await statesOf<Values>(members);
     await Promise.all(members.map(kill));
-    const verdict = states.includes(null) ? null : agreed(states);
+    const verdict = states.includes(null) ? null : checkConvergence(states);
     return verdict && `${verdict} after 20 s`;
   });
 }
@@ -215,14 +217,14 @@ async function graphileWorker(): Promise<string> {
 async function knex(): Promise<string> {
   const server = await startPostgres(folder);
   running.add(server);
-  const verdict = await until(async () => {
+  const verdict = await pollUntil(async () => {
     await sql('drop schema public cascade; create schema public');
     const env = { DATABASE_URL, BEGIN_AT: String(Date.now() + 1_500) };
     const members = [1, 2, 3].map((member) => start('stores/knex.mjs', member, env));
     const isStuck = async () => (await statesOf<Migration>(members)).some((state) => (state?.lockRows ?? 0) > 1);
-    await until(async () => (await statesOf<Migration>(members)).some((state) => state?.isMigrated) || isStuck());
+    await pollUntil(async () => (await statesOf<Migration>(members)).some((state) => state?.isMigrated) || isStuck());
     if (await isStuck()) await sleep(10_000);
-    const found = (await isStuck()) && migrated(await statesOf<Migration>(members));
+    const found = (await isStuck()) && checkAllMigrated(await statesOf<Migration>(members));
     await Promise.all(members.map(kill));
     return found;
   });

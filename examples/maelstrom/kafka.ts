@@ -20,36 +20,36 @@ export default function kafka(node: Node): void {
 
   async function append(key: string, message: unknown): Promise<number> {
     for (let log = logs.get(key) ?? []; ; log = await fetchLog(key)) {
-      const longer = [...log, message];
-      if (!(await store.swap(`log ${key}`, log, longer))) continue;
-      logs.set(key, longer);
+      const extendedLog = [...log, message];
+      if (!(await store.swap(`log ${key}`, log, extendedLog))) continue;
+      logs.set(key, extendedLog);
       return log.length;
     }
   }
 
   async function commit(key: string, offset: number): Promise<void> {
     for (;;) {
-      const before = await store.read(`committed ${key}`, -1);
-      if (before >= offset || (await store.swap(`committed ${key}`, before, offset))) return;
+      const committedOffset = await store.read(`committed ${key}`, -1);
+      if (committedOffset >= offset || (await store.swap(`committed ${key}`, committedOffset, offset))) return;
     }
   }
 
   node
     .on('send', async ({ key, msg }) => {
-      const before = appends.get(key) ?? Promise.resolve();
-      const result = before.catch(() => undefined).then(() => append(key, msg));
+      const previousAppend = appends.get(key) ?? Promise.resolve();
+      const result = previousAppend.catch(() => undefined).then(() => append(key, msg));
       appends.set(key, result);
       return { offset: await result };
     })
     .on('poll', async (body) => {
       const offsets = Object.entries(body['offsets'] as Record<string, number>);
-      const found = await Promise.all(
+      const entries = await Promise.all(
         offsets.map(async ([key, from]) => {
           const log = await fetchLog(key);
           return [key, log.slice(from).map((message, index) => [from + index, message])] as const;
         }),
       );
-      return { msgs: Object.fromEntries(found) };
+      return { msgs: Object.fromEntries(entries) };
     })
     .on('commit_offsets', async (body) => {
       const offsets = Object.entries(body['offsets'] as Record<string, number>);
@@ -57,10 +57,10 @@ export default function kafka(node: Node): void {
       return {};
     })
     .on('list_committed_offsets', async ({ keys }) => {
-      const found = await Promise.all(
+      const entries = await Promise.all(
         (keys as string[]).map(async (key) => [key, await store.read(`committed ${key}`, -1)] as const),
       );
-      return { offsets: Object.fromEntries(found.filter(([, offset]) => offset >= 0)) };
+      return { offsets: Object.fromEntries(entries.filter(([, offset]) => offset >= 0)) };
     });
 }
 

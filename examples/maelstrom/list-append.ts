@@ -13,22 +13,22 @@ const MAX_TRIES = 20;
 export default function listAppend(node: Node): void {
   const store = new KeyValue(node, 'lin-kv');
 
-  function execute(before: Lists, operations: readonly MicroOperation[]): { done: MicroOperation[]; after: Lists } {
+  function execute(before: Lists, operations: readonly MicroOperation[]): { results: MicroOperation[]; after: Lists } {
     let after = before;
-    const done = operations.map(([f, key, value]): MicroOperation => {
+    const results = operations.map(([f, key, value]): MicroOperation => {
       if (f === 'r') return [f, key, after[key] ?? null];
       after = { ...after, [key]: [...(after[key] ?? []), value] };
       return [f, key, value];
     });
-    return { done, after };
+    return { results, after };
   }
 
   node.on('txn', async (body) => {
     for (let tries = 0; tries < MAX_TRIES; tries++) {
       const before = await store.read<Lists>('lists', {});
-      const { done, after } = execute(before, body['txn']);
+      const { results, after } = execute(before, body['txn']);
       // A transaction that only reads needs no swap, because it changes nothing.
-      if (after === before || (await store.swap('lists', before, after))) return { txn: done };
+      if (after === before || (await store.swap('lists', before, after))) return { txn: results };
     }
     throw new RpcError(ErrorCode.txnConflict, `the transaction conflicted ${MAX_TRIES} times`);
   });

@@ -27,8 +27,8 @@ export default function transactions(node: Node): void {
   function apply(writes: readonly [number, Version][]): void {
     for (const [key, version] of writes) {
       clock = Math.max(clock, version.clock);
-      const present = store.get(key);
-      if (present === undefined || isNewer(version, present)) store.set(key, version);
+      const current = store.get(key);
+      if (current === undefined || isNewer(version, current)) store.set(key, version);
     }
   }
 
@@ -39,7 +39,7 @@ export default function transactions(node: Node): void {
   function execute(operations: readonly MicroOperation[]): MicroOperation[] {
     const timestamp = { clock: ++clock, node: node.id };
     const written = new Map<number, Version>();
-    const done = operations.map(([f, key, value]): MicroOperation => {
+    const results = operations.map(([f, key, value]): MicroOperation => {
       if (f === 'r') return [f, key, (written.get(key) ?? store.get(key))?.value ?? null];
       written.set(key, { value, ...timestamp });
       return [f, key, value];
@@ -47,7 +47,7 @@ export default function transactions(node: Node): void {
     const writes = [...written];
     apply(writes);
     if (writes.length > 0) for (const transactions of unacked.values()) transactions.add(writes);
-    return done;
+    return results;
   }
 
   async function sendBatch(peer: string, transactions: Set<[number, Version][]>): Promise<void> {

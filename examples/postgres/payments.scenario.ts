@@ -2,12 +2,12 @@
 import { check, crash, direct, network, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 
 const paidOnce = check('Paid once', (history) => {
-  const wrong = history.find(({ type, value }) => type === 'ok' && value !== 1);
-  if (wrong === undefined) return { result: 'valid', sentence: '' };
-  return { result: 'invalid', sentence: `${wrong.key} was paid ${wrong.value} times` };
+  const badPayment = history.find(({ type, value }) => type === 'ok' && value !== 1);
+  if (badPayment === undefined) return { result: 'valid', sentence: '' };
+  return { result: 'invalid', sentence: `${badPayment.key} was paid ${badPayment.value} times` };
 });
 
-export async function payments(isCorrected: boolean) {
+export async function createPaymentsScenario(isCorrected: boolean) {
   const database = postgres({
     schema: `
       create table payments (id serial primary key, invoice text ${isCorrected ? 'unique' : ''}, cents integer);
@@ -30,4 +30,4 @@ export async function payments(isCorrected: boolean) {
     .check(paidOnce);
 }
 
-export default await payments(process.env['CORRECTED'] !== undefined);
+export default await createPaymentsScenario(process.env['CORRECTED'] !== undefined);

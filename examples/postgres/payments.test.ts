@@ -1,11 +1,12 @@
 import { formatStory, record, run, shrink, type Trace, tellRun } from '@polder/testing';
 import { expect, it } from 'vitest';
-import mistaken, { payments } from './payments.scenario.ts';
+import mistaken, { createPaymentsScenario } from './payments.scenario.ts';
 
 it('finds the duplicate payment after a lost COMMIT response, and reports the source line', async () => {
-  const [found] = (await run(mistaken, { seeds: 30, onSeed: ({ violation }) => violation === null })).violations;
-  expect(found).toMatchObject({ rule: 'Paid once', sentence: expect.stringMatching(/was paid \d times/) });
-  const { trace } = await shrink(mistaken, (await record(mistaken, found?.seed ?? 0)).trace as Trace);
+  const [firstViolation] = (await run(mistaken, { seeds: 30, onSeed: ({ violation }) => violation === null }))
+    .violations;
+  expect(firstViolation).toMatchObject({ rule: 'Paid once', sentence: expect.stringMatching(/was paid \d times/) });
+  const { trace } = await shrink(mistaken, (await record(mistaken, firstViolation?.seed ?? 0)).trace as Trace);
   const { story } = await tellRun(mistaken, trace.seed, trace);
   const text = formatStory(story, { members: trace.members, widthColumns: 2_000 });
   expect(text).toMatch(/runs `COMMIT` on PostgreSQL \(\S*payments\.mjs:15,.*lost after its commit takes effect/);
@@ -14,7 +15,7 @@ it('finds the duplicate payment after a lost COMMIT response, and reports the so
 });
 
 it('finds nothing in the corrected service, although commits are lost', async () => {
-  const { violations, counts } = await run(await payments(true), { seeds: 30 });
+  const { violations, counts } = await run(await createPaymentsScenario(true), { seeds: 30 });
   expect(violations).toEqual([]);
   expect(counts['a connection that is lost before its commit takes effect']).toBeGreaterThan(0);
   expect(counts['a connection that is lost after its commit takes effect']).toBeGreaterThan(0);

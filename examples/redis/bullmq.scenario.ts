@@ -21,14 +21,14 @@ type State = { completed: string[]; unfinished: number | null; broken: string | 
 
 const KINDS = ['plain', 'urgent', 'delayed', 'flaky', 'parent'];
 
-const completed = check('Completed', (history, _model, states) => {
+const allCompletedCheck = check('Completed', (history, _model, states) => {
   const completedIds = new Set((states as (State | null)[]).flatMap((state) => state?.completed ?? []));
   const lost = history.find(({ type, key }) => type === 'ok' && !completedIds.has(key));
   if (lost === undefined) return { result: 'valid', sentence: '' };
   return { result: 'invalid', sentence: `${lost.key} was added, and never completed` };
 });
 
-export async function working(persistence: NonNullable<RedisOptions['persistence']>) {
+export async function createBullmqScenario(persistence: NonNullable<RedisOptions['persistence']>) {
   const replicas = await program<State>(new URL('bullmq.mjs', import.meta.url), {
     members: 2,
     hosts: { redis: redis({ persistence }) },
@@ -51,7 +51,7 @@ export async function working(persistence: NonNullable<RedisOptions['persistence
     .faults(swarm(partition(), network.any(), crash(), pause()))
     .sometimes('a stalled job', counted('a stalled job'))
     .eventually('all jobs are finished', { withinUs: seconds(120) })
-    .check(completed);
+    .check(allCompletedCheck);
 }
 
-export default await working((process.env['KEEPS'] ?? 'always') as 'always');
+export default await createBullmqScenario((process.env['KEEPS'] ?? 'always') as 'always');

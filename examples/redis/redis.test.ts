@@ -1,15 +1,15 @@
 import { formatStory, StoryRecorder, type Trace } from '@polder/core/simulation';
 import { play, record, run, shrink, tellRun } from '@polder/testing';
 import { expect, test } from 'vitest';
-import { working } from './bullmq.scenario.ts';
-import { contending } from './redlock.scenario.ts';
-import { reports } from './reports.scenario.ts';
+import { createBullmqScenario } from './bullmq.scenario.ts';
+import { createRedlockScenario } from './redlock.scenario.ts';
+import { createReportsScenario } from './reports.scenario.ts';
 
-const untilBroken = { seeds: 100, onSeed: ({ violation }: { violation: unknown }) => violation === null };
+const untilFirstViolation = { seeds: 100, onSeed: ({ violation }: { violation: unknown }) => violation === null };
 
 test('finds a lock that outlives its holder, and reports the line that acquired it', async () => {
-  const scenario = await reports(false);
-  const [found] = (await run(scenario, untilBroken)).violations;
+  const scenario = await createReportsScenario(false);
+  const [found] = (await run(scenario, untilFirstViolation)).violations;
   expect(found?.rule).toBe('Locks expire');
   const { trace } = await shrink(scenario, (await record(scenario, found?.seed ?? 0)).trace as Trace, { maxRuns: 60 });
   const story = formatStory((await tellRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
@@ -19,22 +19,26 @@ test('finds a lock that outlives its holder, and reports the line that acquired 
 });
 
 test('finds no violation if one command both acquires the lock and sets its expiry', async () => {
-  expect((await run(await reports(true), { seeds: 30 })).violations).toEqual([]);
+  expect((await run(await createReportsScenario(true), { seeds: 30 })).violations).toEqual([]);
 });
 
 test('redlock’s `using` lets a routine outlive its lock, but checking `expiration` does not', async () => {
-  const { violations } = await run(await contending('using'), untilBroken);
+  const { violations } = await run(await createRedlockScenario('using'), untilFirstViolation);
   expect(violations.map(({ rule }) => rule)).toEqual(['One holder']);
-  expect((await run(await contending('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual([]);
+  expect((await run(await createRedlockScenario('acquire'), { seeds: violations[0]?.seed ?? 0 })).violations).toEqual(
+    [],
+  );
 });
 
 test('BullMQ completes each job if Redis syncs each write, and loses jobs if it syncs each second', async () => {
-  expect((await run(await working('always'), { seeds: 5 })).violations).toEqual([]);
-  const { violations } = await run(await working('everysec'), untilBroken);
+  expect((await run(await createBullmqScenario('always'), { seeds: 5 })).violations).toEqual([]);
+  const { violations } = await run(await createBullmqScenario('everysec'), untilFirstViolation);
   expect(violations.map(({ rule }) => rule)).toEqual(['Completed']);
 });
 
 test('a BullMQ run is deterministic, with or without a story recorder', async () => {
-  const scenario = await working('everysec');
-  expect(await play(scenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(await play(scenario, 2));
+  const scenario = await createBullmqScenario('everysec');
+  expect(await play(scenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
+    await play(scenario, 2),
+  );
 });

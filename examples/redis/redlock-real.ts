@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const LIMIT_MS = 60_000;
-const EXPIRED_MS = 1_500;
-const WATCHED_MS = 5_000;
+const EXPIRY_WAIT_MS = 1_500;
+const OBSERVATION_MS = 5_000;
 /** Gives a real process the `polder.expose` of the simulator. */
 const EXPOSE =
   "globalThis.polder = { reached() {}, expose: (state) => process.on('message', () => process.send(state())) }";
@@ -44,21 +44,21 @@ function start(paths: readonly string[]): ChildProcess {
   return child;
 }
 
-async function holds(child: ChildProcess): Promise<boolean> {
+async function holdsLock(child: ChildProcess): Promise<boolean> {
   child.send('state');
-  const answer = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
-  return answer.then(([state]) => (state as { holds: boolean }).holds).catch(() => false);
+  const reply = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
+  return reply.then(([state]) => (state as { holds: boolean }).holds).catch(() => false);
 }
 
 const first = start(servers.map((path) => `${path}-relay`));
-while (!(await holds(first))) await sleep(50);
+while (!(await holdsLock(first))) await sleep(50);
 isPartitioned = true;
-await sleep(EXPIRED_MS);
+await sleep(EXPIRY_WAIT_MS);
 const second = start(servers);
-while (!(await holds(second))) await sleep(50);
-await sleep(WATCHED_MS);
-const bothHold = (await holds(first)) && (await holds(second));
+while (!(await holdsLock(second))) await sleep(50);
+await sleep(OBSERVATION_MS);
+const bothHold = (await holdsLock(first)) && (await holdsLock(second));
 console.log(
-  bothHold ? `Both routines have run for ${WATCHED_MS} ms, and neither signal is aborted.` : 'A signal is aborted.',
+  bothHold ? `Both routines have run for ${OBSERVATION_MS} ms, and neither signal is aborted.` : 'A signal is aborted.',
 );
 process.exit(bothHold ? 0 : 1);

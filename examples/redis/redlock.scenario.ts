@@ -7,11 +7,11 @@ const SERVERS = ['redis-a', 'redis-b', 'redis-c'];
  * With `using`, a holder relies on the abort signal. With `acquire`, it checks the lock's `expiration`. There are no
  * process pauses or clock jumps.
  */
-export async function contending(way: 'using' | 'acquire') {
+export async function createRedlockScenario(method: 'using' | 'acquire') {
   const replicas = await program<{ holds: boolean }>(new URL('redlock.mjs', import.meta.url), {
     members: 2,
     hosts: Object.fromEntries(SERVERS.map((name) => [name, redis({ persistence: 'always' })])),
-    env: () => ({ WAY: way, SERVERS: SERVERS.map((name) => `redis://${name}`).join() }),
+    env: () => ({ WAY: method, SERVERS: SERVERS.map((name) => `redis://${name}`).join() }),
     operation: () => null,
     always: [
       {
@@ -25,4 +25,4 @@ export async function contending(way: 'using' | 'acquire') {
     .sometimes('the lock is taken', counted('the lock is taken'));
 }
 
-export default await contending(process.env['WAY'] === 'acquire' ? 'acquire' : 'using');
+export default await createRedlockScenario(process.env['WAY'] === 'acquire' ? 'acquire' : 'using');

@@ -1,15 +1,17 @@
 /** A service that takes a lock in one step and gives it an expiry in the next. */
 import { check, crash, direct, program, redis, scenario, seconds } from '@polder/testing';
 
-const expires = check('Locks expire', (history) => {
+const locksExpireCheck = check('Locks expire', (history) => {
   // If the lock is taken, the service responds with the holder's token.
-  const refusals = history.filter(({ type, value }) => type === 'ok' && value !== 'built' && value !== '');
-  const late = refusals.find((a) => refusals.some((b) => a.value === b.value && a.time > b.time + seconds(2)));
-  if (late === undefined) return { result: 'valid', sentence: '' };
-  return { result: 'invalid', sentence: `${late.value} has held a lock of 1 s for more than 2 s` };
+  const rejections = history.filter(({ type, value }) => type === 'ok' && value !== 'built' && value !== '');
+  const lateRejection = rejections.find((a) =>
+    rejections.some((b) => a.value === b.value && a.time > b.time + seconds(2)),
+  );
+  if (lateRejection === undefined) return { result: 'valid', sentence: '' };
+  return { result: 'invalid', sentence: `${lateRejection.value} has held a lock of 1 s for more than 2 s` };
 });
 
-export async function reports(isCorrected: boolean) {
+export async function createReportsScenario(isCorrected: boolean) {
   const replicas = await program(new URL('reports.mjs', import.meta.url), {
     members: 2,
     hosts: { redis: redis({ reliable: true }) },
@@ -24,7 +26,7 @@ export async function reports(isCorrected: boolean) {
   return scenario({ replicas, latency, faultPhaseUs: seconds(3), thinkUs: 300_000 })
     .workload(direct('reports', 'none', () => ({ f: 'build', key: '', value: null })))
     .faults(crash())
-    .check(expires);
+    .check(locksExpireCheck);
 }
 
-export default await reports(process.env['CORRECTED'] !== undefined);
+export default await createReportsScenario(process.env['CORRECTED'] !== undefined);

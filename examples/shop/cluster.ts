@@ -25,10 +25,10 @@ export class Cluster implements AsyncDisposable {
     // A separate state folder keeps this cluster from becoming the default for commands in other terminals.
     const env = { ...globalThis.process.env, XDG_STATE_HOME: directory };
     const process = spawn(globalThis.process.execPath, [POLDER, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    const messages = text(process.stderr);
+    const stderrText = text(process.stderr);
     // `polder up` prints the addresses once a leader is elected, and nothing on stdout if it fails.
     const [addresses] = await Promise.race([once(process.stdout, 'data'), once(process.stdout, 'end')]);
-    if (addresses === undefined) throw new Error(await messages);
+    if (addresses === undefined) throw new Error(await stderrText);
     const members = await readStatus(directory);
     return new Cluster(
       directory,

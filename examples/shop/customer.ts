@@ -5,11 +5,11 @@ import type { Order } from './handler.ts';
 
 const ORDERS_PER_SECOND = 10;
 /** Orders are spread over several titles, because concurrent orders of one title conflict. */
-export const TITLES = Array.from({ length: 20 }, (_, at) => `book-${at + 1}`);
+export const TITLES = Array.from({ length: 20 }, (_, index) => `book-${index + 1}`);
 /** Maximum number of attempts per order while the shop is unavailable. */
 const MAX_ATTEMPTS = 5;
 
-export interface Second {
+export interface SecondStats {
   orders: number;
   accepted: number;
   refused: number;
@@ -18,7 +18,7 @@ export interface Second {
 }
 
 export class Customers {
-  readonly seconds: Second[] = [];
+  readonly seconds: SecondStats[] = [];
   readonly accepted = new Set<string>();
   readonly #fronts: Balancer;
   readonly #startedMs = performance.now();
@@ -30,12 +30,12 @@ export class Customers {
   }
 
   /** Records an event, such as an injected fault, in the current second's statistics. */
-  note(event: string): void {
+  recordEvent(event: string): void {
     this.#currentSecond().events.push(event);
   }
 
   /** Places orders until `signal` is aborted, and waits for their responses. */
-  async order(signal: AbortSignal): Promise<void> {
+  async placeOrders(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const number = ++this.#orderCount;
       const request = this.#place({ id: `order-${number}`, item: TITLES[number % TITLES.length] as string });
@@ -71,11 +71,11 @@ export class Customers {
     return false;
   }
 
-  #currentSecond(): Second {
-    const at = Math.floor((performance.now() - this.#startedMs) / 1_000);
-    while (this.seconds.length <= at) {
+  #currentSecond(): SecondStats {
+    const index = Math.floor((performance.now() - this.#startedMs) / 1_000);
+    while (this.seconds.length <= index) {
       this.seconds.push({ orders: 0, accepted: 0, refused: 0, slowestMs: 0, events: [] });
     }
-    return this.seconds[at] as Second;
+    return this.seconds[index] as SecondStats;
   }
 }

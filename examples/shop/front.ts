@@ -7,10 +7,10 @@ import type { Handler } from './handler.ts';
 export function front(store: Store): Handler {
   const stock = balancer(store.follow({ prefix: 'services/stock/' }));
   // The balancer fails over to another stock service. The breaker fails fast while all of them are down.
-  const calls = pipeline('stock', breaker({ failureRate: 0.5, openFor: '500ms', maxOpenFor: '1s' }), timeout('2s'));
+  const policy = pipeline('stock', breaker({ failureRate: 0.5, openFor: '500ms', maxOpenFor: '1s' }), timeout('2s'));
 
   return async (order) => {
-    const reserved = await calls.run(async ({ signal }) => {
+    const reservation = await policy.run(async ({ signal }) => {
       const response = await stock.fetch('/', {
         method: 'POST',
         body: JSON.stringify(order),
@@ -19,6 +19,6 @@ export function front(store: Store): Handler {
       });
       return { status: response.status, text: await response.text() };
     });
-    return reserved.status === 200 ? { status: 202, text: 'accepted' } : reserved;
+    return reservation.status === 200 ? { status: 202, text: 'accepted' } : reservation;
   };
 }

@@ -4,9 +4,9 @@ export interface Order {
   readonly item: string;
 }
 
-export interface Answer {
+export interface Reply {
   readonly status: number;
   readonly text: string;
 }
 
-export type Handler = (order: Order) => Promise<Answer>;
+export type Handler = (order: Order) => Promise<Reply>;

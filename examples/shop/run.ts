@@ -12,7 +12,7 @@ import { Cluster, Service } from './cluster.ts';
 import { Customers, TITLES } from './customer.ts';
 
 /** The initial stock of each title. */
-const BOOKS = 1_000;
+const INITIAL_STOCK = 1_000;
 
 const directory = await mkdtemp(join(tmpdir(), 'polder-shop-'));
 try {
@@ -25,7 +25,7 @@ async function runShop(): Promise<boolean> {
   console.log('Starting a cluster of three members, and two processes of each service …');
   await using cluster = await Cluster.start(directory);
   await using store = await connect(cluster.addresses, { prefix: 'shop/' });
-  await Promise.all(TITLES.map((title) => store.put(`stock/${title}`, String(BOOKS))));
+  await Promise.all(TITLES.map((title) => store.put(`stock/${title}`, String(INITIAL_STOCK))));
   await using services = new AsyncDisposableStack();
   const start = async (name: string, id: string) => services.use(await Service.start(name, id, cluster.addresses));
   const [, , stock1, stock2, shipping1] = await Promise.all([
@@ -39,22 +39,22 @@ async function runShop(): Promise<boolean> {
   using fronts = balancer(store.follow({ prefix: 'services/front/' }));
   const customers = new Customers(fronts);
   const stopOrdering = new AbortController();
-  const ordering = customers.order(stopOrdering.signal);
+  const ordering = customers.placeOrders(stopOrdering.signal);
 
   await sleep(2_000);
-  customers.note('a stock service is killed');
+  customers.recordEvent('a stock service is killed');
   stock1.kill();
   await sleep(3_000);
-  customers.note('a shipping service is paused');
+  customers.recordEvent('a shipping service is paused');
   shipping1.pause();
   await sleep(2_000);
-  customers.note('the cluster’s leader is killed');
+  customers.recordEvent('the cluster’s leader is killed');
   const leader = await cluster.killLeader();
   await sleep(4_000);
-  customers.note('the other stock service is killed too');
+  customers.recordEvent('the other stock service is killed too');
   stock2.kill();
   await sleep(1_500);
-  customers.note('both stock services start again');
+  customers.recordEvent('both stock services start again');
   await Promise.all([stock1.restart(), stock2.restart()]);
   shipping1.resume();
   await cluster.recover(leader);
@@ -68,8 +68,8 @@ async function runShop(): Promise<boolean> {
 
 function print({ seconds }: Customers): void {
   console.log('\nsecond  orders  accepted  refused  slowest answer');
-  for (const [at, { orders, accepted, refused, slowestMs, events }] of seconds.entries()) {
-    const numbers = [at, orders, accepted, refused].map((number, column) =>
+  for (const [second, { orders, accepted, refused, slowestMs, events }] of seconds.entries()) {
+    const numbers = [second, orders, accepted, refused].map((number, column) =>
       `${number}`.padStart([6, 8, 10, 9][column] ?? 0),
     );
     console.log(`${numbers.join('')}${`${slowestMs.toFixed(0)} ms`.padStart(13)}   ${events.join(', ')}`);
@@ -88,13 +88,13 @@ async function verify(store: Store, accepted: ReadonlySet<string>): Promise<bool
     if ([...accepted].every((order) => shipped.has(order))) break;
   }
   const missing = [...accepted].filter((order) => !shipped.has(order));
-  const twice = [...shipped].filter(([, times]) => times > 1);
+  const duplicates = [...shipped].filter(([, times]) => times > 1);
   const stock = await store.range({ prefix: 'stock/' });
-  const sold = stock.entries.reduce((sum, { text }) => sum + BOOKS - Number(text), 0);
+  const sold = stock.entries.reduce((sum, { text }) => sum + INITIAL_STOCK - Number(text), 0);
   const reserved = (await store.range({ prefix: 'reserved/' })).entries.length;
   console.log(
-    `\n${accepted.size} orders were accepted. ${missing.length} of them were never shipped, ${twice.length} were shipped twice.`,
+    `\n${accepted.size} orders were accepted. ${missing.length} of them were never shipped, ${duplicates.length} were shipped twice.`,
   );
   console.log(`${sold} books left the stock, for ${reserved} orders.`);
-  return missing.length === 0 && twice.length === 0 && sold === reserved;
+  return missing.length === 0 && duplicates.length === 0 && sold === reserved;
 }

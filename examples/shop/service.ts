@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { connect, type Store } from '@polder/client';
 import { front } from './front.ts';
-import type { Answer, Handler, Order } from './handler.ts';
+import type { Handler, Order, Reply } from './handler.ts';
 import { shipping } from './shipping.ts';
 import { stock } from './stock.ts';
 
@@ -16,13 +16,12 @@ const services: Record<string, (store: Store) => Handler> = { front, stock, ship
 
 const [service = '', id = '', ...addresses] = process.argv.slice(2);
 const start = services[service];
-if (start === undefined)
-  throw new Error(`Unknown service ${service}. Choose ${Object.keys(services).join(', ')}.`);
+if (start === undefined) throw new Error(`Unknown service ${service}. Choose ${Object.keys(services).join(', ')}.`);
 const store = await connect(addresses, { prefix: 'shop/' });
 const handle = start(store);
 
 const server = createServer((request, response) => {
-  void answer(request).then(({ status, text }) => response.writeHead(status).end(text));
+  void handleRequest(request).then(({ status, text }) => response.writeHead(status).end(text));
 });
 server.listen(0, '127.0.0.1');
 await once(server, 'listening');
@@ -30,7 +29,7 @@ const { address, port } = server.address() as AddressInfo;
 await store.register(service, id, { address: `http://${address}:${port}` }, { ttl: '3s' });
 process.send?.('ready');
 
-async function answer(request: IncomingMessage): Promise<Answer> {
+async function handleRequest(request: IncomingMessage): Promise<Reply> {
   try {
     return await handle((await json(request)) as Order);
   } catch (error) {

@@ -3,15 +3,15 @@ import { check, direct, type FaultSource, network, partition, program, scenario,
 
 const ROLES = ['store', 'front', 'front', 'stock', 'stock', 'shipping', 'shipping'];
 const FRONTS = [2, 3];
-const BOOKS = 1_000;
+const INITIAL_STOCK = 1_000;
 
-type Keys = Readonly<Record<string, string>>;
+type StoreContents = Readonly<Record<string, string>>;
 
 const replicas = await program(new URL('simulated-process.ts', import.meta.url), {
   members: ROLES.length,
   args: (member) => [ROLES[member - 1] ?? '', String(member), 'member-1:2379'],
   operation: async ({ f, value }, { fetch, member }) => {
-    if (f === 'audit') return (await (await fetch('http://member-1/')).json()) as Keys;
+    if (f === 'audit') return (await (await fetch('http://member-1/')).json()) as StoreContents;
     const order = { id: `order-${Number(value)}`, item: 'book' };
     // A service listens on the first free port.
     const front = `http://member-${FRONTS[member % FRONTS.length]}:49152/`;
@@ -22,32 +22,33 @@ const replicas = await program(new URL('simulated-process.ts', import.meta.url),
 });
 
 /** Compares the accepted orders with the store's contents. */
-const correct = check('Correct accounts', (history) => {
+const accountsCheck = check('Correct accounts', (history) => {
   const accepted: string[] = [];
   /** Maps each client process to the number of orders accepted before its audit began. */
-  const before = new Map<number, number>();
+  const acceptedBeforeAudit = new Map<number, number>();
   for (const { type, f, value, process } of history) {
-    if (type === 'invoke') before.set(process, accepted.length);
+    if (type === 'invoke') acceptedBeforeAudit.set(process, accepted.length);
     if (type !== 'ok') continue;
     if (f === 'order') accepted.push(String(value));
-    const problem = f === 'audit' ? findProblem(value as Keys, accepted.slice(0, before.get(process))) : null;
+    const problem =
+      f === 'audit' ? findProblem(value as StoreContents, accepted.slice(0, acceptedBeforeAudit.get(process))) : null;
     if (problem !== null) return { result: 'invalid', sentence: problem };
   }
   return { result: 'valid', sentence: '' };
 });
 
-function findProblem(store: Keys, accepted: readonly string[]): string | null {
+function findProblem(store: StoreContents, accepted: readonly string[]): string | null {
   const idsUnder = (folder: string): string[] =>
     Object.keys(store).flatMap((key) => (key.startsWith(folder) ? [key.slice(folder.length).split('/')[0] ?? ''] : []));
   const shipped = idsUnder('shipped/');
-  const twice = shipped.find((order, i) => shipped.indexOf(order) < i);
-  if (twice !== undefined) return `${twice} was shipped twice`;
+  const duplicate = shipped.find((order, i) => shipped.indexOf(order) < i);
+  if (duplicate !== undefined) return `${duplicate} was shipped twice`;
   const jobs = Object.entries(store).flatMap(([key, value]) => (key.startsWith('queues/shipping/') ? [value] : []));
   const lost = [...accepted, ...idsUnder('reserved/')].find(
     (order) => !shipped.includes(order) && !jobs.some((job) => job.includes(`"${order}"`)),
   );
   if (lost !== undefined) return `${lost} was accepted, but will never be shipped`;
-  const sold = BOOKS - Number(store['stock/book']);
+  const sold = INITIAL_STOCK - Number(store['stock/book']);
   return sold === idsUnder('reserved/').length
     ? null
     : `${sold} books left the stock, for ${idsUnder('reserved/').length} orders`;
@@ -92,4 +93,4 @@ export default scenario({
     ),
   )
   .faults(stopService, partition(), network.any())
-  .check(correct);
+  .check(accountsCheck);

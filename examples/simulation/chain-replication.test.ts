@@ -1,6 +1,6 @@
-import { unseen } from '@polder/testing';
+import { unreachedConditions } from '@polder/testing';
 import { describe, expect, it } from 'vitest';
-import { chainReplication, type Mistake } from './chain-replication.ts';
+import { chainReplication, type InjectedBug } from './chain-replication.ts';
 
 const TWO_WRITES = [
   { f: 'write', key: 'x', value: 1 },
@@ -12,7 +12,7 @@ describe('chain replication', () => {
     const report = chainReplication().run({ seeds: 25 });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
   });
 
   it('upholds Update Propagation in every interleaving of two writes, a timeout and a crash', () => {
@@ -24,17 +24,17 @@ describe('chain replication', () => {
     expect(buggy.violation?.actions).toHaveLength(4);
   });
 
-  it.each<[Mistake, string, number]>([
+  it.each<[InjectedBug, string, number]>([
     ['reads anywhere', 'Linearizability', 6],
     ['forwards early', 'Update Propagation', 4],
-  ])('with the bug "%s" violates %s, and the trace shrinks to a few steps', (mistake, rule, steps) => {
-    const broken = chainReplication(mistake);
+  ])('with the bug "%s" violates %s, and the trace shrinks to a few steps', (bug, rule, maxSteps) => {
+    const broken = chainReplication(bug);
     const { violations } = broken.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
     const { trace } = broken.record(violations[0]?.seed ?? 0);
     if (trace === null) throw new Error('the recorded run has no trace');
     const shrunk = broken.shrink(trace);
     expect(shrunk.trace.violation?.rule).toBe(rule);
-    expect(shrunk.trace.script.length).toBeLessThanOrEqual(steps);
+    expect(shrunk.trace.script.length).toBeLessThanOrEqual(maxSteps);
     expect(broken.replay(shrunk.trace).violation).toEqual(shrunk.trace.violation);
     expect(chainReplication().replay(shrunk.trace).violation).toBeNull();
   });

@@ -55,7 +55,7 @@ interface State {
   waiting: { readonly id: number; readonly number: number; readonly value: Json }[];
 }
 
-export type Mistake =
+export type InjectedBug =
   | 'none'
   /** Every member answers reads. */
   | 'reads anywhere'
@@ -69,14 +69,14 @@ export type Mistake =
 
 const RESEND_US = milliseconds(50);
 
-class Link implements Participant<Message> {
+class ChainMember implements Participant<Message> {
   state: State = { started: false, updates: [], stored: 0, acknowledged: 0, waiting: [] };
   readonly #self: Self<Message>;
-  readonly #mistake: Mistake;
+  readonly #bug: InjectedBug;
 
-  constructor(self: Self<Message>, mistake: Mistake) {
+  constructor(self: Self<Message>, bug: InjectedBug) {
     this.#self = self;
-    this.#mistake = mistake;
+    this.#bug = bug;
   }
 
   onStart(stored: Readonly<Record<string, Json>>): void {
@@ -90,7 +90,7 @@ class Link implements Participant<Message> {
 
   onOperation(id: number, { f, key, value }: Intent): void {
     if (f === 'read') {
-      if (!this.#isTail && this.#mistake !== 'reads anywhere')
+      if (!this.#isTail && this.#bug !== 'reads anywhere')
         return this.#self.fail(id, 'not the tail', this.#self.members.length);
       return this.#self.ok(id, this.#readValue(key));
     }
@@ -114,9 +114,9 @@ class Link implements Participant<Message> {
   onStored(name: string): void {
     const number = parseStorageKey(name);
     this.state.stored = number;
-    if (this.#mistake !== 'forwards early') this.#forward(number);
+    if (this.#bug !== 'forwards early') this.#forward(number);
     if (this.#isTail) this.#acknowledge(number);
-    else if (this.#isHead && this.#mistake === 'answers early') this.#respondThrough(number);
+    else if (this.#isHead && this.#bug === 'answers early') this.#respondThrough(number);
   }
 
   onTimer(): void {
@@ -135,7 +135,7 @@ class Link implements Participant<Message> {
   #append(update: Update): void {
     const number = this.state.updates.push(update);
     this.#self.store(toStorageKey(number), { key: update.key, value: update.value });
-    if (this.#mistake === 'forwards early') this.#forward(number);
+    if (this.#bug === 'forwards early') this.#forward(number);
   }
 
   #forward(number: number): void {
@@ -175,33 +175,33 @@ function parseStorageKey(name: string): number {
  * The paper's Update Propagation Invariant: the updates that a member has stored are a prefix of the updates of its
  * predecessor in the chain.
  */
-function propagation(states: States<State>): true | string {
+function checkUpdatePropagation(states: States<State>): true | string {
   const running = states.flatMap((state, i) => (state?.started === true ? [{ member: i + 1, state }] : []));
   for (const [i, { member, state }] of running.entries()) {
-    const earlier = running[i - 1];
-    if (earlier === undefined) continue;
+    const predecessor = running[i - 1];
+    if (predecessor === undefined) continue;
     for (const [j, update] of state.updates.slice(0, state.stored).entries()) {
-      const same = JSON.stringify(earlier.state.updates[j]) === JSON.stringify(update);
-      if (!same) return `member ${member}'s update ${j + 1} is not that of member ${earlier.member}`;
+      const same = JSON.stringify(predecessor.state.updates[j]) === JSON.stringify(update);
+      if (!same) return `member ${member}'s update ${j + 1} is not that of member ${predecessor.member}`;
     }
   }
   return true;
 }
 
-function whatIsMissing(states: States<State>): string | null {
+function findPendingWork(states: States<State>): string | null {
   const last = states[0]?.updates.length ?? 0;
-  const behind = states.findIndex((state) => state?.stored !== last || state.acknowledged !== last);
-  return behind < 0 ? null : `member ${behind + 1} does not know that all ${last} updates are at the tail`;
+  const laggingIndex = states.findIndex((state) => state?.stored !== last || state.acknowledged !== last);
+  return laggingIndex < 0 ? null : `member ${laggingIndex + 1} does not know that all ${last} updates are at the tail`;
 }
 
-function chain(members: number, mistake: Mistake = 'none'): Protocol<ParticipantTypes> {
+function chain(members: number, bug: InjectedBug = 'none'): Protocol<ParticipantTypes> {
   return participants<Message, State>({
     name: 'chain-replication',
     members,
     messages: ['update', 'acknowledge'],
-    create: (self) => new Link(self, mistake),
-    always: [{ name: 'Update Propagation', holds: propagation }],
-    settled: whatIsMissing,
+    create: (self) => new ChainMember(self, bug),
+    always: [{ name: 'Update Propagation', holds: checkUpdatePropagation }],
+    settled: findPendingWork,
   });
 }
 
@@ -218,9 +218,9 @@ export const contestant: Contestant<ParticipantTypes> = {
   },
 };
 
-export function chainReplication(mistake: Mistake = 'none', members = 3): Scenario<ParticipantTypes> {
+export function chainReplication(bug: InjectedBug = 'none', members = 3): Scenario<ParticipantTypes> {
   return scenario({
-    replicas: chain(members, mistake),
+    replicas: chain(members, bug),
     clients: 4,
     paceUs: RESEND_US * 2,
   })

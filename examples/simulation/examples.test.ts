@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import primaryBackup from './primary-backup.ts';
-import { type Haste, twoPhaseCommit } from './two-phase-commit.ts';
+import { type InjectedBug, twoPhaseCommit } from './two-phase-commit.ts';
 
 describe('primary and backup', () => {
   it('finds the split brain during a partition, and shrinks it to a few faults, writes and reads', () => {
@@ -31,9 +31,9 @@ describe('two-phase commit', () => {
     expect(buggy.violation?.actions).toHaveLength(11);
   });
 
-  it.each<Haste>(['vote', 'decision'])('violates an invariant if a %s is sent before it is durable', (haste) => {
-    const stop = ({ violation }: { readonly violation: unknown }): boolean => violation === null;
-    const { violations } = twoPhaseCommit(haste).run({ seeds: 300, onSeed: stop });
+  it.each<InjectedBug>(['vote', 'decision'])('violates an invariant if a %s is sent before it is durable', (bug) => {
+    const shouldContinue = ({ violation }: { readonly violation: unknown }): boolean => violation === null;
+    const { violations } = twoPhaseCommit(bug).run({ seeds: 300, onSeed: shouldContinue });
     expect(violations[0]?.rule).toMatch(/Agreement|Liveness/);
   });
 });

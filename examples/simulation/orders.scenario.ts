@@ -1,10 +1,12 @@
 /** Checks that every order has its item, no matter when the shop's process crashes. */
 import { check, crash, direct, type Json, program, scenario, seconds } from '@polder/testing';
 
-const complete = check('Complete', (history) => {
-  const found = history.find(({ type, f, value }) => type === 'ok' && f === 'audit' && JSON.stringify(value) !== '[]');
-  if (found === undefined) return { result: 'valid', sentence: '' };
-  return { result: 'invalid', sentence: `these orders have no item: ${JSON.stringify(found.value)}` };
+const ordersCompleteCheck = check('Complete', (history) => {
+  const failedAudit = history.find(
+    ({ type, f, value }) => type === 'ok' && f === 'audit' && JSON.stringify(value) !== '[]',
+  );
+  if (failedAudit === undefined) return { result: 'valid', sentence: '' };
+  return { result: 'invalid', sentence: `these orders have no item: ${JSON.stringify(failedAudit.value)}` };
 });
 
 const shopping = direct('shopping', 'none', ({ fresh }) => {
@@ -12,7 +14,7 @@ const shopping = direct('shopping', 'none', ({ fresh }) => {
   return customer % 4 === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: `c${customer}`, value: 'tea' };
 });
 
-export async function orders(env: Readonly<Record<string, string>>) {
+export async function createOrdersScenario(env: Readonly<Record<string, string>>) {
   const replicas = await program(new URL('orders.ts', import.meta.url), {
     members: 1,
     env: () => env,
@@ -25,7 +27,7 @@ export async function orders(env: Readonly<Record<string, string>>) {
   return scenario({ replicas, faultPhaseUs: seconds(1) })
     .workload(shopping)
     .faults(crash())
-    .check(complete);
+    .check(ordersCompleteCheck);
 }
 
-export default await orders({ TRANSACTION: process.env['TRANSACTION'] ?? '' });
+export default await createOrdersScenario({ TRANSACTION: process.env['TRANSACTION'] ?? '' });

@@ -1,13 +1,13 @@
-import { type ProtocolTypes, run, type Scenario, tell, tellRun } from '@polder/testing';
+import { narrateStory, type ProtocolTypes, run, type Scenario, tellRun } from '@polder/testing';
 import { expect, it } from 'vitest';
-import { orders } from './orders.scenario.ts';
+import { createOrdersScenario } from './orders.scenario.ts';
 
 it('an order that is stored in two steps loses its item, and the story names the line', async () => {
-  const twoSteps = await orders({});
+  const twoSteps = await createOrdersScenario({});
   const [violation] = (await run(twoSteps, { seeds: 1 })).violations;
   if (violation === undefined) expect.unreachable('no seed finds the bug');
   const { story } = await tellRun(twoSteps as unknown as Scenario<ProtocolTypes>, violation.seed);
-  const text = tell(story)
+  const text = narrateStory(story)
     .map((moment) => moment.text)
     .join('\n');
   expect(violation.rule).toBe('Complete');
@@ -20,7 +20,7 @@ it('an order that is stored in two steps loses its item, and the story names the
 });
 
 it('an order that is stored in one transaction keeps its item', async () => {
-  const { violations, faults } = await run(await orders({ TRANSACTION: 'yes' }), { seeds: 10 });
+  const { violations, faults } = await run(await createOrdersScenario({ TRANSACTION: 'yes' }), { seeds: 10 });
   expect(violations).toEqual([]);
   expect(faults['crashInCall']).toBeGreaterThan(0);
 });

@@ -41,7 +41,7 @@ interface State {
 }
 
 const PING_US = milliseconds(50);
-const SILENCE_US = milliseconds(200);
+const FAILURE_TIMEOUT_US = milliseconds(200);
 
 class Server implements Participant<Message> {
   state: State = { role: 'backup', value: null, waiting: [] };
@@ -58,15 +58,15 @@ class Server implements Participant<Message> {
   onStart(stored: Readonly<Record<string, Json>>): void {
     this.state.value = stored['value'] ?? null;
     // Member 1 is the primary on its first start only. After a crash, it assumes that member 2 has taken over.
-    if (this.#self.member === 1 && stored['started'] === undefined) this.#lead();
-    else this.#self.setTimer('silence', SILENCE_US);
+    if (this.#self.member === 1 && stored['started'] === undefined) this.#becomePrimary();
+    else this.#self.setTimer('silence', FAILURE_TIMEOUT_US);
     this.#self.store('started', true);
   }
 
   onMessage(from: number, message: Message): void {
     switch (message.type) {
       case 'ping':
-        if (this.state.role === 'backup') this.#self.setTimer('silence', SILENCE_US);
+        if (this.state.role === 'backup') this.#self.setTimer('silence', FAILURE_TIMEOUT_US);
         return;
       case 'update':
         this.state.value = message.value;
@@ -85,11 +85,11 @@ class Server implements Participant<Message> {
     this.state.waiting.push({ id, value });
     this.#self.send(this.#other, { type: 'update', id, value });
     // If the backup does not answer, the primary assumes that it is dead and completes the write alone.
-    this.#self.setTimer(`write ${id}`, SILENCE_US);
+    this.#self.setTimer(`write ${id}`, FAILURE_TIMEOUT_US);
   }
 
   onTimer(name: string): void {
-    if (name === 'silence') return this.#lead();
+    if (name === 'silence') return this.#becomePrimary();
     if (name === 'ping') return this.#ping();
     const waiting = this.state.waiting.find(({ id }) => name === `write ${id}`);
     if (waiting !== undefined) this.onMessage(this.#other, { type: 'updated', id: waiting.id });
@@ -101,7 +101,7 @@ class Server implements Participant<Message> {
     this.#self.ok(id, value);
   }
 
-  #lead(): void {
+  #becomePrimary(): void {
     this.state.role = 'primary';
     this.#ping();
   }
@@ -121,7 +121,7 @@ const primaryBackup: Scenario<ParticipantTypes> = scenario({
     leads: (state) => state.role === 'primary',
   }),
   clients: 3,
-  paceUs: SILENCE_US,
+  paceUs: FAILURE_TIMEOUT_US,
 })
   .workload(
     direct('register', 'register', ({ draw, fresh }) =>

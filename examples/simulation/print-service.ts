@@ -42,11 +42,11 @@ async function print(signal: AbortSignal & { readonly error?: Error }): Promise<
   return signal.aborted ? `interrupted: ${signal.error?.message}` : 'printed';
 }
 
-async function answer(request: IncomingMessage): Promise<string> {
+async function handleRequest(request: IncomingMessage): Promise<string> {
   if (request.url === '/redis') return String(execute((await json(request)) as Command));
   return redlock.using(['printer'], 1_000, print);
 }
 
 createServer((request, response) => {
-  void answer(request).then((text) => response.end(text));
+  void handleRequest(request).then((text) => response.end(text));
 }).listen(80);

@@ -1,6 +1,6 @@
 import { run } from '@polder/testing';
 import { describe, expect, it } from 'vitest';
-import { type Mistake, quorumScenario } from './quorum-register.ts';
+import { type InjectedBug, quorumScenario } from './quorum-register.ts';
 
 describe('the leaderless register', () => {
   it('is linearizable under faults', async () => {
@@ -10,8 +10,8 @@ describe('the leaderless register', () => {
     expect(report.operations.ok).toBeGreaterThan(2_000);
   });
 
-  it.each<Mistake>(['reads only once', 'confirms early', 'awaits in between'])('fails if it %s', async (mistake) => {
-    const { violations } = await run(quorumScenario(mistake), {
+  it.each<InjectedBug>(['reads only once', 'confirms early', 'awaits in between'])('fails if it %s', async (bug) => {
+    const { violations } = await run(quorumScenario(bug), {
       seeds: 300,
       onSeed: ({ violation }) => violation === null,
     });

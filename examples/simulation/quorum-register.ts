@@ -7,7 +7,7 @@
 import { crash, direct, disk, linearizable, network, nodes, partition, scenario, swarm } from '@polder/testing';
 import { type Body, ErrorCode, type Node, type NodeProgram, RpcError } from '@polder/testing/maelstrom';
 
-export type Mistake =
+export type InjectedBug =
   | 'none'
   /** A read skips the write-back phase, so a later read may return an older value. */
   | 'reads only once'
@@ -23,51 +23,51 @@ interface Version {
   readonly value: unknown;
 }
 
-const FIRST: Version = { number: 0, tag: 0, value: null };
+const INITIAL_VERSION: Version = { number: 0, tag: 0, value: null };
 
-export function quorumRegister(mistake: Mistake = 'none'): NodeProgram {
+export function quorumRegister(bug: InjectedBug = 'none'): NodeProgram {
   return (node) => {
-    let latest = (node.stored['latest'] as unknown as Version | undefined) ?? FIRST;
-    let saved = Promise.resolve();
+    let latest = (node.stored['latest'] as unknown as Version | undefined) ?? INITIAL_VERSION;
+    let pendingSave = Promise.resolve();
 
     node.on('load', () => ({ version: latest }));
     node.on('store', async ({ version }) => {
       if (isNewer(version, latest)) {
-        if (mistake === 'awaits in between') await node.save('latest', version);
+        if (bug === 'awaits in between') await node.save('latest', version);
         latest = version;
-        if (mistake !== 'awaits in between') saved = node.save('latest', version);
+        if (bug !== 'awaits in between') pendingSave = node.save('latest', version);
       }
-      if (mistake !== 'confirms early') await saved;
+      if (bug !== 'confirms early') await pendingSave;
       return {};
     });
 
     node.on('read', async () => {
-      const version = await newest(node);
-      if (mistake !== 'reads only once') await askMajority(node, { type: 'store', version });
+      const version = await readNewest(node);
+      if (bug !== 'reads only once') await askMajority(node, { type: 'store', version });
       return { value: version.value };
     });
     node.on('write', async ({ value }) => {
-      const { number } = await newest(node);
+      const { number } = await readNewest(node);
       await askMajority(node, { type: 'store', version: { number: number + 1, tag: node.draw(2 ** 30), value } });
       return { value };
     });
   };
 }
 
-async function newest(node: Node): Promise<Version> {
-  const versions = (await askMajority(node, { type: 'load' })).map((answer) => answer['version'] as Version);
+async function readNewest(node: Node): Promise<Version> {
+  const versions = (await askMajority(node, { type: 'load' })).map((response) => response['version'] as Version);
   return versions.reduce((a, b) => (isNewer(a, b) ? a : b));
 }
 
 /** Sends a request to all nodes, including this one, and resolves as soon as a majority has responded. */
 function askMajority(node: Node, request: Body): Promise<readonly Body[]> {
-  const answers: Body[] = [];
+  const responses: Body[] = [];
   return new Promise((resolve, reject) => {
-    const all = node.ids.map(async (id) => {
-      answers.push(await node.rpc(id, request, 200));
-      if (answers.length > node.ids.length / 2) resolve(answers);
+    const requests = node.ids.map(async (id) => {
+      responses.push(await node.rpc(id, request, 200));
+      if (responses.length > node.ids.length / 2) resolve(responses);
     });
-    void Promise.allSettled(all).then(() => reject(new RpcError(ErrorCode.timeout, 'no majority answered')));
+    void Promise.allSettled(requests).then(() => reject(new RpcError(ErrorCode.timeout, 'no majority answered')));
   });
 }
 
@@ -75,8 +75,8 @@ function isNewer(a: Version, b: Version): boolean {
   return a.number === b.number ? a.tag > b.tag : a.number > b.number;
 }
 
-export function quorumScenario(mistake?: Mistake) {
-  const replicas = nodes({ name: 'quorum-register', members: 3, program: quorumRegister(mistake) });
+export function quorumScenario(bug?: InjectedBug) {
+  const replicas = nodes({ name: 'quorum-register', members: 3, program: quorumRegister(bug) });
   return scenario({ replicas })
     .workload(
       direct('register', 'register', ({ draw, fresh }) => {

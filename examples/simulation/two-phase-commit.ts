@@ -56,23 +56,23 @@ const COORDINATOR = 1;
 const TIMEOUT_US = milliseconds(300);
 
 /** The injected bug: which message is sent before it is durable. */
-export type Haste = 'none' | 'vote' | 'decision';
+export type InjectedBug = 'none' | 'vote' | 'decision';
 
 class Member implements Participant<Message> {
   state: State = { transactions: {} };
   readonly #self: Self<Message>;
-  readonly #haste: Haste;
+  readonly #bug: InjectedBug;
 
-  constructor(self: Self<Message>, haste: Haste) {
+  constructor(self: Self<Message>, bug: InjectedBug) {
     this.#self = self;
-    this.#haste = haste;
+    this.#bug = bug;
   }
 
   onStart(stored: Readonly<Record<string, Json>>): void {
     for (const [name, value] of Object.entries(stored)) {
-      const [what, transaction] = name.split(' ') as [string, string];
+      const [kind, transaction] = name.split(' ') as [string, string];
       const entry = this.#getState(Number(transaction));
-      if (what === 'prepared') entry.prepared = true;
+      if (kind === 'prepared') entry.prepared = true;
       else entry.decision = entry.deciding = value as Decision;
     }
     this.#self.setTimer('ask', TIMEOUT_US);
@@ -96,7 +96,7 @@ class Member implements Participant<Message> {
         if (this.#self.draw(8) === 0 && !entry.prepared)
           return this.#self.send(from, { type: 'vote', transaction, yes: false });
         this.#self.store(`prepared ${transaction}`, true);
-        if (this.#haste === 'vote') this.onStored(`prepared ${transaction}`);
+        if (this.#bug === 'vote') this.onStored(`prepared ${transaction}`);
         return;
       case 'vote':
         if (!message.yes) return this.#decide(transaction, 'abort');
@@ -115,9 +115,9 @@ class Member implements Participant<Message> {
   }
 
   onStored(name: string): void {
-    const [what, transaction] = name.split(' ') as [string, string];
+    const [kind, transaction] = name.split(' ') as [string, string];
     const entry = this.#getState(Number(transaction));
-    if (what === 'prepared') {
+    if (kind === 'prepared') {
       entry.prepared = true;
       return this.#self.send(COORDINATOR, { type: 'vote', transaction: Number(transaction), yes: true });
     }
@@ -142,7 +142,7 @@ class Member implements Participant<Message> {
     if (entry.deciding !== null) return;
     entry.deciding = decision;
     this.#self.store(`decided ${transaction}`, decision);
-    if (this.#haste === 'decision') this.onStored(`decided ${transaction}`);
+    if (this.#bug === 'decision') this.onStored(`decided ${transaction}`);
   }
 
   #getState(transaction: number): Transaction {
@@ -173,7 +173,7 @@ const agreement: StateInvariant<State> = {
  * Describes the first unmet liveness condition, or returns null. Every member that voted yes must learn the decision,
  * and a commit must reach all members.
  */
-function whatIsMissing(states: readonly State[]): string | null {
+function findPendingWork(states: readonly State[]): string | null {
   for (const { transactions } of states) {
     for (const [transaction, { prepared, decision }] of Object.entries(transactions)) {
       if (prepared && decision === null) return `transaction ${transaction} leaves a member in doubt`;
@@ -184,15 +184,15 @@ function whatIsMissing(states: readonly State[]): string | null {
   return null;
 }
 
-export function twoPhaseCommit(haste: Haste = 'none', members = 4): Scenario<ParticipantTypes> {
+export function twoPhaseCommit(bug: InjectedBug = 'none', members = 4): Scenario<ParticipantTypes> {
   return scenario({
     replicas: participants<Message, State>({
       name: 'two-phase-commit',
       members,
       messages: ['prepare', 'vote', 'decide', 'ask'],
-      create: (self) => new Member(self, haste),
+      create: (self) => new Member(self, bug),
       always: [agreement],
-      settled: (states) => whatIsMissing(states.filter((state) => state !== null)),
+      settled: (states) => findPendingWork(states.filter((state) => state !== null)),
     }),
     clients: 2,
     thinkUs: milliseconds(100),

@@ -26,8 +26,8 @@ export async function createApp(db: ReplicatedSqlite, baseURL: string, secret: s
 
   // The check and the write are one transaction, so requests at different processes cannot exceed the limit together.
   const saveNote = orm.namedTransaction('saveNote', async (tx, userId: string, title: string, body: string) => {
-    const others = await tx.$count(note, and(eq(note.userId, userId), ne(note.title, title)));
-    if (others >= MAX_NOTES) return false;
+    const otherNoteCount = await tx.$count(note, and(eq(note.userId, userId), ne(note.title, title)));
+    if (otherNoteCount >= MAX_NOTES) return false;
     const content = { body, savedAt: new Date() };
     await tx
       .insert(note)

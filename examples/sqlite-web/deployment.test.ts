@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { waitFor } from '@polder/test-support/waiting';
@@ -15,7 +15,7 @@ const PASSWORD = 'correct horse battery';
 const NAMES = ['a', 'b', 'c'];
 const NOTES_PER_USER = 5;
 /** Loading better-auth and Drizzle is slow on a busy machine. */
-const START = { timeoutMs: 300_000, pollMs: 50 };
+const STARTUP_WAIT = { timeoutMs: 300_000, pollMs: 50 };
 
 /** What drizzle-kit writes for a changed constraint. With foreign keys on, dropping `user` would delete all notes. */
 const MIGRATION = `
@@ -73,11 +73,14 @@ async function createSite() {
       ...Object.entries(flags).map(([flag, value]) => `--${flag}=${String(value)}`),
     ];
     const env = { ...process.env, AUTH_SECRET: 'q7Vd1mXz9LpR4tYb8NcK2sHw6JfG3aUe', BETTER_AUTH_TELEMETRY: '0' };
-    const child = spawn(...tiedToParent(process.execPath, args), { env, stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(...withParentDeathSignal(process.execPath, args), {
+      env,
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     running.set(name, child);
     let output = '';
     child.stdout.on('data', (chunk) => (output += String(chunk)));
-    await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null, START);
+    await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null, STARTUP_WAIT);
     expect(child.exitCode).toBeNull();
   }
 

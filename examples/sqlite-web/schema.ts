@@ -2,14 +2,14 @@
 import { index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 
 const date = () => integer({ mode: 'timestamp_ms' });
-const record = () => ({ id: text().primaryKey(), createdAt: date().notNull(), updatedAt: date().notNull() });
+const baseColumns = () => ({ id: text().primaryKey(), createdAt: date().notNull(), updatedAt: date().notNull() });
 const owner = () =>
   text()
     .notNull()
     .references(() => user.id, { onDelete: 'cascade' });
 
 export const user = sqliteTable('user', {
-  ...record(),
+  ...baseColumns(),
   name: text().notNull(),
   email: text().notNull().unique(),
   emailVerified: integer({ mode: 'boolean' }).notNull(),
@@ -19,7 +19,7 @@ export const user = sqliteTable('user', {
 export const session = sqliteTable(
   'session',
   {
-    ...record(),
+    ...baseColumns(),
     userId: owner(),
     token: text().notNull().unique(),
     expiresAt: date().notNull(),
@@ -32,7 +32,7 @@ export const session = sqliteTable(
 export const account = sqliteTable(
   'account',
   {
-    ...record(),
+    ...baseColumns(),
     userId: owner(),
     accountId: text().notNull(),
     providerId: text().notNull(),
@@ -49,7 +49,7 @@ export const account = sqliteTable(
 
 export const verification = sqliteTable(
   'verification',
-  { ...record(), identifier: text().notNull(), value: text().notNull(), expiresAt: date().notNull() },
+  { ...baseColumns(), identifier: text().notNull(), value: text().notNull(), expiresAt: date().notNull() },
   (table) => [index('verification_identifier').on(table.identifier)],
 );
 

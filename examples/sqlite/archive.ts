@@ -12,45 +12,45 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { restoreSqlite } from '@polder/server/sqlite';
 
-const MEMBER = fileURLToPath(new URL('member.ts', import.meta.url));
+const MEMBER_SCRIPT = fileURLToPath(new URL('member.ts', import.meta.url));
 const DOCUMENT_BYTES = 100_000;
 const HEAP_MB = 200;
 
 class Member {
   readonly #process: ChildProcess;
-  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  readonly #pendingCalls = new Map<number, PromiseWithResolvers<unknown>>();
   readonly ready: Promise<unknown>;
   #lastId = 0;
 
   constructor(options: object, version: number) {
     const execArgv = [`--max-old-space-size=${HEAP_MB}`, '--disable-warning=ExperimentalWarning'];
-    this.#process = fork(MEMBER, [JSON.stringify(options), String(version)], { execArgv });
-    this.ready = this.#await(0);
+    this.#process = fork(MEMBER_SCRIPT, [JSON.stringify(options), String(version)], { execArgv });
+    this.ready = this.#waitForResponse(0);
     this.#process.on('message', ([id, result, error]: [number, unknown, string?]) => {
-      const waiting = this.#waiting.get(id);
-      if (error === undefined) waiting?.resolve(result);
-      else waiting?.reject(new Error(error));
+      const pendingCall = this.#pendingCalls.get(id);
+      if (error === undefined) pendingCall?.resolve(result);
+      else pendingCall?.reject(new Error(error));
     });
     this.#process.on('exit', () => {
-      for (const { reject } of this.#waiting.values()) reject(new Error('the process ended'));
+      for (const { reject } of this.#pendingCalls.values()) reject(new Error('the process ended'));
     });
   }
 
-  #await(id: number): Promise<unknown> {
-    const waiting = Promise.withResolvers<unknown>();
-    this.#waiting.set(id, waiting);
-    return waiting.promise.finally(() => this.#waiting.delete(id));
+  #waitForResponse(id: number): Promise<unknown> {
+    const pendingCall = Promise.withResolvers<unknown>();
+    this.#pendingCalls.set(id, pendingCall);
+    return pendingCall.promise.finally(() => this.#pendingCalls.delete(id));
   }
 
-  do(name: string, ...values: unknown[]): Promise<unknown> {
+  call(name: string, ...values: unknown[]): Promise<unknown> {
     const id = ++this.#lastId;
     this.#process.send([id, name, ...values]);
-    return this.#await(id);
+    return this.#waitForResponse(id);
   }
 
   async stop(): Promise<void> {
     const exit = once(this.#process, 'exit');
-    await this.do('stop').catch(() => undefined);
+    await this.call('stop').catch(() => undefined);
     await exit;
   }
 
@@ -64,12 +64,12 @@ class Member {
 
 /** Retries while the new process is still starting. */
 async function retry(work: () => Promise<unknown>): Promise<void> {
-  for (let left = 100; left > 0; left--) {
+  for (let attemptsLeft = 100; attemptsLeft > 0; attemptsLeft--) {
     try {
       await work();
       return;
     } catch (error) {
-      if (left === 1) throw error;
+      if (attemptsLeft === 1) throw error;
       await setTimeout(200);
     }
   }
@@ -78,7 +78,7 @@ async function retry(work: () => Promise<unknown>): Promise<void> {
 /** Returns the archive's final document and byte counts. `log` receives a progress message per step. */
 export async function runArchive(megabytes: number, firstPort: number, log: (text: string) => void): Promise<unknown> {
   const root = await mkdtemp(join(tmpdir(), 'polder-archive-'));
-  const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1, peerPort: firstPort + at }));
+  const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1, peerPort: firstPort + index }));
   const running = new Map<string, Member>();
   const start = async (name: string, version: number, extra: object = {}): Promise<void> => {
     const member = new Member({ name, members, dataDirectory: join(root, name), logLevel: 'error', ...extra }, version);
@@ -86,24 +86,24 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     await member.ready;
   };
   const member = (name: string): Member => running.get(name) as Member;
-  const part = Math.ceil((megabytes * 1_000_000) / DOCUMENT_BYTES / 4);
+  const documentsPerFill = Math.ceil((megabytes * 1_000_000) / DOCUMENT_BYTES / 4);
   let documents = 0;
   /** Adds a quarter of the documents at this member. */
   const fill = async (name: string): Promise<void> => {
     const from = documents;
-    documents += part;
-    await member(name).do('fill', from, from + part, DOCUMENT_BYTES);
+    documents += documentsPerFill;
+    await member(name).call('fill', from, from + documentsPerFill, DOCUMENT_BYTES);
   };
-  const show = async (what: string): Promise<void> => {
-    const heaps = await Promise.all([...running.values()].map((each) => each.do('heap')));
+  const logProgress = async (step: string): Promise<void> => {
+    const heaps = await Promise.all([...running.values()].map((each) => each.call('heap')));
     log(
-      `${what}: ${documents} documents, heaps of ${heaps.map((heap) => Math.round(Number(heap) / 1e6)).join(', ')} MB`,
+      `${step}: ${documents} documents, heaps of ${heaps.map((heap) => Math.round(Number(heap) / 1e6)).join(', ')} MB`,
     );
   };
   try {
     await Promise.all(members.map(({ name }) => start(name, 1)));
     await fill('a');
-    await show('first version');
+    await logProgress('first version');
     for (const version of [2, 3]) {
       const filling = fill('a');
       for (const name of ['c', 'b']) {
@@ -113,7 +113,7 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
       await filling;
       await member('a').stop();
       await start('a', version);
-      await show(`deployed version ${version}`);
+      await logProgress(`deployed version ${version}`);
     }
     await member('c').kill();
     running.delete('c');
@@ -121,22 +121,22 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     const filling = fill('a');
     const replacement = { name: 'd', id: 4, peerPort: firstPort + 3 };
     const starting = start('d', 3, { members: [replacement], join: true });
-    await retry(() => member('a').do('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
+    await retry(() => member('a').call('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
     await Promise.all([filling, starting]);
-    await show('replaced a lost machine');
+    await logProgress('replaced a lost machine');
 
     const file = join(root, 'backup.sqlite');
-    await member('b').do('backup', file);
+    await member('b').call('backup', file);
     await Promise.all([...running.values()].map((each) => each.stop()));
     running.clear();
-    const fresh = (name: string) => ({ dataDirectory: join(root, 'new', name), name });
-    for (const { name } of members) await restoreSqlite({ file, ...fresh(name) });
-    await Promise.all(members.map(({ name }) => start(name, 3, fresh(name))));
-    await show('restored from a backup');
-    const [found] = (await member('c').do('count')) as { documents: number }[];
-    if (found?.documents !== documents)
-      throw new Error(`${documents} documents were acknowledged, but ${found?.documents} were found`);
-    return found;
+    const restoredOptions = (name: string) => ({ dataDirectory: join(root, 'new', name), name });
+    for (const { name } of members) await restoreSqlite({ file, ...restoredOptions(name) });
+    await Promise.all(members.map(({ name }) => start(name, 3, restoredOptions(name))));
+    await logProgress('restored from a backup');
+    const [totals] = (await member('c').call('count')) as { documents: number }[];
+    if (totals?.documents !== documents)
+      throw new Error(`${documents} documents were acknowledged, but ${totals?.documents} were found`);
+    return totals;
   } finally {
     await Promise.all([...running.values()].map((each) => each.kill()));
     await rm(root, { recursive: true, force: true });

@@ -18,14 +18,14 @@ for (const sql of MIGRATIONS.slice(0, Number(version))) await db.migrate(sql, { 
 /** Old and new versions run side by side during a deployment, so writes must stay readable by all versions. */
 const add = db.transaction('add', (sql, id: number, text: Uint8Array) => {
   sql.prepare('insert into documents (id, text) values (?, ?)').run(id, text);
-  if (hasColumn(sql)) sql.prepare('update documents set bytes = length(text) where id = ?').run(id);
+  if (hasBytesColumn(sql)) sql.prepare('update documents set bytes = length(text) where id = ?').run(id);
 });
 
-function hasColumn(sql: Sql): boolean {
+function hasBytesColumn(sql: Sql): boolean {
   return sql.prepare("select 1 from pragma_table_info('documents') where name = 'bytes'").get() !== undefined;
 }
 
-const WORK = {
+const HANDLERS = {
   /** Adds the documents with ids in [from, to). They are durable once this resolves. */
   async fill(from: number, to: number, bytes: number): Promise<number> {
     let next = from;
@@ -37,17 +37,20 @@ const WORK = {
   },
   count: () => db.query('select count(*) as documents, sum(length(text)) as bytes from documents'),
   backup: (file: string) => db.backup(file),
-  async replace(lost: string, by: { readonly peerHost: string; readonly peerPort: number }): Promise<void> {
-    await db.membership.add(by);
-    await db.membership.replace(lost, 'd');
+  async replace(
+    lostMember: string,
+    replacement: { readonly peerHost: string; readonly peerPort: number },
+  ): Promise<void> {
+    await db.membership.add(replacement);
+    await db.membership.replace(lostMember, 'd');
   },
   heap: async () => process.memoryUsage().heapUsed,
   stop: () => db.close(),
 };
 
-async function answer([id, name, ...values]: [number, keyof typeof WORK, ...never[]]): Promise<void> {
+async function handleCall([id, name, ...values]: [number, keyof typeof HANDLERS, ...never[]]): Promise<void> {
   try {
-    const result = await (WORK[name] as (...args: never[]) => Promise<unknown>)(...values);
+    const result = await (HANDLERS[name] as (...args: never[]) => Promise<unknown>)(...values);
     process.send?.([id, result]);
   } catch (error) {
     if (process.connected) process.send?.([id, null, String(error)]);
@@ -55,6 +58,6 @@ async function answer([id, name, ...values]: [number, keyof typeof WORK, ...neve
   if (name === 'stop') process.disconnect();
 }
 
-process.on('message', (call: Parameters<typeof answer>[0]) => void answer(call));
+process.on('message', (call: Parameters<typeof handleCall>[0]) => void handleCall(call));
 process.once('disconnect', () => void db.close());
 process.send?.([0, 'ready']);

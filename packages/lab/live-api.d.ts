@@ -12,7 +12,7 @@ export interface LiveState {
   readonly may: { readonly cut: boolean; readonly stop: boolean };
   /** The current load, or null until two samples have been taken. */
   readonly load: LiveLoad | null;
-  readonly past: LivePast;
+  readonly past: LiveTimeSeries;
 }
 
 /** A member's status. An unreachable member keeps its last known term and log indexes. */
@@ -50,7 +50,7 @@ export interface LiveLoad {
 }
 
 /** The history of the last hour. Data is collected only while a page is open. */
-export interface LivePast {
+export interface LiveTimeSeries {
   /** The leader periods. */
   readonly reigns: readonly LeaderPeriod[];
   /** The latency samples. */

@@ -12,7 +12,7 @@ import {
   formatTable,
   listAnchors,
 } from '@polder/test-support/markdown';
-import { documentationPages, root, text, walk } from '@polder/test-support/tree';
+import { documentationPages, listRepositoryPaths, readRepoFile, root } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
 const pages = documentationPages();
@@ -25,7 +25,7 @@ const GENERATED = [
 ];
 
 describe.each(pages)('%s', (path) => {
-  const page = text(path);
+  const page = readRepoFile(path);
   const code = extractCode(page);
 
   test('names files that exist', () => {
@@ -39,26 +39,26 @@ describe.each(pages)('%s', (path) => {
     const links = [...page.matchAll(/\]\(([^)\s:]*)#([^)\s]+)\)/g)];
     const broken = links.filter(([, file = '', anchor = '']) => {
       const target = file === '' ? path : join(dirname(path), file);
-      return target.endsWith('.md') && !listAnchors(text(target)).includes(anchor);
+      return target.endsWith('.md') && !listAnchors(readRepoFile(target)).includes(anchor);
     });
     expect(broken.map(([link]) => link)).toEqual([]);
   });
 });
 
 test.each(pages.filter((path) => !GENERATED.includes(path)))('%s has at most 4,000 words', (path) => {
-  expect(countWords(text(path))).toBeLessThanOrEqual(4000);
+  expect(countWords(readRepoFile(path))).toBeLessThanOrEqual(4000);
 });
 
 test('the README has at most 800 words, and links to every page of the manual', () => {
-  const readme = text('README.md');
+  const readme = readRepoFile('README.md');
   expect(countWords(readme)).toBeLessThanOrEqual(800);
   expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
 });
 
 describe('Markdown on GitHub', () => {
-  const markdownFiles = walk().filter((path) => path.endsWith('.md'));
+  const markdownFiles = listRepositoryPaths().filter((path) => path.endsWith('.md'));
   const findInAllPages = (find: (page: string) => string[]) =>
-    markdownFiles.flatMap((path) => find(text(path)).map((lost) => `${path}: ${lost}`));
+    markdownFiles.flatMap((path) => find(readRepoFile(path)).map((droppedText) => `${path}: ${droppedText}`));
 
   test('loses no table cells (if it does, escape the pipe with a backslash, even inside code)', () => {
     const table = '| a | b |\n|---|---|\n| `x | y` | z |\n| `x \\| y` | z |\n\n| no | head |\n';
@@ -80,7 +80,7 @@ describe('Markdown on GitHub', () => {
 });
 
 test('the Raft source files named in docs/LEARN.md exist', () => {
-  const [, section = ''] = text('docs/LEARN.md').split('\n## Read Raft\n');
+  const [, section = ''] = readRepoFile('docs/LEARN.md').split('\n## Read Raft\n');
   const mentioned = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
   const folder = join(root, 'packages/core/src/consensus');
   const missing = mentioned.filter(
@@ -91,16 +91,16 @@ test('the Raft source files named in docs/LEARN.md exist', () => {
 });
 
 test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
-  const projects = [...text('vitest.config.ts').matchAll(/\bproject\('(\w+)'/g)].map(([, name = '']) => name);
-  const [, table = ''] = text('docs/TESTING.md').split('| project |');
+  const projects = [...readRepoFile('vitest.config.ts').matchAll(/\bproject\('(\w+)'/g)].map(([, name = '']) => name);
+  const [, table = ''] = readRepoFile('docs/TESTING.md').split('| project |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `(\w+)` \|/gm)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(projects.toSorted());
 });
 
 test('docs/BENCHMARKS.md lists the parts of bench/run.ts', () => {
-  const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(text('bench/run.ts')) ?? [];
+  const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(readRepoFile('bench/run.ts')) ?? [];
   const partNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
-  const [, table = ''] = text('docs/BENCHMARKS.md').split('| part | measures |');
+  const [, table = ''] = readRepoFile('docs/BENCHMARKS.md').split('| part | measures |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').flatMap((row) => row.split('|')[1] ?? []);
   const listed = rows.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name));
   expect(listed.toSorted()).toEqual(partNames.toSorted());

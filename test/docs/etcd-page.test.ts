@@ -6,14 +6,14 @@ import { FIELDS, FLAGS, type Note, RPCS } from '../etcd/notes.ts';
 import { EXPECTED_FAILURES } from '../etcd/results.ts';
 
 /** Returns a Markdown table of the notes that describe a difference from etcd. */
-function differences(head: string, notes: readonly Note[], prefix = ''): string {
+function formatDifferences(columnHeader: string, notes: readonly Note[], prefix = ''): string {
   const rows = notes
     .filter(([, verdict, note]) => verdict === 'different' || verdict === 'absent' || note !== undefined)
     .map(([names, verdict, note = '']) => [
       names.replace(/\S+/g, `\`${prefix}$&\``).replaceAll(' ', ', '),
       verdict === 'absent' ? `Absent. ${note}`.trim() : note,
     ]);
-  return formatTable([head, 'in Polder'], rows);
+  return formatTable([columnHeader, 'in Polder'], rows);
 }
 
 async function reportedVersion(): Promise<string> {
@@ -53,19 +53,19 @@ etcd's own end-to-end tests pass, with [these exceptions](../test/etcd/README.md
 
 ## Calls
 
-${differences('call or field', [...RPCS, ...FIELDS])}
+${formatDifferences('call or field', [...RPCS, ...FIELDS])}
 
 ## Flags
 
 \`polder serve\` rejects unknown flags, and has [its own](CONFIGURATION.md). etcd 3.5 puts \`experimental-\` before some of these names.
 
-${differences('flag of etcd', FLAGS, '--')}
+${formatDifferences('flag of etcd', FLAGS, '--')}
 `;
   await expect(page).toMatchFileSnapshot('../../docs/ETCD.md');
 });
 
 test('test/etcd/README.md is up to date (if not, run: npm run commands)', async () => {
-  const failures = EXPECTED_FAILURES.map(([tests, why]) => [`\`${tests}\``, why]);
+  const failures = EXPECTED_FAILURES.map(([tests, reason]) => [`\`${tests}\``, reason]);
   const page = `# etcd's own tests
 
 \`node test/etcd/run.ts\` runs the end-to-end tests of etcd 3.4 against Polder. It needs Linux, root, and Debian's packages \`golang-go\`,

@@ -6,7 +6,7 @@ import { startMember } from '@polder/server';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { root, text } from '@polder/test-support/tree';
+import { readRepoFile, root } from '@polder/test-support/tree';
 import { beforeAll, describe, expect, test } from 'vitest';
 
 const METRIC_NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
@@ -37,23 +37,23 @@ beforeAll(async () => {
 
 /** Returns the text under a level-2 heading. */
 function section(heading: string): string {
-  const [, rest = ''] = text('docs/MONITORING.md').split(`\n## ${heading}\n`);
+  const [, rest = ''] = readRepoFile('docs/MONITORING.md').split(`\n## ${heading}\n`);
   expect(rest).not.toBe('');
   return rest.split('\n## ')[0] ?? '';
 }
 
 /** Returns the metrics in the first column of the tables under a heading. */
-function metricsIn(heading: string): string[] {
+function listDocumentedMetrics(heading: string): string[] {
   return (section(heading).match(/^\|[^|]+/gm) ?? []).flatMap((cell) => cell.match(/(?<=`)[a-z_]+(?=`)/g) ?? []);
 }
 
 describe('docs/MONITORING.md', () => {
   test('lists exactly the metrics that a member serves', () => {
-    expect(metricsIn('Metrics').toSorted()).toEqual([...servedMetrics].toSorted());
+    expect(listDocumentedMetrics('Metrics').toSorted()).toEqual([...servedMetrics].toSorted());
   });
 
   test('does not list a served metric as etcd-only', () => {
-    expect(metricsIn('Metrics that only etcd has').filter((name) => servedMetrics.has(name))).toEqual([]);
+    expect(listDocumentedMetrics('Metrics that only etcd has').filter((name) => servedMetrics.has(name))).toEqual([]);
   });
 
   test('documents every alert rule', async () => {
@@ -68,8 +68,8 @@ describe('docs/MONITORING.md', () => {
 describe('the alert rules', () => {
   test('use only metrics that a member serves', async () => {
     const rules = await readFile(join(root, 'examples/operations/alerts.yml'), 'utf8');
-    const read = new Set([...rules.matchAll(METRIC_NAME)].map(([name]) => name.replace(/_bucket$/, '')));
-    expect(read.size).toBeGreaterThan(8);
-    expect([...read].filter((name) => !servedMetrics.has(name))).toEqual([]);
+    const usedMetrics = new Set([...rules.matchAll(METRIC_NAME)].map(([name]) => name.replace(/_bucket$/, '')));
+    expect(usedMetrics.size).toBeGreaterThan(8);
+    expect([...usedMetrics].filter((name) => !servedMetrics.has(name))).toEqual([]);
   });
 });

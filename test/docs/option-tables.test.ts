@@ -1,6 +1,6 @@
 /** Checks that the hand-written option tables list every option, with the default from its doc comment. */
 
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
 /**
@@ -19,8 +19,8 @@ const TABLES: readonly (readonly [page: string, head: string, source: string, de
   ];
 
 /** Returns the documented default of each option in a table. Nested options may have one row per field. */
-function parseDefaults(page: string, head: string): Map<string, string> {
-  const [, table = ''] = text(`docs/${page}.md`).split(`\n| ${head} | default |`);
+function parseDefaults(page: string, columnHeader: string): Map<string, string> {
+  const [, table = ''] = readRepoFile(`docs/${page}.md`).split(`\n| ${columnHeader} | default |`);
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
   return new Map(
     rows.flatMap(([, names = '', defaultCell = '']) =>
@@ -33,16 +33,16 @@ function parseDefaults(page: string, head: string): Map<string, string> {
 }
 
 /** Extracts the numbers and literals from a default. The table and the doc comment must agree on these. */
-function extractValues(words: string): string[] {
-  const values = words.matchAll(/\d+(?:,\d{3})*(?: MiB| s\b)?|\b(?:true|false|off)\b|(?<=^["`])\w+/g);
+function extractValues(description: string): string[] {
+  const values = description.matchAll(/\d+(?:,\d{3})*(?: MiB| s\b)?|\b(?:true|false|off)\b|(?<=^["`])\w+/g);
   return [...values].map(([value]) => value);
 }
 
-test.each(TABLES)('docs/%s.md, "%s", agrees with %s, %s', (page, head, source, declaration, prefix = '') => {
+test.each(TABLES)('docs/%s.md, "%s", agrees with %s, %s', (page, columnHeader, source, declaration, prefix = '') => {
   const pattern = new RegExp(`^export (?:interface|type) ${declaration}\\b.*?\\{\\n(.*?)^ {0,2}\\};?$`, 'ms');
-  const [, body = ''] = pattern.exec(text(`packages/${source}.ts`)) ?? [];
+  const [, body = ''] = pattern.exec(readRepoFile(`packages/${source}.ts`)) ?? [];
   const options = [...body.matchAll(/(?:\/\*\*((?:(?!\*\/).)*)\*\/\s*)?^ +readonly (\w+)/gms)];
-  const documented = parseDefaults(page, head);
+  const documented = parseDefaults(page, columnHeader);
   expect(options.length).toBeGreaterThan(2);
   for (const [, comment = '', name = ''] of options) {
     expect([...documented.keys()]).toContain(prefix + name);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { root, text } from '@polder/test-support/tree';
+import { readRepoFile, root } from '@polder/test-support/tree';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { canIsolateNetwork, Terminal } from '../system/terminal.test-support.ts';
 
@@ -15,12 +15,12 @@ type Step = { readonly command: string } | { readonly file: string; readonly cod
  * The expected behavior of each README command. A server is ready once its output matches `readyOutput`. Only the cluster
  * that the samples use is left running.
  */
-const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; staysUp?: RegExp }][] = [
+const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number; readyOutput?: RegExp }][] = [
   [/^(mkdir|npm (ci|init|install))\b/, {}],
-  [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, staysUp: /stays up/ }],
+  [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, readyOutput: /stays up/ }],
   [/^npm run fundamentals/, { prints: /leader/ }],
-  [/^npx polder lab$/, { staysUp: /http:\/\/127\.0\.0\.1:\d+/ }],
-  [/^npx polder up /, { prints: /m1 +http:\/\/127\.0\.0\.1:2379/, staysUp: /stays up/ }],
+  [/^npx polder lab$/, { readyOutput: /http:\/\/127\.0\.0\.1:\d+/ }],
+  [/^npx polder up /, { prints: /m1 +http:\/\/127\.0\.0\.1:2379/, readyOutput: /stays up/ }],
   [/^node lock\.mjs$/, { prints: /^fencing token \d+\n$/ }],
   [/^node counter\.mjs$/, { prints: /^1\n$/ }],
   [/^npx polder hunt --init$/, { prints: /program +server\.mjs[^]*guarantees\.\nRun it with/ }],
@@ -53,8 +53,8 @@ function publishTo(repository: string): void {
 }
 
 describe.runIf(canIsolateNetwork)('the README', () => {
-  const steps = parseSteps(text('README.md'));
-  const gitInstall = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
+  const steps = parseSteps(readRepoFile('README.md'));
+  const gitInstallIndex = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
   let scratch: string;
   let terminal: Terminal;
 
@@ -71,13 +71,13 @@ describe.runIf(canIsolateNetwork)('the README', () => {
   async function runCommand(command: string): Promise<void> {
     const [, expected] =
       EXPECTED.find(([pattern]) => pattern.test(command)) ?? expect.fail(`Unknown command: ${command}`);
-    const { prints = /^/, exitCode = 0, staysUp } = expected;
-    const typed = command.replace('REPOSITORY_URL', `file://${scratch}/origin`);
-    const running = terminal.start(typed, { needsRegistry: /^npm (ci|install)\b/.test(command) });
-    if (staysUp === undefined) expect(await running.ended, `${command}\n${running.output()}`).toBe(exitCode);
-    else await running.waitForOutput(staysUp);
+    const { prints = /^/, exitCode = 0, readyOutput } = expected;
+    const commandLine = command.replace('REPOSITORY_URL', `file://${scratch}/origin`);
+    const running = terminal.start(commandLine, { needsRegistry: /^npm (ci|install)\b/.test(command) });
+    if (readyOutput === undefined) expect(await running.ended, `${command}\n${running.output()}`).toBe(exitCode);
+    else await running.waitForOutput(readyOutput);
     expect(running.output(), command).toMatch(prints);
-    if (staysUp !== undefined && !command.includes('polder up')) await terminal.interruptAll();
+    if (readyOutput !== undefined && !command.includes('polder up')) await terminal.interruptAll();
   }
 
   async function follow(selectedSteps: readonly Step[]): Promise<void> {
@@ -97,15 +97,15 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     const builtAt = () => statSync(join(scratch, 'polder/packages/cli/dist/bundle/start.cjs')).mtimeMs;
     const firstNpx = steps.findIndex((step) => 'command' in step && step.command.startsWith('npx '));
     await follow(steps.slice(0, firstNpx));
-    const before = builtAt();
-    await follow(steps.toSpliced(gitInstall, 1).slice(firstNpx));
-    expect(builtAt()).toBe(before);
+    const firstBuildMs = builtAt();
+    await follow(steps.toSpliced(gitInstallIndex, 1).slice(firstNpx));
+    expect(builtAt()).toBe(firstBuildMs);
   });
 
   test('works in a project that installs the git URL', { timeout: TIMEOUT_MS }, async () => {
-    expect(gitInstall).toBeGreaterThan(0);
+    expect(gitInstallIndex).toBeGreaterThan(0);
     terminal.directory = join(scratch, 'elsewhere', 'project');
     mkdirSync(terminal.directory, { recursive: true });
-    await follow([{ command: 'npm init -y' }, ...steps.slice(gitInstall)]);
+    await follow([{ command: 'npm init -y' }, ...steps.slice(gitInstallIndex)]);
   });
 });

@@ -4,13 +4,13 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { formatStory, formatTrace, type Trace } from '@polder/core/simulation';
-import { root, text } from '@polder/test-support/tree';
+import { readRepoFile, root } from '@polder/test-support/tree';
 import { record, replay, run, shrink, tellRun } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from '../system/stories.test-support.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
-const guide = text('docs/SIMULATION.md');
+const guide = readRepoFile('docs/SIMULATION.md');
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -20,12 +20,12 @@ function extractBlocks(heading: string): string[] {
   return [...section.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, block = '']) => block);
 }
 
-const [service = '', unique = '', serviceScenario = ''] = extractBlocks('A service with a bug');
+const [service = '', uniqueCheckSource = '', serviceScenario = ''] = extractBlocks('A service with a bug');
 
 /** Writes the files into a new folder, and returns the default export of the last file. */
 async function loadScenario(name: string, files: Readonly<Record<string, string>>): Promise<AnyScenario> {
   await mkdir(join(folder, name), { recursive: true });
-  const all = Object.entries({ 'package.json': '{ "type": "module" }', 'unique.js': unique, ...files });
+  const all = Object.entries({ 'package.json': '{ "type": "module" }', 'unique.js': uniqueCheckSource, ...files });
   for (const [file, content] of all) await writeFile(join(folder, name, file), content);
   const module = await import(/* @vite-ignore */ join(folder, name, all.at(-1)?.[0] ?? ''));
   return (module as { default: AnyScenario }).default;
@@ -70,20 +70,20 @@ test('the ten-line test finds the lost update, and passes after the repair', asy
   await mkdir(cwd, { recursive: true });
   const files = { 'package.json': '{ "type": "module" }', 'bank.js': bank, 'bank.test.js': bankTest };
   for (const [file, content] of Object.entries(files)) await writeFile(join(cwd, file), content);
-  const unwrapped = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
-  const printed = unwrapped(await runNodeTest(cwd, 'bank.test.js'));
-  for (const part of excerpt.split('…\n')) expect(printed).toContain(unwrapped(part));
-  const [, repaired = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
-  await writeFile(join(cwd, 'bank.js'), bank.replace('SELECT balance FROM account', repaired));
+  const collapseWhitespace = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
+  const printed = collapseWhitespace(await runNodeTest(cwd, 'bank.test.js'));
+  for (const part of excerpt.split('…\n')) expect(printed).toContain(collapseWhitespace(part));
+  const [, fixedQuery = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
+  await writeFile(join(cwd, 'bank.js'), bank.replace('SELECT balance FROM account', fixedQuery));
   expect(await runNodeTest(cwd, 'bank.test.js')).toContain('# pass 1\n# fail 0\n');
 });
 
 describe('the Node service', () => {
-  let found: Promise<Trace> | undefined;
+  let cachedTrace: Promise<Trace> | undefined;
   const loadService = (name: string, server: string) =>
     loadScenario(name, { 'server.js': server, 'server.scenario.js': serviceScenario });
   const findViolation = () =>
-    (found ??= loadService('broken', service).then((broken) =>
+    (cachedTrace ??= loadService('broken', service).then((broken) =>
       expectFinding(broken, extractBlocks('Read the story')[0] ?? ''),
     ));
 
@@ -99,7 +99,7 @@ describe('the Node service', () => {
 
   test('issues a duplicate ticket, with the trace that docs/SCENARIOS.md shows', async () => {
     const script = (await findViolation()).script.map((step) => JSON.stringify(step)).join(',\n');
-    expect(text('docs/SCENARIOS.md')).toContain(`\`\`\`json\n${script}\n\`\`\``);
+    expect(readRepoFile('docs/SCENARIOS.md')).toContain(`\`\`\`json\n${script}\n\`\`\``);
   });
 
   test('fails both tests of the guide, which say how to reproduce the run', async () => {
@@ -117,8 +117,8 @@ describe('the Node service', () => {
 test.each([
   ['Members with promises', /^ {4}await node\.save.*\n.*\n/m],
   ['Write a protocol', /^ {2}state: [^]*?^ {2}},\n/m],
-])('the sample of "%s" issues a duplicate ticket until it is fixed', async (heading, replaced) => {
+])('the sample of "%s" issues a duplicate ticket until it is fixed', async (heading, buggyCode) => {
   const [program = '', excerpt = '', repair = ''] = extractBlocks(heading);
   const trace = await expectFinding(await loadScenario(heading, { 'broken.js': program }), excerpt);
-  await expectRepaired(await loadScenario(heading, { 'repaired.js': program.replace(replaced, repair) }), trace, 50);
+  await expectRepaired(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, repair) }), trace, 50);
 });

@@ -1,7 +1,7 @@
 /** Checks that the simulator's reference pages list every option with its declared default, and every protocol. */
 import * as simulation from '@polder/core/simulation';
 import { SEARCHES } from '@polder/core/simulation';
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import * as testing from '@polder/testing';
 import { expect, test } from 'vitest';
 
@@ -17,7 +17,7 @@ const BASES: Readonly<Record<string, string>> = {
 /** Returns the non-deprecated fields of an interface, each with the value after "Default:" in its comment. */
 function parseOptions(file: string, name: string): [option: string, byDefault: string | undefined][] {
   const [, head = '', body = ''] =
-    new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(text(file)) ?? [];
+    new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(readRepoFile(file)) ?? [];
   const inherited = Object.entries(BASES).flatMap(([base, path]) =>
     head.includes(base) ? parseOptions(path, base) : [],
   );
@@ -31,12 +31,14 @@ function parseOptions(file: string, name: string): [option: string, byDefault: s
 
 /** Returns the defaults in the first option table under `heading`, keyed by option name. */
 function parseTable(page: string, heading: string): Map<string, string> {
-  const [, section = ''] = text(`docs/${page}.md`).split(`# ${heading}\n`);
+  const [, section = ''] = readRepoFile(`docs/${page}.md`).split(`# ${heading}\n`);
   const [, table = ''] = section.split('| default |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').map((row) => row.split('|'));
   return new Map(
-    rows.flatMap(([, names = '', shown = '']) =>
-      [...names.matchAll(/`(\w+)[^`]*`/g)].map(([, name = '']) => [name, shown.trim().replaceAll('`', '')] as const),
+    rows.flatMap(([, names = '', defaultCell = '']) =>
+      [...names.matchAll(/`(\w+)[^`]*`/g)].map(
+        ([, name = '']) => [name, defaultCell.trim().replaceAll('`', '')] as const,
+      ),
     ),
   );
 }
@@ -44,7 +46,7 @@ function parseTable(page: string, heading: string): Map<string, string> {
 test.each([
   ['ScenarioOptions', `${VERIFICATION}/simulation/search/spec.ts`, 'SCENARIOS', 'Options of a scenario'],
   ['SimulateOptions', `${TESTING}/runner/simulate.ts`, 'SCENARIOS', 'Run a scenario'],
-  ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'SCENARIOS', 'Every order of a small scope'],
+  ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'SCENARIOS', 'Bounded model checking'],
   ['ProgramOptions', `${TESTING}/node/program.ts`, 'NODE-PROGRAMS', 'Options'],
   ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'DATABASES', 'PostgreSQL'],
   ['RedisOptions', `${TESTING}/databases/redis/redis.ts`, 'DATABASES', 'Redis'],
@@ -53,12 +55,12 @@ test.each([
   const table = parseTable(page, heading);
   expect(options).not.toEqual([]);
   expect([...table.keys()].toSorted()).toEqual(options.map(([option]) => option).toSorted());
-  const stated = options.filter(([, defaultValue]) => defaultValue !== undefined);
-  expect(stated.map(([option]) => [option, table.get(option)])).toEqual(stated);
+  const optionsWithDefaults = options.filter(([, defaultValue]) => defaultValue !== undefined);
+  expect(optionsWithDefaults.map(([option]) => [option, table.get(option)])).toEqual(optionsWithDefaults);
 });
 
 test("the simulator's README has every value of --protocol", () => {
-  const [, table = ''] = text(`${VERIFICATION}/simulation/README.md`).split('| `--protocol` |');
+  const [, table = ''] = readRepoFile(`${VERIFICATION}/simulation/README.md`).split('| `--protocol` |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
 });
@@ -66,9 +68,9 @@ test("the simulator's README has every value of --protocol", () => {
 test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(
   'every simulator function shown in docs/%s.md is exported by @polder/testing',
   (page) => {
-    const [shown = ''] = text(`docs/${page}.md`).split("## Polder's own protocols");
-    const calledNames = [...shown.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
+    const [pageText = ''] = readRepoFile(`docs/${page}.md`).split("## Polder's own protocols");
+    const calledNames = [...pageText.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
     expect(calledNames.filter((name) => name in simulation && !(name in testing))).toEqual([]);
-    expect(shown).not.toContain("from '@polder/core");
+    expect(pageText).not.toContain("from '@polder/core");
   },
 );

@@ -1,6 +1,6 @@
 /** Checks that docs/TROUBLESHOOTING.md has a row for each error code, and that each row matches the source. */
 
-import { text, walk } from '@polder/test-support/tree';
+import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
 /**
@@ -9,9 +9,9 @@ import { expect, test } from 'vitest';
  */
 const SERVER_AND_CLIENT =
   /^packages\/(core\/src\/(base\/assert|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
-const sources = walk()
+const sources = listRepositoryPaths()
   .filter((path) => SERVER_AND_CLIENT.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path))
-  .map(text);
+  .map(readRepoFile);
 
 /** Error codes that operators and client users never see, grouped by reason. */
 const EXEMPT_CODES = {
@@ -32,7 +32,7 @@ const EXEMPT_CODES = {
     'StateDiverged',
   ],
   // Members reject such data earlier, with `InvalidRegisters`.
-  coreAlone: ['InvalidInitialData'],
+  coreOnly: ['InvalidInitialData'],
   // Callers get only the message, not the code.
   neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],
 };
@@ -51,7 +51,7 @@ const codes = new Set(
   ),
 );
 
-const rows = [...text('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(
+const rows = [...readRepoFile('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(
   ([, code = '', message = '']) => ({ code, message }),
 );
 

@@ -13,9 +13,9 @@ const [scratch = '', documentation = ''] = process.argv.slice(2);
 const POLDER = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const PROMETHEUS = 'http://127.0.0.1:9090';
 const QUOTA_BYTES = 8 * 1024 * 1024;
-const NUMBERS = [1, 2, 3];
-const LIST = NUMBERS.map((n) => `m${n}=${n}@127.0.0.1:${2380 + 10 * n}/127.0.0.1:${2379 + 10 * n}`).join(',');
-const urlOf = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
+const MEMBER_IDS = [1, 2, 3];
+const MEMBER_LIST = MEMBER_IDS.map((n) => `m${n}=${n}@127.0.0.1:${2380 + 10 * n}/127.0.0.1:${2379 + 10 * n}`).join(',');
+const getClientUrl = (n: number): string => `http://127.0.0.1:${2379 + 10 * n}`;
 
 /**
  * Our own rules for alerts that later etcd versions ship. `leaderChanges` is included because the rule of etcd 3.4
@@ -32,43 +32,48 @@ interface Rule {
   readonly state: string;
 }
 
-async function ask<Data>(path: string): Promise<Data> {
-  const answer = (await (await fetch(`${PROMETHEUS}/api/v1/${path}`)).json()) as { data: Data };
-  return answer.data;
+async function queryPrometheus<Data>(path: string): Promise<Data> {
+  const response = (await (await fetch(`${PROMETHEUS}/api/v1/${path}`)).json()) as { data: Data };
+  return response.data;
 }
 
 /** Returns the names of the alerts that are pending or firing. */
-async function raised(): Promise<string[]> {
-  const { groups } = await ask<{ groups: { rules: Rule[] }[] }>('rules');
+async function getActiveAlerts(): Promise<string[]> {
+  const { groups } = await queryPrometheus<{ groups: { rules: Rule[] }[] }>('rules');
   const rules = groups.flatMap((group) => group.rules).filter(({ state }) => state !== 'inactive');
   return [...new Set(rules.map(({ name }) => name))].toSorted();
 }
 
 async function call(n: number, path: string, body: object): Promise<Record<string, unknown>> {
   const request = { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(10_000) };
-  return (await (await fetch(`${urlOf(n)}/v3/${path}`, request)).json()) as Record<string, unknown>;
+  return (await (await fetch(`${getClientUrl(n)}/v3/${path}`, request)).json()) as Record<string, unknown>;
 }
 
 const put = (n: number, key: string, bytes: number) =>
   call(n, 'kv/put', { key: btoa(key), value: Buffer.alloc(bytes, 'x').toString('base64') });
 
 /** Repeats `action` until the alert reaches the expected state, and then prints all active alerts. */
-async function until(situation: string, alert: string, wanted: boolean, act: () => Promise<unknown>): Promise<void> {
+async function repeatUntilAlert(
+  situation: string,
+  alert: string,
+  shouldBeActive: boolean,
+  action: () => Promise<unknown>,
+): Promise<void> {
   for (;;) {
-    await act();
-    const alerts = await raised();
-    if (alerts.includes(alert) === wanted) return console.log(JSON.stringify({ situation, alerts }));
+    await action();
+    const alerts = await getActiveAlerts();
+    if (alerts.includes(alert) === shouldBeActive) return console.log(JSON.stringify({ situation, alerts }));
     await sleep(200);
   }
 }
 
 function start(n: number): ChildProcess {
-  const where = ['--data', join(scratch, `m${n}`), '--members', LIST, '--quota-bytes', String(QUOTA_BYTES)];
-  const words = [POLDER, 'serve', '--name', `m${n}`, ...where, '--log-level', 'error'];
-  return spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const flags = ['--data', join(scratch, `m${n}`), '--members', MEMBER_LIST, '--quota-bytes', String(QUOTA_BYTES)];
+  const args = [POLDER, 'serve', '--name', `m${n}`, ...flags, '--log-level', 'error'];
+  return spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
-function configure(): void {
+function writePrometheusConfig(): void {
   const groups = execFileSync('jsonnet', ['-e', '(import "etcd-mixin/mixin.libsonnet").prometheusAlerts'], {
     cwd: documentation,
   });
@@ -78,40 +83,43 @@ function configure(): void {
   const config = {
     global: { scrape_interval: '1s', evaluation_interval: '1s' },
     rule_files: ['alerts.json', 'later.json'],
-    scrape_configs: [{ job_name: 'etcd', static_configs: [{ targets: NUMBERS.map((n) => new URL(urlOf(n)).host) }] }],
+    scrape_configs: [
+      { job_name: 'etcd', static_configs: [{ targets: MEMBER_IDS.map((n) => new URL(getClientUrl(n)).host) }] },
+    ],
   };
   writeFileSync(join(scratch, 'prometheus.json'), JSON.stringify(config));
 }
 
 /** Returns the queries of a dashboard, for the cluster that is scraped. */
-function queriesOf(part: unknown): string[] {
-  if (typeof part !== 'object' || part === null) return [];
-  const own = 'expr' in part && typeof part.expr === 'string' ? [part.expr.replaceAll('$cluster', 'etcd')] : [];
-  return [...own, ...Object.values(part).flatMap(queriesOf)];
+function collectQueries(node: unknown): string[] {
+  if (typeof node !== 'object' || node === null) return [];
+  const ownQueries = 'expr' in node && typeof node.expr === 'string' ? [node.expr.replaceAll('$cluster', 'etcd')] : [];
+  return [...ownQueries, ...Object.values(node).flatMap(collectQueries)];
 }
 
-async function dashboard(): Promise<void> {
-  const queries = queriesOf(JSON.parse(readFileSync(join(documentation, 'op-guide/grafana.json'), 'utf8')));
+async function reportEmptyDashboardQueries(): Promise<void> {
+  const queries = collectQueries(JSON.parse(readFileSync(join(documentation, 'op-guide/grafana.json'), 'utf8')));
   const results = await Promise.all(
     queries.map(async (query) => ({
       query,
-      found: (await ask<{ result: unknown[] }>(`query?query=${encodeURIComponent(query)}`)).result.length,
+      resultCount: (await queryPrometheus<{ result: unknown[] }>(`query?query=${encodeURIComponent(query)}`)).result
+        .length,
     })),
   );
-  const empty = results.filter(({ found }) => found === 0).map(({ query }) => query);
+  const empty = results.filter(({ resultCount }) => resultCount === 0).map(({ query }) => query);
   console.log(JSON.stringify({ situation: 'dashboard', queries: queries.length, empty }));
 }
 
-configure();
-const members = new Map(NUMBERS.map((n) => [n, start(n)]));
+writePrometheusConfig();
+const members = new Map(MEMBER_IDS.map((n) => [n, start(n)]));
 const storage = ['--storage.tsdb.path', join(scratch, 'prometheus'), '--web.listen-address', '127.0.0.1:9090'];
 const prometheus = spawn('prometheus', ['--config.file', join(scratch, 'prometheus.json'), ...storage], {
   stdio: 'ignore',
 });
 while (
-  !(await Promise.all([`${PROMETHEUS}/-/ready`, ...NUMBERS.map((n) => `${urlOf(n)}/readyz`)].map(isReady))).every(
-    Boolean,
-  )
+  !(
+    await Promise.all([`${PROMETHEUS}/-/ready`, ...MEMBER_IDS.map((n) => `${getClientUrl(n)}/readyz`)].map(isReady))
+  ).every(Boolean)
 )
   await sleep(200);
 
@@ -124,16 +132,16 @@ for (let i = 0; i < 200; i++) {
   await put((i % 3) + 1, `key ${i}`, 100);
   await sleep(50);
 }
-console.log(JSON.stringify({ situation: 'healthy', alerts: await raised() }));
-await dashboard();
+console.log(JSON.stringify({ situation: 'healthy', alerts: await getActiveAlerts() }));
+await reportEmptyDashboardQueries();
 
-await until('quota', 'quotaLow', true, () => put(1, 'big', 256 * 1024));
+await repeatUntilAlert('quota', 'quotaLow', true, () => put(1, 'big', 256 * 1024));
 const { header } = (await call(1, 'kv/range', { key: btoa('big') })) as { header: { revision: string } };
 await call(1, 'kv/compaction', { revision: header.revision, physical: true });
-await until('compacted', 'quotaLow', false, () => put(1, 'small', 10));
+await repeatUntilAlert('compacted', 'quotaLow', false, () => put(1, 'small', 10));
 
 const follower = members.get(2);
-await until('slow commits', 'etcdHighCommitDurations', true, async () => {
+await repeatUntilAlert('slow commits', 'etcdHighCommitDurations', true, async () => {
   // The member is paused in the middle of a commit, which begins by writing to the store's file.
   const watcher = watch(join(scratch, 'm2'), (_, file) => {
     if (file?.startsWith('store-') !== true) return;
@@ -145,7 +153,7 @@ await until('slow commits', 'etcdHighCommitDurations', true, async () => {
   follower?.kill('SIGCONT');
 });
 
-await until('leader changes', 'leaderChanges', true, async () => {
+await repeatUntilAlert('leader changes', 'leaderChanges', true, async () => {
   const { leader } = await call(1, 'maintenance/status', {});
   const { members: all } = (await call(1, 'cluster/member/list', {})) as { members: { ID: string; name: string }[] };
   const from = all.find(({ ID }) => ID === leader);
@@ -155,9 +163,9 @@ await until('leader changes', 'leaderChanges', true, async () => {
 });
 
 members.get(3)?.kill('SIGKILL');
-await until('one member down', 'etcdMembersDown', true, async () => undefined);
+await repeatUntilAlert('one member down', 'etcdMembersDown', true, async () => undefined);
 members.get(2)?.kill('SIGKILL');
-await until('two members down', 'etcdNoLeader', true, async () => undefined);
+await repeatUntilAlert('two members down', 'etcdNoLeader', true, async () => undefined);
 
 for (const child of [...members.values(), prometheus]) {
   child.kill('SIGKILL');

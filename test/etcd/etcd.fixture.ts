@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Flags whose default Polder shares, or that have no meaning without etcd's files. docs/ETCD.md lists them. */
-const WITHOUT_MEANING = new Set([
+const IGNORED_FLAGS = new Set([
   '--enable-v2',
   '--experimental-initial-corrupt-check',
   '--initial-cluster-token',
@@ -16,48 +16,48 @@ const WITHOUT_MEANING = new Set([
 /** The tests give each member five ports: the first is for clients, the next for peers. The fourth is free. */
 const HEALTH_PORT_OFFSET = 3;
 
-const given = new Map<string, string>();
+const flags = new Map<string, string>();
 const rest = process.argv.slice(2);
 while (rest.length > 0) {
   const [flag = '', inline] = (rest.shift() ?? '').split(/=(.*)/s);
   const isSwitch = rest.length === 0 || rest[0]?.startsWith('--') === true;
-  given.set(flag, inline ?? (isSwitch ? '' : (rest.shift() ?? '')));
+  flags.set(flag, inline ?? (isSwitch ? '' : (rest.shift() ?? '')));
 }
 
-function take(flag: string): string | undefined {
-  const value = given.get(flag);
-  given.delete(flag);
+function takeFlag(flag: string): string | undefined {
+  const value = flags.get(flag);
+  flags.delete(flag);
   return value;
 }
 
-const name = take('--name') ?? 'default';
-const [clientUrl = 'http://localhost:2379'] = (take('--advertise-client-urls') ?? '').split(',').filter(Boolean);
+const name = takeFlag('--name') ?? 'default';
+const [clientUrl = 'http://localhost:2379'] = (takeFlag('--advertise-client-urls') ?? '').split(',').filter(Boolean);
 const healthUrl = `http://127.0.0.1:${Number(new URL(clientUrl).port) + HEALTH_PORT_OFFSET}`;
-const isJoining = take('--initial-cluster-state') === 'existing';
-const members = (take('--initial-cluster') ?? `${name}=http://localhost:2380`).split(',').map((each, index) => {
+const isJoining = takeFlag('--initial-cluster-state') === 'existing';
+const members = (takeFlag('--initial-cluster') ?? `${name}=http://localhost:2380`).split(',').map((each, index) => {
   const [, member = '', host = '', port = ''] = /^([^=]+)=\w+:\/\/([^:/]+):(\d+)$/.exec(each) ?? [];
   return `${member}=${index + 1}@${host}:${port}/${host}:${Number(port) - 1}`;
 });
 
 const translated = ['serve', '--name', name, '--members', members.join(',')];
-translated.push('--data', take('--data-dir') ?? `${name}.etcd`);
-translated.push('--listen-metrics-urls', [healthUrl, take('--listen-metrics-urls')].filter(Boolean).join(','));
+translated.push('--data', takeFlag('--data-dir') ?? `${name}.etcd`);
+translated.push('--listen-metrics-urls', [healthUrl, takeFlag('--listen-metrics-urls')].filter(Boolean).join(','));
 if (isJoining) translated.push('--join');
-const quota = take('--quota-backend-bytes');
+const quota = takeFlag('--quota-backend-bytes');
 if (quota !== undefined) translated.push('--quota-bytes', quota);
 // In Polder a trusted CA alone requires client certificates; in etcd 3.4 only --client-cert-auth does.
-if (!given.has('--client-cert-auth')) take('--trusted-ca-file');
-take('--initial-advertise-peer-urls');
+if (!flags.has('--client-cert-auth')) takeFlag('--trusted-ca-file');
+takeFlag('--initial-advertise-peer-urls');
 // Polder does not support unverified auto-TLS certificates, so use the certificates that ship with the tests.
 const certificates = process.env['ETCD_TEST_CERTIFICATES'] ?? '';
 for (const kind of ['', 'peer-']) {
-  if (take(`--${kind}auto-tls`) === undefined) continue;
-  given.set(`--${kind}cert-file`, `${certificates}/server.crt`);
-  given.set(`--${kind}key-file`, `${certificates}/server.key.insecure`);
-  if (kind === 'peer-') given.set('--peer-trusted-ca-file', `${certificates}/ca.crt`);
+  if (takeFlag(`--${kind}auto-tls`) === undefined) continue;
+  flags.set(`--${kind}cert-file`, `${certificates}/server.crt`);
+  flags.set(`--${kind}key-file`, `${certificates}/server.key.insecure`);
+  if (kind === 'peer-') flags.set('--peer-trusted-ca-file', `${certificates}/ca.crt`);
 }
-for (const [flag, value] of given) {
-  if (WITHOUT_MEANING.has(flag)) continue;
+for (const [flag, value] of flags) {
+  if (IGNORED_FLAGS.has(flag)) continue;
   translated.push(...(value === '' ? [flag] : [flag, value]));
 }
 
@@ -66,14 +66,14 @@ process.argv.splice(2, process.argv.length, ...translated);
 process.on('exit', (code) => {
   if (code === 4) process.exitCode = 0;
 });
-void announce();
+void announceWhenReady();
 await import('../../packages/cli/bin/polder.js');
 
 /** Prints the two lines that etcd's tests wait for, once the member is ready. */
-async function announce(): Promise<void> {
+async function announceWhenReady(): Promise<void> {
   for (;;) {
-    const answer = await fetch(`${healthUrl}/readyz`).catch(() => null);
-    if (answer?.ok === true) break;
+    const response = await fetch(`${healthUrl}/readyz`).catch(() => null);
+    if (response?.ok === true) break;
     await sleep(50);
   }
   process.stdout.write('published\nenabled capabilities for version\n');

@@ -7,7 +7,7 @@ export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';
 /** Space-separated names, their verdict, and an optional note on how and why Polder differs. */
 export type Note = readonly [names: string, verdict: Verdict, note?: string];
 
-export function namesIn(notes: readonly Note[]): string[] {
+export function listNames(notes: readonly Note[]): string[] {
   return notes.flatMap(([names]) => names.split(' '));
 }
 
@@ -31,7 +31,11 @@ export const RPCS: readonly Note[] = [
   ['Cluster.MemberUpdate', 'different', 'One peer URL per member. Its scheme must be that of the other members'],
   ['Maintenance.Status', 'same', 'With authentication on, clients must log in, as in etcd 3.5.28 and later'],
   ['Maintenance.MoveLeader', 'same'],
-  ['Maintenance.HashKV', 'different', 'The hash differs from etcd’s for the same data. Compare it only between Polder members'],
+  [
+    'Maintenance.HashKV',
+    'different',
+    'The hash differs from etcd’s for the same data. Compare it only between Polder members',
+  ],
   [
     'Maintenance.Alarm',
     'different',

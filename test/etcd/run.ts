@@ -19,13 +19,13 @@ const SECONDS_PER_TEST = 180;
 const CONCURRENCY = 2;
 
 const scratch = temporaryDirectory();
-const program = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
+const testBinary = process.env['ETCD_TESTS'] ?? join(scratch, 'e2e.test');
 
 /** Compiles the tests and creates the directory layout that they expect. */
 function prepare(): void {
-  if (!existsSync(program)) {
+  if (!existsSync(testBinary)) {
     const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(scratch, 'cache') };
-    execFileSync('go', ['test', '-c', '-o', program, '.'], { cwd: join(ETCD, 'tests/e2e'), env, stdio: 'inherit' });
+    execFileSync('go', ['test', '-c', '-o', testBinary, '.'], { cwd: join(ETCD, 'tests/e2e'), env, stdio: 'inherit' });
   }
   mkdirSync(join(scratch, 'bin'));
   mkdirSync(join(scratch, 'tests/e2e'), { recursive: true });
@@ -49,9 +49,9 @@ interface Result {
 
 function runTest(name: string): Promise<Result> {
   const certificates = join(scratch, 'integration/fixtures');
-  const isolated = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc', 'sh', '-c'];
+  const unshareArgs = ['--net', '--pid', '--fork', '--kill-child', '--mount-proc', 'sh', '-c'];
   const test = [
-    program,
+    testBinary,
     '-test.v',
     '-test.run',
     `^${name}$`,
@@ -60,7 +60,7 @@ function runTest(name: string): Promise<Result> {
     '-cert-dir',
     certificates,
   ];
-  const child = spawn('unshare', [...isolated, 'ip link set lo up; exec "$@"', 'sh', ...test], {
+  const child = spawn('unshare', [...unshareArgs, 'ip link set lo up; exec "$@"', 'sh', ...test], {
     cwd: join(scratch, 'tests/e2e'),
     env: { ...process.env, ETCD_TEST_CERTIFICATES: certificates, TMPDIR: scratch },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -79,7 +79,7 @@ function runTest(name: string): Promise<Result> {
 
 prepare();
 const pattern = new RegExp(process.argv[2] ?? '.');
-const listed = execFileSync(program, ['-test.list', '.'], { encoding: 'utf8', cwd: scratch }).split('\n');
+const listed = execFileSync(testBinary, ['-test.list', '.'], { encoding: 'utf8', cwd: scratch }).split('\n');
 const names = listed.filter((name) => name.startsWith('Test') && pattern.test(name));
 const counts = new Map<string, number>();
 const work = async (): Promise<void> => {
@@ -87,7 +87,8 @@ const work = async (): Promise<void> => {
     const { outcome, output } = await runTest(name);
     counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
     const reason = expectedFailureReason(name);
-    const note = reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed as an expected failure' : `\t${reason}`;
+    const note =
+      reason === null ? '' : outcome === 'pass' ? '\tpasses, but is listed as an expected failure' : `\t${reason}`;
     console.log(`${outcome}\t${name}${note}`);
     if (reason !== null || outcome === 'pass' || outcome === 'skip') continue;
     process.exitCode = 1;

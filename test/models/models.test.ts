@@ -5,15 +5,15 @@ import { paxos } from './paxos.ts';
 import { registerSystem } from './register-system.ts';
 import { sharedRegister } from './shared-register.ts';
 import {
-  bySorting,
-  bySortingStates,
+  sortByAllFields,
+  sortByStateOnly,
   type TwoPhaseAction,
   type TwoPhaseState,
   twoPhaseCommit,
 } from './two-phase-commit.ts';
 
 /** An independent depth-first search. Returns the encoded symmetry representative of every reachable state. */
-function naiveWalk(
+function searchDepthFirst(
   model: Model<TwoPhaseState, TwoPhaseAction>,
   representative: (state: TwoPhaseState) => TwoPhaseState,
 ): Set<unknown> {
@@ -37,25 +37,25 @@ describe('two-phase commit', () => {
     [5, 8_832],
   ])('%i resource managers have %i states, and never disagree (E8)', (managers, states) => {
     for (const exact of [false, true]) {
-      const walk = explore(twoPhaseCommit({ managers }), { exact });
-      expect(walk).toMatchObject({ states, complete: true, violation: null, unreached: [] });
+      const result = explore(twoPhaseCommit({ managers }), { exact });
+      expect(result).toMatchObject({ states, complete: true, violation: null, unreached: [] });
     }
   });
 
   test('symmetry reduces five resource managers from 8,832 states to 314, with the same verdict (E9)', () => {
-    const walk = explore(twoPhaseCommit({ managers: 5, symmetry: bySorting }));
-    expect(walk).toMatchObject({ states: 314, complete: true, violation: null, unreached: [] });
-    expect(naiveWalk(twoPhaseCommit({ managers: 5 }), bySorting).size).toBe(314);
+    const result = explore(twoPhaseCommit({ managers: 5, symmetry: sortByAllFields }));
+    expect(result).toMatchObject({ states: 314, complete: true, violation: null, unreached: [] });
+    expect(searchDepthFirst(twoPhaseCommit({ managers: 5 }), sortByAllFields).size).toBe(314);
   });
 
   test('a partial symmetry reduction gives 665 states depth-first, as in stateright, and 508 breadth-first (E9)', () => {
-    expect(naiveWalk(twoPhaseCommit({ managers: 5 }), bySortingStates).size).toBe(665);
-    const walk = explore(twoPhaseCommit({ managers: 5, symmetry: bySortingStates }));
-    expect(walk).toMatchObject({ states: 508, complete: true, violation: null, unreached: [] });
+    expect(searchDepthFirst(twoPhaseCommit({ managers: 5 }), sortByStateOnly).size).toBe(665);
+    const result = explore(twoPhaseCommit({ managers: 5, symmetry: sortByStateOnly }));
+    expect(result).toMatchObject({ states: 508, complete: true, violation: null, unreached: [] });
   });
 
   test('a commit before everyone has prepared is found with and without symmetry, after five actions (E9)', () => {
-    for (const symmetry of [undefined, bySorting, bySortingStates]) {
+    for (const symmetry of [undefined, sortByAllFields, sortByStateOnly]) {
       const { violation } = explore(twoPhaseCommit({ managers: 3, commitsEarly: true, ...(symmetry && { symmetry }) }));
       expect(violation?.property).toBe('consistent');
       expect(violation?.described).toEqual(['prepare 0', 'prepare 1', 'chooseToAbort 2', 'commit', 'obeyCommit 0']);
@@ -65,13 +65,13 @@ describe('two-phase commit', () => {
 
 describe('single-decree Paxos, two clients and three servers', () => {
   test('has 16,668 states, is linearizable, and chooses a value in eight messages (E8)', () => {
-    const walk = explore(registerSystem(paxos(3), 3, 2));
-    expect(walk).toMatchObject({ states: 16_668, complete: true, violation: null, unreached: [] });
-    expect(walk.reached[0]?.actions).toHaveLength(8);
+    const result = explore(registerSystem(paxos(3), 3, 2));
+    expect(result).toMatchObject({ states: 16_668, complete: true, violation: null, unreached: [] });
+    expect(result.reached[0]?.actions).toHaveLength(8);
   });
 
   test('a proposer that prefers its own value makes two clients read different values, and is caught (E4)', () => {
-    const { violation } = explore(registerSystem(paxos(3, { choose: (_, own) => own }), 3, 2));
+    const { violation } = explore(registerSystem(paxos(3, { choose: (_, ownProposal) => ownProposal }), 3, 2));
     expect(violation?.property).toBe('linearizable');
     expect(violation?.actions).toHaveLength(17);
     const values = violation?.actions.map(({ message }) => (message.type === 'getOk' ? message.value : null));
@@ -81,8 +81,8 @@ describe('single-decree Paxos, two clients and three servers', () => {
 
 describe('the shared register of Attiya, Bar-Noy and Dolev, two clients and two servers', () => {
   test('has 544 states, is linearizable, and answers a read in eleven messages (E8)', () => {
-    const walk = explore(registerSystem(sharedRegister(2), 2, 2));
-    expect(walk).toMatchObject({ states: 544, complete: true, violation: null, unreached: [] });
-    expect(walk.reached[0]?.actions).toHaveLength(11);
+    const result = explore(registerSystem(sharedRegister(2), 2, 2));
+    expect(result).toMatchObject({ states: 544, complete: true, violation: null, unreached: [] });
+    expect(result.reached[0]?.actions).toHaveLength(11);
   });
 });

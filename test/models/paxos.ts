@@ -2,7 +2,7 @@
  * Single-decree Paxos with a ballot for each client's request. Each server proposes only the first request that it
  * gets.
  */
-import { NOTHING, type RegisterMessage, type RegisterProtocol, type ServerStep } from './register-system.ts';
+import { INITIAL_VALUE, type RegisterMessage, type RegisterProtocol, type ServerStep } from './register-system.ts';
 
 type Ballot = readonly [round: number, server: number];
 
@@ -12,14 +12,14 @@ interface Proposal {
   readonly value: string;
 }
 
-interface Accepted {
+interface AcceptedProposal {
   readonly ballot: Ballot;
   readonly proposal: Proposal;
 }
 
 type PaxosMessage =
   | { readonly type: 'prepare'; readonly ballot: Ballot }
-  | { readonly type: 'prepared'; readonly ballot: Ballot; readonly accepted: Accepted | null }
+  | { readonly type: 'prepared'; readonly ballot: Ballot; readonly accepted: AcceptedProposal | null }
   | { readonly type: 'accept' | 'decided'; readonly ballot: Ballot; readonly proposal: Proposal }
   | { readonly type: 'accepted'; readonly ballot: Ballot };
 
@@ -27,22 +27,22 @@ interface PaxosServer {
   readonly ballot: Ballot;
   readonly proposal: Proposal | null;
   /** Sorted by server, so that equal states have equal encodings. */
-  readonly prepares: readonly { readonly server: number; readonly accepted: Accepted | null }[];
+  readonly prepares: readonly { readonly server: number; readonly accepted: AcceptedProposal | null }[];
   readonly accepts: readonly number[];
-  readonly accepted: Accepted | null;
+  readonly accepted: AcceptedProposal | null;
   readonly decided: boolean;
 }
 
 export interface PaxosRules {
   /** Paxos's rule P2c: returns the value that a ballot must propose, given what the majority had accepted. */
-  readonly choose: (promises: readonly (Accepted | null)[], ownProposal: Proposal) => Proposal;
+  readonly choose: (promises: readonly (AcceptedProposal | null)[], ownProposal: Proposal) => Proposal;
 }
 
 const compare = (a: Ballot, b: Ballot) => a[0] - b[0] || a[1] - b[1];
 
 export const PAXOS_RULES: PaxosRules = {
   choose: (promises, ownProposal) => {
-    let highest: Accepted | null = null;
+    let highest: AcceptedProposal | null = null;
     for (const accepted of promises) {
       if (accepted !== null && (highest === null || compare(accepted.ballot, highest.ballot) > 0)) highest = accepted;
     }
@@ -72,24 +72,24 @@ export function paxos(servers: number, rules: PaxosRules = PAXOS_RULES): Registe
       const prepares = [{ server: id, accepted: server.accepted }];
       return {
         server: { ...server, ballot, proposal, prepares, accepts: [] },
-        sends: toOthers(context, id, { type: 'prepare', ballot }),
+        sends: broadcast(context, id, { type: 'prepare', ballot }),
       };
     },
   };
 }
 
-function to(server: number, message: PaxosMessage): { to: number; message: Message } {
+function sendTo(server: number, message: PaxosMessage): { to: number; message: Message } {
   return { to: server, message: { type: 'internal', message } };
 }
 
-function toOthers({ servers }: Context, id: number, message: PaxosMessage) {
+function broadcast({ servers }: Context, id: number, message: PaxosMessage) {
   const all = Array.from({ length: servers }, (_, server) => server);
-  return all.filter((server) => server !== id).map((server) => to(server, message));
+  return all.filter((server) => server !== id).map((server) => sendTo(server, message));
 }
 
 function onDecided(server: PaxosServer, from: number, message: Message): Step {
   if (message.type !== 'get') return null;
-  const value = server.accepted?.proposal.value ?? NOTHING;
+  const value = server.accepted?.proposal.value ?? INITIAL_VALUE;
   return { server, sends: [{ to: from, message: { type: 'getOk', request: message.request, value } }] };
 }
 
@@ -99,7 +99,7 @@ function onInternal(context: Context, id: number, server: PaxosServer, from: num
   switch (message.type) {
     case 'prepare': {
       if (order >= 0) return null;
-      const promise = to(from, { type: 'prepared', ballot, accepted: server.accepted });
+      const promise = sendTo(from, { type: 'prepared', ballot, accepted: server.accepted });
       return { server: { ...server, ballot }, sends: [promise] };
     }
     case 'prepared':
@@ -107,7 +107,7 @@ function onInternal(context: Context, id: number, server: PaxosServer, from: num
     case 'accept': {
       if (order > 0) return null;
       const accepted = { ballot, proposal: message.proposal };
-      return { server: { ...server, ballot, accepted }, sends: [to(from, { type: 'accepted', ballot })] };
+      return { server: { ...server, ballot, accepted }, sends: [sendTo(from, { type: 'accepted', ballot })] };
     }
     case 'accepted':
       return order === 0 ? onAccepted(context, id, server, from, ballot) : null;
@@ -123,10 +123,10 @@ function onPrepared(
   id: number,
   server: PaxosServer,
   from: number,
-  { ballot, accepted: last }: Extract<PaxosMessage, { type: 'prepared' }>,
+  { ballot, accepted: lastAccepted }: Extract<PaxosMessage, { type: 'prepared' }>,
 ): Step {
   const earlier = server.prepares.filter((each) => each.server !== from);
-  const prepares = [...earlier, { server: from, accepted: last }].sort((a, b) => a.server - b.server);
+  const prepares = [...earlier, { server: from, accepted: lastAccepted }].sort((a, b) => a.server - b.server);
   if (prepares.length !== context.majority || server.proposal === null) {
     return { server: { ...server, prepares }, sends: [] };
   }
@@ -134,7 +134,7 @@ function onPrepared(
   const proposal = context.rules.choose(promises, server.proposal);
   return {
     server: { ...server, prepares, proposal, accepted: { ballot, proposal }, accepts: [id] },
-    sends: toOthers(context, id, { type: 'accept', ballot, proposal }),
+    sends: broadcast(context, id, { type: 'accept', ballot, proposal }),
   };
 }
 
@@ -145,6 +145,6 @@ function onAccepted(context: Context, id: number, server: PaxosServer, from: num
   const putOk: Message = { type: 'putOk', request: proposal.request };
   return {
     server: { ...server, accepts, decided: true },
-    sends: [...toOthers(context, id, { type: 'decided', ballot, proposal }), { to: proposal.client, message: putOk }],
+    sends: [...broadcast(context, id, { type: 'decided', ballot, proposal }), { to: proposal.client, message: putOk }],
   };
 }

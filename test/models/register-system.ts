@@ -58,7 +58,7 @@ export interface RegisterState<Server> {
   readonly network: readonly string[];
 }
 
-export const NOTHING = '';
+export const INITIAL_VALUE = '';
 
 export function registerSystem<Server, Internal>(
   protocol: RegisterProtocol<Server, Internal>,
@@ -69,8 +69,8 @@ export function registerSystem<Server, Internal>(
     initial: () => [start(protocol, serverCount, clientCount)],
     actions: ({ network }) => network.filter((text, i) => text !== network[i - 1]).map(parse<Internal>),
     next: (state, envelope) => {
-      const at = state.network.indexOf(encode(envelope));
-      const remaining = { ...state, network: state.network.filter((_, i) => i !== at) };
+      const index = state.network.indexOf(encode(envelope));
+      const remaining = { ...state, network: state.network.filter((_, i) => i !== index) };
       return envelope.to < serverCount
         ? deliverToServer(protocol, remaining, envelope)
         : deliverToClient(remaining, envelope);
@@ -91,7 +91,7 @@ export function registerSystem<Server, Internal>(
         reached: ({ network }) =>
           network
             .map((text) => parse<Internal>(text).message)
-            .some((message) => message.type === 'getOk' && message.value !== NOTHING),
+            .some((message) => message.type === 'getOk' && message.value !== INITIAL_VALUE),
       },
     ],
   };
@@ -142,18 +142,18 @@ function deliverToClient<Server, Internal>(
   state: RegisterState<Server>,
   { to, message }: Envelope<Internal>,
 ): RegisterState<Server> | null {
-  const at = to - state.servers.length;
-  const client = state.clients[at] as Client;
+  const clientIndex = to - state.servers.length;
+  const client = state.clients[clientIndex] as Client;
   if (client.open === null || !('request' in message) || message.request !== client.awaits) return null;
   const answer = message.type === 'getOk' ? message.value : null;
-  const done: Client = { awaits: 0, open: null, completed: [...client.completed, { ...client.open, answer }] };
-  const replace = (replacement: Client) => state.clients.map((each, i) => (i === at ? replacement : each));
-  if (message.type === 'getOk') return { ...state, clients: replace(done) };
-  const after = replace(done).map((each) => each.completed.length);
-  const reading: Client = { ...done, awaits: 2 * to, open: { value: null, after } };
+  const idleClient: Client = { awaits: 0, open: null, completed: [...client.completed, { ...client.open, answer }] };
+  const replace = (replacement: Client) => state.clients.map((each, i) => (i === clientIndex ? replacement : each));
+  if (message.type === 'getOk') return { ...state, clients: replace(idleClient) };
+  const after = replace(idleClient).map((each) => each.completed.length);
+  const readingClient: Client = { ...idleClient, awaits: 2 * to, open: { value: null, after } };
   const server = (to + 1) % state.servers.length;
   const get: Envelope<Internal> = { from: to, to: server, message: { type: 'get', request: 2 * to } };
-  return { ...state, clients: replace(reading), network: withMessages(state.network, [get]) };
+  return { ...state, clients: replace(readingClient), network: withMessages(state.network, [get]) };
 }
 
 function withMessages<Internal>(network: readonly string[], envelopes: readonly Envelope<Internal>[]): string[] {
@@ -169,22 +169,23 @@ function encode(value: unknown): string {
 }
 
 function isLinearizable(clients: readonly Client[]): boolean {
-  const search = (done: readonly number[], value: string): boolean => {
-    if (clients.every((client, i) => (done[i] as number) >= client.completed.length)) return true;
+  const search = (linearizedCounts: readonly number[], value: string): boolean => {
+    if (clients.every((client, i) => (linearizedCounts[i] as number) >= client.completed.length)) return true;
     return clients.some((client, i) => {
-      const at = done[i] as number;
-      const call = client.completed[at] ?? (at === client.completed.length ? client.open : null);
-      if (call === null || call.after.some((count, j) => j !== i && (done[j] as number) < count)) return false;
-      const completedCall = client.completed[at];
+      const callIndex = linearizedCounts[i] as number;
+      const call = client.completed[callIndex] ?? (callIndex === client.completed.length ? client.open : null);
+      if (call === null || call.after.some((count, j) => j !== i && (linearizedCounts[j] as number) < count))
+        return false;
+      const completedCall = client.completed[callIndex];
       if (call.value === null && completedCall !== undefined && completedCall.answer !== value) return false;
       return search(
-        done.map((count, j) => (j === i ? count + 1 : count)),
+        linearizedCounts.map((count, j) => (j === i ? count + 1 : count)),
         call.value ?? value,
       );
     });
   };
   return search(
     clients.map(() => 0),
-    NOTHING,
+    INITIAL_VALUE,
   );
 }

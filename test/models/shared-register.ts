@@ -2,18 +2,18 @@
  * The shared register of Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995), with
  * several writers.
  */
-import { NOTHING, type RegisterMessage, type RegisterProtocol } from './register-system.ts';
+import { INITIAL_VALUE, type RegisterMessage, type RegisterProtocol } from './register-system.ts';
 
 type Tag = readonly [count: number, server: number];
 
-interface Tagged {
+interface TaggedValue {
   readonly tag: Tag;
   readonly value: string;
 }
 
 type SharedMessage =
   | { readonly type: 'query'; readonly request: number }
-  | ({ readonly type: 'answer' | 'record'; readonly request: number } & Tagged)
+  | ({ readonly type: 'answer' | 'record'; readonly request: number } & TaggedValue)
   | { readonly type: 'recorded'; readonly request: number };
 
 type Phase =
@@ -22,7 +22,7 @@ type Phase =
       readonly request: number;
       readonly client: number;
       readonly write: string | null;
-      readonly answers: readonly (Tagged & { readonly server: number })[];
+      readonly answers: readonly (TaggedValue & { readonly server: number })[];
     }
   | {
       readonly type: 'record';
@@ -32,7 +32,7 @@ type Phase =
       readonly recorded: readonly number[];
     };
 
-interface SharedServer extends Tagged {
+interface SharedServer extends TaggedValue {
   readonly phase: Phase | null;
 }
 
@@ -42,14 +42,14 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
   const majority = Math.floor(servers / 2) + 1;
   type Message = RegisterMessage<SharedMessage>;
   const internal = (message: SharedMessage): Message => ({ type: 'internal', message });
-  const others = (id: number, message: SharedMessage) =>
+  const broadcast = (id: number, message: SharedMessage) =>
     Array.from({ length: servers }, (_, to) => ({ to, message: internal(message) })).filter(({ to }) => to !== id);
 
   /**
    * Runs once a majority has answered the query. Stores the value with the highest tag, or a new value under a higher
    * tag.
    */
-  function record(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
+  function startRecordPhase(id: number, server: SharedServer, phase: Extract<Phase, { type: 'query' }>) {
     const { request, client, write } = phase;
     const highest = phase.answers.reduce((a, b) => (compare(b.tag, a.tag) > 0 ? b : a));
     const tag: Tag = write === null ? highest.tag : [highest.tag[0] + 1, id];
@@ -58,7 +58,7 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
     const stored = compare(tag, server.tag) > 0 ? { tag, value } : { tag: server.tag, value: server.value };
     return {
       server: { ...stored, phase: { type: 'record' as const, request, client, read, recorded: [id] } },
-      sends: others(id, { type: 'record', request, tag, value }),
+      sends: broadcast(id, { type: 'record', request, tag, value }),
     };
   }
 
@@ -74,7 +74,7 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
         const answers = [...rest, { server: from, tag: message.tag, value: message.value }];
         const updatedPhase = { ...phase, answers: answers.sort((a, b) => a.server - b.server) };
         return answers.length === majority
-          ? record(id, server, updatedPhase)
+          ? startRecordPhase(id, server, updatedPhase)
           : { server: { ...server, phase: updatedPhase }, sends: [] };
       }
       case 'record': {
@@ -86,15 +86,15 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
         if (phase?.type !== 'record' || phase.request !== request || phase.recorded.includes(from)) return null;
         const recorded = [...phase.recorded, from].sort((a, b) => a - b);
         if (recorded.length !== majority) return { server: { ...server, phase: { ...phase, recorded } }, sends: [] };
-        const done: Message =
+        const response: Message =
           phase.read === null ? { type: 'putOk', request } : { type: 'getOk', request, value: phase.read };
-        return { server: { ...server, phase: null }, sends: [{ to: phase.client, message: done }] };
+        return { server: { ...server, phase: null }, sends: [{ to: phase.client, message: response }] };
       }
     }
   }
 
   return {
-    start: (id) => ({ tag: [0, id], value: NOTHING, phase: null }),
+    start: (id) => ({ tag: [0, id], value: INITIAL_VALUE, phase: null }),
     receive: (id, server, from, message) => {
       if (message.type === 'internal') return onInternal(id, server, from, message.message);
       if ((message.type !== 'put' && message.type !== 'get') || server.phase !== null) return null;
@@ -103,7 +103,7 @@ export function sharedRegister(servers: number): RegisterProtocol<SharedServer, 
       const write = message.type === 'put' ? message.value : null;
       return {
         server: { ...server, phase: { type: 'query', request, client: from, write, answers } },
-        sends: others(id, { type: 'query', request }),
+        sends: broadcast(id, { type: 'query', request }),
       };
     },
   };

@@ -12,7 +12,7 @@ interface Manager {
   /** Whether this resource manager has sent "prepared". */
   readonly sentPrepared: boolean;
   /** Whether the transaction manager has received that message. */
-  readonly heardPrepared: boolean;
+  readonly isPreparedReceived: boolean;
 }
 
 export interface TwoPhaseState {
@@ -35,8 +35,8 @@ export interface TwoPhaseOptions {
 }
 
 export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, TwoPhaseAction> {
-  const working: Manager = { state: 'working', sentPrepared: false, heardPrepared: false };
-  const all = (state: TwoPhaseState, expectedState: ManagerState) =>
+  const working: Manager = { state: 'working', sentPrepared: false, isPreparedReceived: false };
+  const areAllInState = (state: TwoPhaseState, expectedState: ManagerState) =>
     state.managers.every((manager) => manager.state === expectedState);
   return {
     initial: () => [{ managers: Array.from({ length: options.managers }, () => working), decision: 'none' }],
@@ -44,7 +44,7 @@ export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, T
     next,
     encode: ({ managers, decision }) =>
       decision +
-      managers.map((each) => each.state[0] + (each.sentPrepared ? 's' : '-') + (each.heardPrepared ? 'h' : '-')),
+      managers.map((each) => each.state[0] + (each.sentPrepared ? 's' : '-') + (each.isPreparedReceived ? 'h' : '-')),
     ...(options.symmetry && { representative: options.symmetry }),
     describe: (action) => ('manager' in action ? `${action.type} ${action.manager}` : action.type),
     always: [
@@ -56,8 +56,8 @@ export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, T
       },
     ],
     sometimes: [
-      { name: 'all commit', reached: (state) => all(state, 'committed') },
-      { name: 'all abort', reached: (state) => all(state, 'aborted') },
+      { name: 'all commit', reached: (state) => areAllInState(state, 'committed') },
+      { name: 'all abort', reached: (state) => areAllInState(state, 'aborted') },
     ],
     atEnd: [
       {
@@ -69,10 +69,12 @@ export function twoPhaseCommit(options: TwoPhaseOptions): Model<TwoPhaseState, T
   };
 }
 
-function enabledActions({ managers, decision }: TwoPhaseState, hasty: boolean): TwoPhaseAction[] {
+function enabledActions({ managers, decision }: TwoPhaseState, commitsEarly: boolean): TwoPhaseAction[] {
   const actions: TwoPhaseAction[] = [];
   if (decision === 'none') {
-    if (managers.every((each) => (hasty ? each.sentPrepared || each.state === 'aborted' : each.heardPrepared))) {
+    if (
+      managers.every((each) => (commitsEarly ? each.sentPrepared || each.state === 'aborted' : each.isPreparedReceived))
+    ) {
       actions.push({ type: 'commit' });
     }
     actions.push({ type: 'abort' });
@@ -87,37 +89,37 @@ function enabledActions({ managers, decision }: TwoPhaseState, hasty: boolean): 
 }
 
 function next(state: TwoPhaseState, action: TwoPhaseAction): TwoPhaseState {
-  const change = (at: number, changes: Partial<Manager>): TwoPhaseState => ({
+  const updateManager = (index: number, changes: Partial<Manager>): TwoPhaseState => ({
     ...state,
-    managers: state.managers.map((manager, i) => (i === at ? { ...manager, ...changes } : manager)),
+    managers: state.managers.map((manager, i) => (i === index ? { ...manager, ...changes } : manager)),
   });
   switch (action.type) {
     case 'commit':
     case 'abort':
       return { ...state, decision: action.type };
     case 'hearPrepared':
-      return change(action.manager, { heardPrepared: true });
+      return updateManager(action.manager, { isPreparedReceived: true });
     case 'prepare':
-      return change(action.manager, { state: 'prepared', sentPrepared: true });
+      return updateManager(action.manager, { state: 'prepared', sentPrepared: true });
     case 'chooseToAbort':
     case 'obeyAbort':
-      return change(action.manager, { state: 'aborted' });
+      return updateManager(action.manager, { state: 'aborted' });
     case 'obeyCommit':
-      return change(action.manager, { state: 'committed' });
+      return updateManager(action.manager, { state: 'committed' });
   }
 }
 
 const rank = ({ state }: Manager) => ['working', 'prepared', 'committed', 'aborted'].indexOf(state);
-const sorted = (state: TwoPhaseState, order: (manager: Manager) => number): TwoPhaseState => ({
+const sortManagers = (state: TwoPhaseState, order: (manager: Manager) => number): TwoPhaseState => ({
   ...state,
   managers: [...state.managers].sort((a, b) => order(a) - order(b)),
 });
 
 /** Sorts resource managers by all their fields, which leaves one representative per symmetry class. */
-export function bySorting(state: TwoPhaseState): TwoPhaseState {
-  return sorted(
+export function sortByAllFields(state: TwoPhaseState): TwoPhaseState {
+  return sortManagers(
     state,
-    (manager) => rank(manager) * 4 + (manager.sentPrepared ? 2 : 0) + (manager.heardPrepared ? 1 : 0),
+    (manager) => rank(manager) * 4 + (manager.sentPrepared ? 2 : 0) + (manager.isPreparedReceived ? 1 : 0),
   );
 }
 
@@ -125,6 +127,6 @@ export function bySorting(state: TwoPhaseState): TwoPhaseState {
  * Sorts resource managers by `state` only, as stateright's example does, so a symmetry class may have several
  * representatives.
  */
-export function bySortingStates(state: TwoPhaseState): TwoPhaseState {
-  return sorted(state, rank);
+export function sortByStateOnly(state: TwoPhaseState): TwoPhaseState {
+  return sortManagers(state, rank);
 }

@@ -9,52 +9,59 @@ import { Duplex } from 'node:stream';
 import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
 
-type Act = (...args: unknown[]) => unknown;
+type Callback = (...args: unknown[]) => unknown;
 
-const SKIPPED = 77;
-const KILLED = 137;
-const EXIT_CODE = '/var/exit-code';
-const expected: { readonly place: Error; readonly isMet: () => boolean }[] = [];
+const SKIPPED_EXIT_CODE = 77;
+const KILLED_EXIT_CODE = 137;
+const EXIT_CODE_FILE = '/var/exit-code';
+const expectations: { readonly error: Error; readonly isMet: () => boolean }[] = [];
 
 process.on('exit', (code) => {
-  const missed = expected.find(({ isMet }) => !isMet());
-  if (code === 0 && missed !== undefined) throw missed.place;
+  const unmetExpectation = expectations.find(({ isMet }) => !isMet());
+  if (code === 0 && unmetExpectation !== undefined) throw unmetExpectation.error;
 });
 
 // A member's process exits on an empty event loop only after SIGTERM, and is then restarted. The restarted process
 // exits with the first one's exit code.
 if (process.env['MEMBER'] !== undefined) {
-  if (fs.existsSync(EXIT_CODE)) process.exit(Number(fs.readFileSync(EXIT_CODE, 'utf8')));
-  fs.writeFileSync(EXIT_CODE, String(KILLED));
+  if (fs.existsSync(EXIT_CODE_FILE)) process.exit(Number(fs.readFileSync(EXIT_CODE_FILE, 'utf8')));
+  fs.writeFileSync(EXIT_CODE_FILE, String(KILLED_EXIT_CODE));
   process.once('SIGTERM', () => {});
-  process.on('exit', (code) => fs.writeFileSync(EXIT_CODE, String(code)));
+  process.on('exit', (code) => fs.writeFileSync(EXIT_CODE_FILE, String(code)));
 }
 
-function counted(first: unknown, second: unknown, isEnough: (calls: number, wanted: number) => boolean): Act {
-  const act = typeof first === 'function' ? first : () => {};
-  const wanted = Number(typeof first === 'number' ? first : (second ?? 1));
+function expectCalls(
+  first: unknown,
+  second: unknown,
+  isSatisfied: (calls: number, expectedCalls: number) => boolean,
+): Callback {
+  const callback = typeof first === 'function' ? first : () => {};
+  const expectedCalls = Number(typeof first === 'number' ? first : (second ?? 1));
   let calls = 0;
-  const place = new Error('A function was not called as often as expected');
-  expected.push({ place, isMet: () => isEnough(calls, wanted) });
+  const error = new Error('A function was not called as often as expected');
+  expectations.push({ error, isMet: () => isSatisfied(calls, expectedCalls) });
   function wrapped(this: unknown, ...args: unknown[]): unknown {
     calls++;
-    return act.apply(this, args);
+    return callback.apply(this, args);
   }
-  return Object.defineProperties(wrapped, { name: { value: act.name }, length: { value: act.length } });
+  return Object.defineProperties(wrapped, { name: { value: callback.name }, length: { value: callback.length } });
 }
 
-const mustCall = (act?: unknown, times?: number): Act => counted(act, times, (calls, wanted) => calls === wanted);
+const mustCall = (callback?: unknown, times?: number): Callback =>
+  expectCalls(callback, times, (calls, expectedCalls) => calls === expectedCalls);
 
-function viewsOf({ buffer, byteOffset, byteLength }: Uint8Array): ArrayBufferView[] {
+function getArrayBufferViews({ buffer, byteOffset, byteLength }: Uint8Array): ArrayBufferView[] {
   const kinds = [Int8Array, Uint8Array, Int16Array, Uint32Array, Float64Array, BigInt64Array];
-  const fitting = kinds.filter(({ BYTES_PER_ELEMENT: size }) => byteLength % size === 0 && byteOffset % size === 0);
-  const views = fitting.map((Kind) =>
+  const alignedKinds = kinds.filter(
+    ({ BYTES_PER_ELEMENT: size }) => byteLength % size === 0 && byteOffset % size === 0,
+  );
+  const views = alignedKinds.map((Kind) =>
     Reflect.construct(Kind, [buffer, byteOffset, byteLength / Kind.BYTES_PER_ELEMENT]),
   );
   return [...views, new DataView(buffer, byteOffset, byteLength)];
 }
 
-function received(value: unknown): string {
+function describeReceivedValue(value: unknown): string {
   if (value === null || value === undefined) return ` Received ${value}`;
   if (typeof value === 'function') return ` Received function ${value.name}`;
   if (typeof value !== 'object') return ` Received type ${typeof value} (${inspect(value)})`;
@@ -68,16 +75,17 @@ export const index = {
   localhostIPv4: '127.0.0.1',
   PIPE: path.join(folder, 'pipe'),
   mustCall,
-  mustCallAtLeast: (act?: unknown, times?: number) => counted(act, times, (calls, least) => calls >= least),
-  mustSucceed: (act?: Act, times?: number) =>
+  mustCallAtLeast: (callback?: unknown, times?: number) =>
+    expectCalls(callback, times, (calls, minCalls) => calls >= minCalls),
+  mustSucceed: (callback?: Callback, times?: number) =>
     mustCall(function (this: unknown, error: unknown, ...results: unknown[]) {
       assert.ifError(error);
-      return act?.apply(this, results);
+      return callback?.apply(this, results);
     }, times),
   mustNotCall: (message = 'The function should not have been called') => {
-    const place = new Error(message);
+    const error = new Error(message);
     return () => {
-      throw place;
+      throw error;
     };
   },
   expectsError: (shape: object, times?: number) =>
@@ -90,14 +98,14 @@ export const index = {
   expectWarning: () => process.on('warning', mustCall()),
   mustNotMutateObjectDeep: (value: unknown) => value,
   platformTimeout: (ms: number) => ms,
-  getArrayBufferViews: viewsOf,
-  getBufferSources: (bytes: Uint8Array) => [...viewsOf(bytes), Uint8Array.from(bytes).buffer],
-  invalidArgTypeHelper: received,
-  runWithInvalidFD: (act: Act) => act(2 ** 30),
+  getArrayBufferViews,
+  getBufferSources: (bytes: Uint8Array) => [...getArrayBufferViews(bytes), Uint8Array.from(bytes).buffer],
+  invalidArgTypeHelper: describeReceivedValue,
+  runWithInvalidFD: (callback: Callback) => callback(2 ** 30),
   canCreateSymLink: () => true,
   allowGlobals: () => {},
   printSkipMessage: () => {},
-  skip: () => process.exit(SKIPPED),
+  skip: () => process.exit(SKIPPED_EXIT_CODE),
 };
 
 export const tmpdir = {
@@ -122,9 +130,9 @@ export const fixtures = {
 
 class Countdown {
   remaining: number;
-  readonly #done: Act;
+  readonly #done: Callback;
 
-  constructor(limit: number, done: Act) {
+  constructor(limit: number, done: Callback) {
     this.remaining = limit;
     this.#done = mustCall(done);
   }
@@ -139,13 +147,13 @@ class Countdown {
 export const countdown = Countdown;
 
 export function duplexpair(): { clientSide: Duplex; serverSide: Duplex } {
-  const side = (other: () => Duplex): Duplex =>
+  const createSide = (getPeer: () => Duplex): Duplex =>
     new Duplex({
       read: () => {},
-      write: (chunk, _encoding, done) => process.nextTick(() => done(void other().push(chunk))),
-      final: (done) => done(void other().push(null)),
+      write: (chunk, _encoding, done) => process.nextTick(() => done(void getPeer().push(chunk))),
+      final: (done) => done(void getPeer().push(null)),
     });
-  const clientSide = side(() => serverSide);
-  const serverSide: Duplex = side(() => clientSide);
+  const clientSide = createSide(() => serverSide);
+  const serverSide: Duplex = createSide(() => clientSide);
   return { clientSide, serverSide };
 }

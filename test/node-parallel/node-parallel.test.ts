@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
-import { KNOWN_DIFFERENCES, SKIPPED } from './accepted.ts';
+import { KNOWN_DIFFERENCES, SKIPPED } from './known-differences.ts';
 import { canIsolate, prepare, runTests } from './outcomes.ts';
 
-const LIMIT_MS = 1_800_000;
+const TIMEOUT_MS = 1_800_000;
 const toFileNames = (reasons: typeof KNOWN_DIFFERENCES): string[] =>
   Object.values(reasons).flatMap((names) => names.map((name) => `test-${name}.js`));
 
-it("passes Node's own tests, rejects unsupported APIs, or differs for a known reason", { timeout: LIMIT_MS }, async ({
+it("passes Node's own tests, rejects unsupported APIs, or differs for a known reason", { timeout: TIMEOUT_MS }, async ({
   skip,
 }) => {
   const folder = resolve(import.meta.dirname, '../../.cache/nodejs');
@@ -19,10 +19,10 @@ it("passes Node's own tests, rejects unsupported APIs, or differs for a known re
   const [expectedDifferences, skippedTests] = [toFileNames(KNOWN_DIFFERENCES), toFileNames(SKIPPED)];
   const selected = passingInNode.filter((name) => !skippedTests.includes(name));
   const outcomes = [...(await runTests('simulated', folder, selected))];
-  const [passed = [], refused = [], differing = []] = ['passes', 'refused', 'differs'].map((kind) =>
+  const [passed = [], unsupported = [], differing = []] = ['passes', 'refused', 'differs'].map((kind) =>
     outcomes.filter(([, outcome]) => outcome.startsWith(kind)),
   );
-  const others = `${refused.length} are unsupported, ${differing.length} differ, ${passingInNode.length - selected.length} are skipped`;
+  const others = `${unsupported.length} are unsupported, ${differing.length} differ, ${passingInNode.length - selected.length} are skipped`;
   console.log(
     `Of ${passingInNode.length} tests that pass in Node ${process.version}, ${passed.length} pass, ${others}.`,
   );

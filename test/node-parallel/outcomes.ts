@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { COMMON, selectTests } from './choice.ts';
+import { COMMON, selectTests } from './test-selection.ts';
 
 const UNSHARE_ARGS = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 /** Processes are recycled because tests may change global state and the HTTP tests leak memory. */
@@ -37,25 +37,25 @@ export async function prepare(folder: string): Promise<string[]> {
   return selectedTests.filter((name) => all.get(name) === 'passes');
 }
 
-export async function runTests(world: 'real' | 'simulated', folder: string, names: readonly string[]) {
+export async function runTests(runtime: 'real' | 'simulated', folder: string, names: readonly string[]) {
   const outcomes = new Map<string, string>();
   const remaining = [...names];
   const work = async (): Promise<void> => {
     while (remaining.length > 0) {
       const batch = remaining.splice(0, TESTS_PER_PROCESS);
-      const command = [process.execPath, join(import.meta.dirname, `${world}.fixture.ts`), folder, ...batch];
+      const command = [process.execPath, join(import.meta.dirname, `${runtime}.fixture.ts`), folder, ...batch];
       const child = spawn('unshare', [...UNSHARE_ARGS, ...command], { stdio: ['ignore', 'pipe', 'ignore'] });
       const closed = once(child, 'close');
-      const limit = setTimeout(() => child.kill('SIGKILL'), IDLE_TIMEOUT_MS);
+      const idleTimer = setTimeout(() => child.kill('SIGKILL'), IDLE_TIMEOUT_MS);
       for await (const line of createInterface(child.stdout)) {
         if (line.startsWith('["test-')) outcomes.set(...(JSON.parse(line) as [string, string]));
-        limit.refresh();
+        idleTimer.refresh();
       }
       await closed;
-      clearTimeout(limit);
-      const [stuck, ...others] = batch.filter((name) => !outcomes.has(name));
-      if (stuck !== undefined) outcomes.set(stuck, 'differs: its process hangs or dies');
-      remaining.unshift(...others);
+      clearTimeout(idleTimer);
+      const [stuckTest, ...unstartedTests] = batch.filter((name) => !outcomes.has(name));
+      if (stuckTest !== undefined) outcomes.set(stuckTest, 'differs: its process hangs or dies');
+      remaining.unshift(...unstartedTests);
     }
   };
   await Promise.all([work(), work()]);

@@ -12,7 +12,7 @@ const TRACE: Trace = {
 };
 const [folder = '', ...names] = process.argv.slice(2);
 
-async function outcomeOf(name: string): Promise<string> {
+async function runTest(name: string): Promise<string> {
   const env = () => ({ SCRATCH: '/tmp/scratch' });
   const replicas = await program(join(folder, 'parallel', name), {
     members: 1,
@@ -27,7 +27,7 @@ async function outcomeOf(name: string): Promise<string> {
 }
 
 for (const name of names) {
-  const outcome = await outcomeOf(name).catch((error) => `differs: ${error.message}`);
+  const outcome = await runTest(name).catch((error) => `differs: ${error.message}`);
   writeSync(1, `${JSON.stringify([name, outcome])}\n`);
 }
 process.exit(0);

@@ -5,7 +5,7 @@ import { spawnSync } from 'node:child_process';
 export const NO_REGISTRY = 75;
 
 const UNREACHABLE = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ERR_SOCKET_TIMEOUT|code E50[234]/;
-const limitMs = 180_000;
+const TIMEOUT_MS = 180_000;
 
 export function install(folder, ...packages) {
   const options = [
@@ -19,12 +19,12 @@ export function install(folder, ...packages) {
   const { status, error, stderr } = spawnSync('npm', ['install', ...options, ...packages], {
     cwd: folder,
     encoding: 'utf8',
-    timeout: limitMs,
+    timeout: TIMEOUT_MS,
     killSignal: 'SIGKILL',
   });
   if (status === 0) return;
-  const hung = error?.code === 'ETIMEDOUT';
-  if (!hung && !UNREACHABLE.test(stderr)) throw new Error(`npm install failed: ${error?.message ?? stderr}`);
-  console.error(hung ? `npm did not install ${packages.join(' ')} within ${limitMs / 1_000} s` : stderr);
+  const hasTimedOut = error?.code === 'ETIMEDOUT';
+  if (!hasTimedOut && !UNREACHABLE.test(stderr)) throw new Error(`npm install failed: ${error?.message ?? stderr}`);
+  console.error(hasTimedOut ? `npm did not install ${packages.join(' ')} within ${TIMEOUT_MS / 1_000} s` : stderr);
   process.exit(NO_REGISTRY);
 }

@@ -12,7 +12,7 @@ import { install } from './install.mjs';
 const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
 // TypeScript 5 still supports the `node10` module resolution that CommonJS projects, such as NestJS apps, use.
 const compilers = ['typescript@7.0.2', 'typescript-5@npm:typescript@5.7.3', '@types/node@24.19.2'];
-const limitMs = 480_000;
+const TIMEOUT_MS = 480_000;
 
 /** Core must compile without Node or DOM types. */
 const coreTypes = `
@@ -161,7 +161,7 @@ if (up.exitCode !== 0) throw new Error(lines.join('\\n'));
 console.log('polder up: ok');
 `;
 
-const run = `
+const runCoreAndServer = `
 import * as core from '@polder/core';
 import { checkLinearizable, parseHistory } from '@polder/core/checkers';
 import { VectorClock } from '@polder/core/clocks';
@@ -233,7 +233,7 @@ function execute(command, parameters, options) {
   return execFileSync(command, parameters, {
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'inherit'],
-    timeout: limitMs,
+    timeout: TIMEOUT_MS,
     ...options,
   });
 }
@@ -306,7 +306,7 @@ function runPrograms(node, cwd) {
   for (const [name, source] of [
     ['run-resilience.mjs', runResilience],
     ['run-testing.mjs', runTesting],
-    ['run.mjs', run],
+    ['run.mjs', runCoreAndServer],
     ['run-lab.mjs', runLab],
     ['run-up.mjs', runUp],
   ]) {

@@ -2,8 +2,8 @@
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { countWords, withoutBlocks } from '@polder/test-support/markdown';
-import { root, text } from '@polder/test-support/tree';
+import { countWords, withoutCodeBlocks } from '@polder/test-support/markdown';
+import { readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { copyPages } from '../../scripts/manual.ts';
@@ -18,23 +18,25 @@ interface Manifest {
 }
 
 const REPOSITORY = { url: 'https://git.example/owner/name', commit: 'abc' };
-const readManifest = (folder: string) => JSON.parse(text(`${folder}/package.json`)) as Manifest;
+const readManifest = (folder: string) => JSON.parse(readRepoFile(`${folder}/package.json`)) as Manifest;
 const { version } = readManifest('.');
 const packages = PACKAGES.map((name) => readManifest(`packages/${name}`));
 const internalDependencies = (dependencies: Record<string, string> = {}) =>
   Object.entries(dependencies).filter(([name]) => name.startsWith('@polder/'));
 const extractLinks = (page: string) =>
-  [...withoutBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
+  [...withoutCodeBlocks(page).matchAll(/\]\(([^)\s#]+)[^)\s]*\)/g)].map(([, link = '']) => link);
 
 test('all packages, their internal dependencies, the lock file and the changelog have one version', () => {
-  const lock = JSON.parse(text('package-lock.json')) as { packages: Record<string, Manifest> };
+  const lock = JSON.parse(readRepoFile('package-lock.json')) as { packages: Record<string, Manifest> };
   const lockedVersions = ['', ...PACKAGES.map((name) => `packages/${name}`)].map(
     (folder) => lock.packages[folder]?.version,
   );
   const dependencyVersions = packages.flatMap((each) =>
-    internalDependencies({ ...each.dependencies, ...each.devDependencies }).map(([, wanted]) => wanted),
+    internalDependencies({ ...each.dependencies, ...each.devDependencies }).map(
+      ([, requiredVersion]) => requiredVersion,
+    ),
   );
-  const newest = /^## (\d.+)$/m.exec(text('CHANGELOG.md'))?.[1];
+  const newest = /^## (\d.+)$/m.exec(readRepoFile('CHANGELOG.md'))?.[1];
   expect([
     ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, newest]),
   ]).toEqual([version]);
@@ -42,23 +44,26 @@ test('all packages, their internal dependencies, the lock file and the changelog
 
 test('the deployment examples name the image of this version, and prefer a local copy', () => {
   for (const file of ['kubernetes', 'campaign']) {
-    const manifests = parseAllDocuments(text(`examples/deploy/${file}.yaml`)).map((document) => document.toJS());
+    const manifests = parseAllDocuments(readRepoFile(`examples/deploy/${file}.yaml`)).map((document) =>
+      document.toJS(),
+    );
     const containers = manifests.flatMap((manifest) => manifest.spec?.template?.spec.containers ?? []);
     expect(containers).not.toEqual([]);
     for (const container of containers)
       expect(container).toMatchObject({ image: `polder:${version}`, imagePullPolicy: 'IfNotPresent' });
   }
-  expect(text('docs/DEPLOY.md')).toContain(`-t polder:${version} .`);
+  expect(readRepoFile('docs/DEPLOY.md')).toContain(`-t polder:${version} .`);
 });
 
 test('no two Compose services build the same tag', () => {
-  const { services } = parse(text('examples/deploy/compose.yaml'), { merge: true });
+  const { services } = parse(readRepoFile('examples/deploy/compose.yaml'), { merge: true });
   const tags = Object.entries<{ image?: string }>(services).map(([name, { image = name }]) => image);
   expect(new Set(tags).size).toBe(3);
 });
 
 test('the changelog of a version has at most 500 words', () => {
-  for (const section of text('CHANGELOG.md').split('\n## ')) expect(countWords(section)).toBeLessThanOrEqual(500);
+  for (const section of readRepoFile('CHANGELOG.md').split('\n## '))
+    expect(countWords(section)).toBeLessThanOrEqual(500);
 });
 
 test('every package is published, after its dependencies', () => {

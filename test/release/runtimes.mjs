@@ -9,8 +9,8 @@ import { install } from './install.mjs';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const runtimes = [
   // Vitest's default process pool needs an API that Bun lacks, so use threads.
-  { name: 'bun', version: '1.5.0', before: ['--bun'], after: ['--pool=threads'] },
-  { name: 'deno', version: '2.9.6', before: ['run', '--allow-all'], after: [] },
+  { name: 'bun', version: '1.5.0', runtimeArgs: ['--bun'], vitestArgs: ['--pool=threads'] },
+  { name: 'deno', version: '2.9.6', runtimeArgs: ['run', '--allow-all'], vitestArgs: [] },
 ];
 const files = [
   'embed/state-machine/replicated',
@@ -21,14 +21,18 @@ const files = [
   'store/lease/',
 ];
 const tests = ['run', '--project', 'server', ...files.map((file) => `packages/server/src/${file}`)];
-const limitMs = 900_000;
+const TIMEOUT_MS = 900_000;
 
 const folder = temporaryDirectory();
 writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'runtimes', private: true }));
 install(folder, ...runtimes.map(({ name, version }) => `${name}@${version}`));
-for (const { name, version, before, after } of runtimes) {
+for (const { name, version, runtimeArgs, vitestArgs } of runtimes) {
   const command = join(folder, 'node_modules', '.bin', name);
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs');
-  execFileSync(command, [...before, vitest, ...tests, ...after], { cwd: root, stdio: 'inherit', timeout: limitMs });
+  execFileSync(command, [...runtimeArgs, vitest, ...tests, ...vitestArgs], {
+    cwd: root,
+    stdio: 'inherit',
+    timeout: TIMEOUT_MS,
+  });
   console.log(`embedded members run inside ${name} ${version}`);
 }

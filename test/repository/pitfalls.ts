@@ -65,7 +65,7 @@ export const PITFALLS: readonly Family[] = [
       R25: 'Under lease reads a restarted member refuses votes for a whole lease, and a transfer gives the lease up first.',
       R26: 'A member whose directory was wiped is a new member: it may not vote again under its old name.',
       R27: 'A proposal that arrives twice applies once, however late the second one is.',
-      R28: "A member applies an entry only after it is durable in its own log.",
+      R28: 'A member applies an entry only after it is durable in its own log.',
       R29: 'Nothing relies on store bytes that a crash may lose, and the log is compacted only below what the store holds durably.',
     },
   },

@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { join, relative, sep } from 'node:path';
 import { promisify } from 'node:util';
-import { root, walk } from '@polder/test-support/tree';
+import { listRepositoryPaths, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 
 test('every test file belongs to exactly one project, so CI runs it once', async () => {
   const list = [join(root, 'node_modules/vitest/vitest.mjs'), 'list', '--filesOnly', '--json'];
   const { stdout } = await promisify(execFile)(process.execPath, list, { cwd: root });
   const listed = JSON.parse(stdout).map(({ file }) => relative(root, file).replaceAll(sep, '/'));
-  const inTree = walk().filter((path) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path));
+  const inTree = listRepositoryPaths().filter((path) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(path));
   expect(listed.toSorted()).toEqual(inTree.toSorted());
 });

@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { mentionsId, root, text, titles, walk } from '@polder/test-support/tree';
+import { extractTestTitles, listRepositoryPaths, mentionsId, readRepoFile, root } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 
-const tree = walk();
+const tree = listRepositoryPaths();
 const sources = tree.filter((path) => /\.(ts|mjs|js)$/.test(path));
 const testFiles = sources.filter((path) => path.endsWith('.test.ts'));
-const allTitles = testFiles.flatMap((path) => titles(text(path)));
+const allTitles = testFiles.flatMap((path) => extractTestTitles(readRepoFile(path)));
 
 /** Returns the modules that a file names by relative path: in imports, and in URLs for a bundler or a child process. */
 function listRelativeImports(path: string): string[] {
-  const specifiers = text(path).matchAll(
+  const specifiers = readRepoFile(path).matchAll(
     /\b(?:from |import |(?:import|require|URL)\(\s*)'(\.\.?\/[^']+\.(?:tsx?|[cm]?js))'/g,
   );
   return [...specifiers].map(([, specifier = '']) => posix.join(posix.dirname(path), specifier));
@@ -19,7 +19,7 @@ function listRelativeImports(path: string): string[] {
 describe('the tree', () => {
   // The 70-line limit for functions is left to the linter's max-lines-per-function rule, which parses the code.
   test('no source file is longer than 600 lines', () => {
-    expect(sources.filter((path) => text(path).split('\n').length > 601)).toEqual([]);
+    expect(sources.filter((path) => readRepoFile(path).split('\n').length > 601)).toEqual([]);
   });
 
   test('no folder has a generic name such as utils', () => {
@@ -38,9 +38,9 @@ describe('the tree', () => {
 
   test('no test uses .skip, .todo or .only', () => {
     const skipOrOnly = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
-    expect(testFiles.filter((path) => path !== 'test/repository/tidy.test.ts' && skipOrOnly.test(text(path)))).toEqual(
-      [],
-    );
+    expect(
+      testFiles.filter((path) => path !== 'test/repository/tidy.test.ts' && skipOrOnly.test(readRepoFile(path))),
+    ).toEqual([]);
   });
 });
 
@@ -48,7 +48,7 @@ describe('the tree', () => {
  * The layers of each package, one per row, highest first. A folder may import only from lower rows. See
  * docs/ARCHITECTURE.md.
  */
-const ROWS = {
+const LAYERS = {
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
   server: [
     ['sqlite'],
@@ -61,7 +61,7 @@ const ROWS = {
   ],
 };
 
-describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
+describe.each(Object.entries(LAYERS))('the folders of %s', (name, rows) => {
   const source = `packages/${name}/src/`;
   const findRow = (path: string) =>
     rows.findIndex((row) => row.includes(path.slice(source.length).split('/')[0] ?? ''));
@@ -76,7 +76,7 @@ describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
   });
 
   test('are listed in docs/ARCHITECTURE.md with their rows', () => {
-    const [, table = ''] = text('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
+    const [, table = ''] = readRepoFile('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
     const listed = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
     expect(listed.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
       rows.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
@@ -85,7 +85,7 @@ describe.each(Object.entries(ROWS))('the folders of %s', (name, rows) => {
 
   test('import only from rows below their own', () => {
     const upwardImports = production.flatMap((path) =>
-      [...text(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
+      [...readRepoFile(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
         .map((match) => join(dirname(path), match[1] ?? ''))
         .filter((target) => !target.includes('/generated/') && topFolder(target) !== topFolder(path))
         .filter((target) => findRow(target) <= findRow(path))
@@ -104,7 +104,7 @@ describe('the SPECs', () => {
   });
 
   test.each(specs)('every invariant of %s is named by a test or is marked as pending with "awaits"', (path) => {
-    const invariants = text(path)
+    const invariants = readRepoFile(path)
       .split('\n')
       .map((line) => ({ line, id: /^(?:\s*[-|*]?\s*\*\*|\| )([A-Z]+-?\d+)\b/.exec(line)?.[1] }))
       .filter((found) => found.id !== undefined);
@@ -123,9 +123,9 @@ describe('dependencies', () => {
   const manifests = tree.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
   test('every dependency of every package has its line in docs/DEPENDENCIES.md', () => {
-    const documentation = text('docs/DEPENDENCIES.md');
+    const documentation = readRepoFile('docs/DEPENDENCIES.md');
     const missing = manifests.flatMap((path) => {
-      const manifest = JSON.parse(text(path)) as Record<string, Record<string, string> | undefined>;
+      const manifest = JSON.parse(readRepoFile(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies', 'peerDependencies']
         .flatMap((field) => Object.keys(manifest[field] ?? {}))
         .filter((name) => !name.startsWith('@polder/') && !documentation.includes(`\`${name}\``));
@@ -135,7 +135,7 @@ describe('dependencies', () => {
 
   test('versions are exact: what was tested is what is installed', () => {
     const inexactVersions = manifests.flatMap((path) => {
-      const manifest = JSON.parse(text(path)) as Record<string, Record<string, string> | undefined>;
+      const manifest = JSON.parse(readRepoFile(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies']
         .flatMap((field) => Object.entries(manifest[field] ?? {}))
         .filter(([name, version]) => !name.startsWith('@polder/') && !/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version));
@@ -145,7 +145,7 @@ describe('dependencies', () => {
 
   test("the root package.json has every package's dependencies, because a git install reads only it", () => {
     const read = (path: string) =>
-      JSON.parse(text(path)) as Partial<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
+      JSON.parse(readRepoFile(path)) as Partial<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
     const packageDependencies = manifests
       .filter((path) => path.startsWith('packages/'))
       .flatMap((path) => {
@@ -173,12 +173,12 @@ describe('dependencies', () => {
   });
 
   test('npm ci runs no node-gyp for better-sqlite3 (npm install drops "gypfile": false from the lock file: put it back)', () => {
-    expect(JSON.parse(text('package.json')).allowScripts).toMatchObject({ 'better-sqlite3': false });
-    expect(JSON.parse(text('package-lock.json')).packages['node_modules/better-sqlite3'].gypfile).toBe(false);
+    expect(JSON.parse(readRepoFile('package.json')).allowScripts).toMatchObject({ 'better-sqlite3': false });
+    expect(JSON.parse(readRepoFile('package-lock.json')).packages['node_modules/better-sqlite3'].gypfile).toBe(false);
   });
 
   test('core depends on nothing', () => {
-    expect(JSON.parse(text('packages/core/package.json'))).not.toHaveProperty('dependencies');
+    expect(JSON.parse(readRepoFile('packages/core/package.json'))).not.toHaveProperty('dependencies');
   });
 });
 
@@ -186,7 +186,7 @@ describe('Markdown files', () => {
   const markdownFiles = tree.filter((path) => path.endsWith('.md'));
 
   test.each(markdownFiles)('every relative link in %s points to an existing file', (path) => {
-    const links = [...text(path).matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1] ?? '');
+    const links = [...readRepoFile(path).matchAll(/\]\(([^)\s]+)\)/g)].map((match) => match[1] ?? '');
     const broken = links
       .filter((link) => !/^([a-z]+:|#)/.test(link))
       .filter((link) => !existsSync(join(root, dirname(path), link.split('#')[0] ?? '')));
@@ -218,7 +218,7 @@ describe('imports across packages', () => {
 
   // loaded-modules.test.ts observes what a running member loads. These two rules cover all other commands.
   test('only simulate, plan and chaos import the simulator', () => {
-    const importers = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(text(path)));
+    const importers = commands.filter((path) => /from '@polder\/core\/(simulation|explore)'/.test(readRepoFile(path)));
     expect(importers.filter((path) => !/^packages\/cli\/src\/(simulate|plan|chaos(?!\/member))\//.test(path))).toEqual(
       [],
     );

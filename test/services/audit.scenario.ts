@@ -7,11 +7,11 @@ const replicas = await program(new URL('audit.mjs', import.meta.url), {
   operation: async ({ value }, client) => (await call(client, 'POST /', { user: value, action: 'login' })).status,
 });
 
-const accepted = check('Accepted', (history) =>
+const acceptedCheck = check('Accepted', (history) =>
   history.some(({ type, value }) => type === 'ok' && value !== 201) ? invalid('an entry was refused') : VALID,
 );
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 20_000 })
   .workload(direct('audit', 'none', ({ fresh }) => ({ f: 'note', key: '', value: `user-${fresh()}` })))
   .faults(crash(), disk.slow())
-  .check(accepted);
+  .check(acceptedCheck);

@@ -11,14 +11,15 @@ const replicas = await program(new URL('baskets.mjs', import.meta.url), {
   },
 });
 
-const complete = check('Complete', (history) => {
+const completenessCheck = check('Complete', (history) => {
   const added: unknown[] = [];
-  const owed = new Map<number, unknown[]>();
+  const requiredItemsByClient = new Map<number, unknown[]>();
   for (const { type, f, process, value } of history) {
-    if (type === 'invoke') owed.set(process, [...added]);
+    if (type === 'invoke') requiredItemsByClient.set(process, [...added]);
     if (type !== 'ok') continue;
     if (f === 'add') added.push(value);
-    const missing = f === 'list' && owed.get(process)?.find((item) => !(value as unknown[]).includes(item));
+    const missing =
+      f === 'list' && requiredItemsByClient.get(process)?.find((item) => !(value as unknown[]).includes(item));
     if (typeof missing === 'string') return invalid(`the basket lacks ${missing}`);
   }
   return VALID;
@@ -31,4 +32,4 @@ export default scenario({ replicas, faultPhaseUs: seconds(0.3), thinkUs: 10_000 
     ),
   )
   .faults(disk.slow())
-  .check(complete);
+  .check(completenessCheck);

@@ -10,8 +10,8 @@ const replicas = await program<{ charged: Record<string, number> }>(new URL('che
     {
       name: 'Right amount',
       holds: ([, bank]) => {
-        const wrong = Object.entries(bank?.charged ?? {}).find(([, cents]) => cents !== 500);
-        return wrong === undefined || `${wrong[0]} costs ${wrong[1]} cents instead of 500`;
+        const wrongCharge = Object.entries(bank?.charged ?? {}).find(([, cents]) => cents !== 500);
+        return wrongCharge === undefined || `${wrongCharge[0]} costs ${wrongCharge[1]} cents instead of 500`;
       },
     },
   ],

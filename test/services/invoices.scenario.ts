@@ -9,8 +9,8 @@ const replicas = await program(new URL('invoices.mjs', import.meta.url), {
 
 const unique = check('Unique', (history) => {
   const numbers = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
-  const twice = numbers.find((number, i) => numbers.indexOf(number) < i);
-  return twice === undefined ? VALID : invalid(`two invoices have the number ${JSON.stringify(twice)}`);
+  const duplicate = numbers.find((number, i) => numbers.indexOf(number) < i);
+  return duplicate === undefined ? VALID : invalid(`two invoices have the number ${JSON.stringify(duplicate)}`);
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })

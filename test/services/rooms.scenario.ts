@@ -12,7 +12,7 @@ const replicas = await program(new URL('rooms.mjs', import.meta.url), {
   },
 });
 
-const kept = check('Kept', (history) =>
+const holdDurationCheck = check('Kept', (history) =>
   history.some(({ type, value }) => type === 'ok' && value === 'gone')
     ? invalid('a hold for 300 ms was gone after 120 ms')
     : VALID,
@@ -20,4 +20,4 @@ const kept = check('Kept', (history) =>
 
 export default scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 100_000 })
   .workload(direct('rooms', 'none', ({ fresh }) => ({ f: 'hold', key: 'r1', value: `guest-${fresh()}` })))
-  .check(kept);
+  .check(holdDurationCheck);

@@ -11,10 +11,10 @@ export function invalid(sentence: string): { result: 'invalid'; sentence: string
 /** Sends a request such as `GET /path` to the client's member. Throws on a 5xx status, whose outcome is unknown. */
 export async function call<Body = Json>(
   { fetch }: Client,
-  line: string,
+  requestLine: string,
   body?: Json,
 ): Promise<{ status: number; body: Body }> {
-  const [method = 'GET', path] = line.split(' ');
+  const [method = 'GET', path] = requestLine.split(' ');
   const content = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
   const response = await fetch(`http://localhost:3000${path}`, { method, ...(body !== undefined && content) });
   const [{ status }, text] = [response, await response.text()];

@@ -1,26 +1,26 @@
 /**
- * Runs on the simulated hosts of `deploy.test.ts`. `hosts` runs the commands of docs/DEPLOY.md there; `containers`
+ * Runs on the simulated hosts of `deploy.test.ts`. `deployOnHosts` runs the commands of docs/DEPLOY.md there; `containers`
  * starts members with the environment of examples/deploy/kubernetes.yaml.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
-import { project, type Shell, startHosts, steps } from './hosts.test-support.ts';
+import { projectRoot, readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
 const shells = await startHosts(process.argv[2] ?? '', 3);
-const everywhere = (commands: (name: string, at: number) => string): Promise<string[]> =>
-  Promise.all(shells.map((shell, at) => shell.run(commands(shell.name, at))));
+const runOnAllHosts = (commands: (name: string, index: number) => string): Promise<string[]> =>
+  Promise.all(shells.map((shell, index) => shell.run(commands(shell.name, index))));
 await (process.argv[3] === 'containers'
-  ? containers(shells as [Shell, Shell, Shell])
-  : hosts(shells as [Shell, Shell, Shell]));
+  ? deployInContainers(shells as [Shell, Shell, Shell])
+  : deployOnHosts(shells as [Shell, Shell, Shell]));
 console.log('all steps passed');
 process.exit();
 
-async function hosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
-  for (const { where, commands } of steps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
+async function deployOnHosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
+  for (const { where, commands } of readDocSteps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
     console.log(`${where}\n`);
     const printed = /every host/i.test(where)
-      ? await everywhere((name) => commands.replace('NAME=m1', `NAME=${name}`))
+      ? await runOnAllHosts((name) => commands.replace('NAME=m1', `NAME=${name}`))
       : [await first.run(`cd /root\n${commands}`)];
     console.log(printed.join(''));
   }
@@ -31,30 +31,34 @@ async function hosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<
 /**
  * As with Kubernetes pods, host names resolve only after the members start, and one member restarts with a new address.
  */
-async function containers([first, second, third]: readonly [Shell, Shell, Shell]): Promise<void> {
-  const set = parseAllDocuments(readFileSync(join(project, 'examples/deploy/kubernetes.yaml'), 'utf8'))
+async function deployInContainers([first, second, third]: readonly [Shell, Shell, Shell]): Promise<void> {
+  const statefulSet = parseAllDocuments(readFileSync(join(projectRoot, 'examples/deploy/kubernetes.yaml'), 'utf8'))
     .map((document) => document.toJS())
     .find(({ kind }) => kind === 'StatefulSet');
-  const { env, startupProbe, readinessProbe } = set.spec.template.spec.containers[0];
+  const { env, startupProbe, readinessProbe } = statefulSet.spec.template.spec.containers[0];
   const variables = env.filter(({ value }: { value?: string }) => value !== undefined);
-  const start = (at: number): string =>
+  const startScript = (index: number): string =>
     `mkdir -p /var/lib/polder
-env ${variables.map(({ name, value }: { name: string; value: string }) => `${name}='${value}'`).join(' ')} POLDER_NAME=polder-${at} \\
+env ${variables.map(({ name, value }: { name: string; value: string }) => `${name}='${value}'`).join(' ')} POLDER_NAME=polder-${index} \\
   /opt/polder/node_modules/.bin/polder serve > /var/log/polder.log 2>&1 &
 echo $! > /run/polder.pid`;
-  const ready = ({ httpGet }: { httpGet: { path: string } }): string =>
+  const waitForProbeScript = ({ httpGet }: { httpGet: { path: string } }): string =>
     `until curl -fs http://127.0.0.1:2381${httpGet.path}; do sleep 0.2; done`;
-  const names = (addresses: readonly string[]): string =>
+  const writeHostsScript = (addresses: readonly string[]): string =>
     `cat > /etc/hosts <<EOF
 127.0.0.1 localhost
-${addresses.map((address, at) => `${address} polder-${at}.polder-members`).join('\n')}
+${addresses.map((address, index) => `${address} polder-${index}.polder-members`).join('\n')}
 EOF`;
-  await everywhere((_, at) => `${names([])}\n${start(at)}\n${ready(startupProbe)}`);
-  await everywhere(() => `${names(['10.0.0.1', '10.0.0.2', '10.0.0.3'])}\n${ready(readinessProbe)}`);
+  await runOnAllHosts(
+    (_, index) => `${writeHostsScript([])}\n${startScript(index)}\n${waitForProbeScript(startupProbe)}`,
+  );
+  await runOnAllHosts(
+    () => `${writeHostsScript(['10.0.0.1', '10.0.0.2', '10.0.0.3'])}\n${waitForProbeScript(readinessProbe)}`,
+  );
   await first.run('polder put a 1 --endpoints polder-0.polder-members:2379');
   await second.run('kill $(cat /run/polder.pid); wait; ip addr flush dev eth0; ip addr add 10.0.0.12/24 dev eth0');
-  await everywhere(() => names(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
-  await second.run(`${start(1)}\n${ready(readinessProbe)}`);
+  await runOnAllHosts(() => writeHostsScript(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
+  await second.run(`${startScript(1)}\n${waitForProbeScript(readinessProbe)}`);
   // With the third member stopped, a quorum requires the member whose address changed.
   await third.run('kill $(cat /run/polder.pid); wait');
   console.log(await first.run('polder put a 2 --endpoints polder-0.polder-members:2379,polder-1.polder-members:2379'));

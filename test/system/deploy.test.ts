@@ -21,9 +21,6 @@ test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TL
   expect(run('hosts')).toMatch(/Authentication Enabled[^]*holds\n[^]*world\n[^]*all steps passed/);
 });
 
-test.runIf(canIsolate)(
-  'members in containers find each other despite delayed DNS and an address change',
-  () => {
-    expect(run('containers')).toContain('all steps passed');
-  },
-);
+test.runIf(canIsolate)('members in containers find each other despite delayed DNS and an address change', () => {
+  expect(run('containers')).toContain('all steps passed');
+});

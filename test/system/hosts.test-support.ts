@@ -7,7 +7,7 @@ import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from '
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-export const project = fileURLToPath(new URL('../..', import.meta.url));
+export const projectRoot = fileURLToPath(new URL('../..', import.meta.url));
 
 /** A fake `systemctl` that runs the unit's command as the unit's user. */
 const SYSTEMCTL = `#!/bin/bash
@@ -63,7 +63,7 @@ for path in /etc /usr/local/bin; do
   mount -t overlay overlay -o lowerdir=$path,upperdir=$own$path/new,workdir=$own$path/work $path
 done
 for path in /opt /run /var/lib /var/log /var/backups /root; do mount -t tmpfs tmpfs $path; done
-mkdir -p /opt/polder /etc/systemd/system && mount --bind ${project} /opt/polder
+mkdir -p /opt/polder /etc/systemd/system && mount --bind ${projectRoot} /opt/polder
 set +e; cd /root; echo $$ > ${scratch}/pid-${name}
 trap 'failed="$BASH_COMMAND"' ERR
 export PATH=${scratch}/fakes:/usr/local/bin:$PATH`;
@@ -111,7 +111,7 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
   }
   symlinkSync(process.execPath, join(scratch, 'fakes/node'));
   execFileSync('bash', ['-c', networkSetupScript(count)]);
-  const shells = Array.from({ length: count }, (_, at) => new Shell(`m${at + 1}`));
+  const shells = Array.from({ length: count }, (_, index) => new Shell(`m${index + 1}`));
   await Promise.all(shells.map((shell) => shell.run(hostSetupScript(scratch, shell.name))));
   return shells;
 }
@@ -123,8 +123,8 @@ export interface Step {
 }
 
 /** Returns the command blocks of a docs page between the strings `from` and `to`, in order. */
-export function steps(page: string, from: string, to: string): Step[] {
-  const text = readFileSync(join(project, 'docs', page), 'utf8');
+export function readDocSteps(page: string, from: string, to: string): Step[] {
+  const text = readFileSync(join(projectRoot, 'docs', page), 'utf8');
   const start = text.indexOf(from);
   const end = text.indexOf(to, start + from.length);
   if (start === -1 || end === -1) throw new Error(`${page} has no part from "${from}" to "${to}"`);

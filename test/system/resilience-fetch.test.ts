@@ -17,9 +17,9 @@ let received: unknown[] = [];
 /** What the server does with the first request of a test. */
 let firstRequestAction: 'answer' | 'fail' | 'hang' = 'answer';
 
-async function listen(each: Server): Promise<string> {
-  await new Promise<void>((resolve) => each.listen(0, '127.0.0.1', resolve));
-  return `http://127.0.0.1:${(each.address() as AddressInfo).port}`;
+async function listen(httpServer: Server): Promise<string> {
+  await new Promise<void>((resolve) => httpServer.listen(0, '127.0.0.1', resolve));
+  return `http://127.0.0.1:${(httpServer.address() as AddressInfo).port}`;
 }
 
 async function describeRequest(request: IncomingMessage): Promise<unknown> {
@@ -207,9 +207,9 @@ const REJECTED: Record<string, CallStyle> = {
   },
 };
 
-async function observe(each: CallStyle, call: Call, action: typeof firstRequestAction = 'answer') {
+async function observe(callStyle: CallStyle, call: Call, action: typeof firstRequestAction = 'answer') {
   [received, firstRequestAction] = [[], action];
-  const result = await each(call, `${origin}/users`).then(
+  const result = await callStyle(call, `${origin}/users`).then(
     async (response) => `${response.status} ${await response.text()}`,
     (error: Error) => error.name,
   );
@@ -231,36 +231,36 @@ const quickRetry = () => retry({ baseDelay: 0 });
 const LONG_TIMEOUT = { timeout: '60s' } as const;
 
 describe('service().fetch sends what the global fetch sends', () => {
-  test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, each) => {
-    const expected = await observe(each, fetch as Call);
+  test.each(Object.entries({ ...REPLAYABLE, ...STREAMED }))('after waiting for a slot: %s', async (_, callStyle) => {
+    const expected = await observe(callStyle, fetch as Call);
     expect(expected.result).toBe('200 done');
     const users = service('users', { ...LONG_TIMEOUT, limit: bulkhead({ limit: 1, queue: 1 }) });
     const slot = users.tryAcquire();
-    const observation = observe(each, users.fetch as Call);
+    const observation = observe(callStyle, users.fetch as Call);
     slot[Symbol.dispose]();
     expect(await observation).toEqual(expected);
   });
 
-  test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, each) => {
-    const { result, requests } = await observe(each, fetch as Call);
-    const twice = { result, requests: [...requests, ...requests] };
+  test.each(Object.entries(REPLAYABLE))('in retries and hedges: %s', async (_, callStyle) => {
+    const { result, requests } = await observe(callStyle, fetch as Call);
+    const sentTwice = { result, requests: [...requests, ...requests] };
     const retrying = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
-    expect(await observe(each, markIdempotent(retrying.fetch), 'fail')).toEqual(twice);
+    expect(await observe(callStyle, markIdempotent(retrying.fetch), 'fail')).toEqual(sentTwice);
     const hedging = service('users', { ...LONG_TIMEOUT, perAttempt: [hedge({ after: 1, idempotent: true })] });
-    expect(await observe(each, markIdempotent(hedging.fetch), 'hang')).toEqual(twice);
+    expect(await observe(callStyle, markIdempotent(hedging.fetch), 'hang')).toEqual(sentTwice);
   });
 
-  test.each(Object.entries(STREAMED))('a streamed body is sent only once: %s', async (_, each) => {
-    const { requests } = await observe(each, fetch as Call);
+  test.each(Object.entries(STREAMED))('a streamed body is sent only once: %s', async (_, callStyle) => {
+    const { requests } = await observe(callStyle, fetch as Call);
     const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
-    expect(await observe(each, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
+    expect(await observe(callStyle, markIdempotent(users.fetch), 'fail')).toEqual({ result: '503 done', requests });
   });
 
-  test.each(Object.entries(REJECTED))('invalid calls reject without a request or a retry: %s', async (_, each) => {
-    const expected = await observe(each, fetch as Call);
+  test.each(Object.entries(REJECTED))('invalid calls reject without a request or a retry: %s', async (_, callStyle) => {
+    const expected = await observe(callStyle, fetch as Call);
     expect(expected).toEqual({ result: expect.stringMatching(/Error$/), requests: [] });
     const users = service('users', LONG_TIMEOUT);
-    expect(await observe(each, users.fetch as Call)).toEqual(expected);
+    expect(await observe(callStyle, users.fetch as Call)).toEqual(expected);
     expect(users.counters().retries).toBe(0);
   });
 
@@ -274,8 +274,8 @@ describe('service().fetch sends what the global fetch sends', () => {
     };
     const users = service('users', { ...LONG_TIMEOUT, retry: quickRetry() });
     const inRequest: CallStyle = (call, url) => call(new Request(url, { dispatcher } as object));
-    for (const each of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), inRequest]) {
-      expect(await observe(each, users.fetch as Call)).toEqual(await observe(each, fetch as Call));
+    for (const callStyle of [withInit({ dispatcher }), withInit(Object.create({ dispatcher })), inRequest]) {
+      expect(await observe(callStyle, users.fetch as Call)).toEqual(await observe(callStyle, fetch as Call));
     }
     expect(dispatched).toBe(3 * (4 + 1));
   });

@@ -34,20 +34,20 @@ export async function firstStory(scenario: AnyScenario, maxRuns = 300): Promise<
  * Expects a sentence that matches `pattern` and cites the source line containing `code`. The story must also quote that
  * line.
  */
-export function expectLine(story: string, file: string, code: string, says: RegExp): void {
+export function expectLine(story: string, file: string, code: string, pattern: RegExp): void {
   const lines = readFileSync(file, 'utf8').split('\n');
   const line = lines.findIndex((each) => each.includes(code)) + 1;
   const name = file.replace(/.*\//, '');
   const locationPattern = new RegExp(`${name}:(?:\\d+, called in line )*${line}[,)]`);
   expect(
-    story.split('\n').filter((storyLine) => says.test(storyLine) && locationPattern.test(storyLine)),
+    story.split('\n').filter((storyLine) => pattern.test(storyLine) && locationPattern.test(storyLine)),
     story,
   ).not.toEqual([]);
   expect(story.replace(/ +/g, ' ')).toContain(`${name}:${line} ${lines[line - 1]?.trim()}`);
   expect(story).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
 }
 
-export async function expectStory([, service, code, says]: Bug, maxRuns?: number): Promise<void> {
+export async function expectStory([, service, code, pattern]: Bug, maxRuns?: number): Promise<void> {
   const story = await firstStory(await loadScenario(service), maxRuns);
-  expectLine(story, join(root, `test/services/${service}.mjs`), code, says);
+  expectLine(story, join(root, `test/services/${service}.mjs`), code, pattern);
 }

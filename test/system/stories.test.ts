@@ -28,11 +28,11 @@ const BUGS: readonly Bug[] = [
   ['an endless retry', 'shipping', 'await announce(', /gets 409 `known parcel`.* The same \d+ more times/],
 ];
 
-test.each(BUGS)('the story of %s names the line', (...mistake) => expectStory(mistake));
+test.each(BUGS)('the story of %s names the line', (...bug) => expectStory(bug));
 
 test.each(BUGS)('recording the story of %s does not change the run', async (_name, service) => {
   const serviceScenario = await loadScenario(service);
-  expect(await play(serviceScenario, 2, { onBegin: (begun) => new StoryRecorder(begun) })).toEqual(
+  expect(await play(serviceScenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
     await play(serviceScenario, 2),
   );
 });
@@ -46,10 +46,10 @@ describe('an Express service that knows nothing of the simulator', () => {
   const modifiedDirectory = join(root, 'test/dist/library');
   afterAll(() => rm(modifiedDirectory, { recursive: true, force: true }));
 
-  const once = check('Once', (history) => {
-    const lent = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
-    const twice = lent.find((book, i) => lent.indexOf(book) < i);
-    return twice === undefined ? VALID : invalid(`${twice} is lent twice`);
+  const lentOnceCheck = check('Once', (history) => {
+    const lentBooks = history.filter(({ type }) => type === 'ok').map(({ key }) => key);
+    const duplicate = lentBooks.find((book, i) => lentBooks.indexOf(book) < i);
+    return duplicate === undefined ? VALID : invalid(`${duplicate} is lent twice`);
   });
 
   async function createLendingScenario(folder: string): Promise<AnyScenario> {
@@ -67,7 +67,7 @@ describe('an Express service that knows nothing of the simulator', () => {
     const baseScenario = scenario({ replicas, faultPhaseUs: seconds(1), thinkUs: 50_000 })
       .workload(loans)
       .faults(crash());
-    return baseScenario.check(once) as unknown as AnyScenario;
+    return baseScenario.check(lentOnceCheck) as unknown as AnyScenario;
   }
 
   test('violates no invariant when unmodified', async () => {

@@ -3,149 +3,156 @@
  * commands from the docs, starting with the first release, whose build is in `versions/8eb0bdf`.
  */
 import { KvStateMachine } from '@polder/core';
-import { type Shell, startHosts, steps } from './hosts.test-support.ts';
+import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
-const RELEASED = '8eb0bdf';
-const NEWEST_RULES = new KvStateMachine().rules.supported;
+const RELEASED_COMMIT = '8eb0bdf';
+const LATEST_RULES_VERSION = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
 const LOAD = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
-const ACKNOWLEDGED = '/root/acknowledged';
+const ACKNOWLEDGED_KEYS_FILE = '/root/acknowledged';
 
 const hosts = (await startHosts(process.argv[2] ?? '', 5)) as [Shell, Shell, Shell, Shell, Shell];
 const [m1, m2, m3, m4, m5] = hosts;
-const founders = [m1, m2, m3];
-const [install, certificates, configuration, unit, start, ready, user, backups] = steps(
+const initialHosts = [m1, m2, m3];
+const [install, certificates, configuration, unit, start, ready, user, backups] = readDocSteps(
   'DEPLOY.md',
   '\n## Three hosts',
   '\n### 7.',
 ).map(({ commands }) => commands) as [string, string, string, string, string, string, string, string];
 
 /** Runs commands on all these hosts at the same time. */
-const on = async (shells: readonly Shell[], commands: string): Promise<void> => {
+const runOn = async (shells: readonly Shell[], commands: string): Promise<void> => {
   const printed = await Promise.all(
     shells.map((shell) => shell.run(`cd /root\n${commands.replace('NAME=m1', `NAME=${shell.name}`)}`)),
   );
   console.log(printed.join('').trim());
 };
-const only = (page: string, from: string, to: string): string => {
-  const [step, ...others] = steps(page, from, to);
+const readSingleStep = (page: string, from: string, to: string): string => {
+  const [step, ...others] = readDocSteps(page, from, to);
   if (step === undefined || others.length > 0) throw new Error(`${page}, "${from}": expected one step`);
   return step.commands;
 };
-const chapter = (title: string): void => console.log(`\n## ${title} (${Math.round(performance.now() / 1_000)} s)\n`);
-const work = (): Promise<void> =>
-  on([m1], `${LOAD} write ${ACKNOWLEDGED} > /root/load.log 2>&1 & echo $! > /root/load.pid`);
-const rest = (): Promise<void> =>
-  on([m1], `kill $(cat /root/load.pid); wait $(cat /root/load.pid); cat /root/load.log; ${LOAD} check ${ACKNOWLEDGED}`);
+const logPhase = (title: string): void => console.log(`\n## ${title} (${Math.round(performance.now() / 1_000)} s)\n`);
+const startLoad = (): Promise<void> =>
+  runOn([m1], `${LOAD} write ${ACKNOWLEDGED_KEYS_FILE} > /root/load.log 2>&1 & echo $! > /root/load.pid`);
+const stopLoadAndVerify = (): Promise<void> =>
+  runOn(
+    [m1],
+    `kill $(cat /root/load.pid); wait $(cat /root/load.pid); cat /root/load.log; ${LOAD} check ${ACKNOWLEDGED_KEYS_FILE}`,
+  );
 
-chapter('The first release');
-await on(founders, `git checkout ${RELEASED}\n${install}`);
-await on([m1], certificates);
-await on(founders, configuration);
-await on(founders, `node - <<'JS'\n(${asReleased.toString()})()\nJS\n${unit}\n${start}`);
+logPhase('The first release');
+await runOn(initialHosts, `git checkout ${RELEASED_COMMIT}\n${install}`);
+await runOn([m1], certificates);
+await runOn(initialHosts, configuration);
+await runOn(initialHosts, `node - <<'JS'\n(${downgradeConfig.toString()})()\nJS\n${unit}\n${start}`);
 /** Redirects health checks to the client port, because the first release has no separate health port. */
-const inPublic = (commands: string, { name }: Shell): string =>
+const useClientPort = (commands: string, { name }: Shell): string =>
   commands.replace('http://127.0.0.1:2381', `--cacert /etc/polder/client-ca.crt https://10.0.0.${name.slice(1)}:2379`);
-await on([m1], inPublic(ready, m1));
-await on([m1], user);
-await on(
+await runOn([m1], useClientPort(ready, m1));
+await runOn([m1], user);
+await runOn(
   [m1],
   `as_root="etcdctl --user root:$(cat /etc/polder/root-password)"
 $as_root user add jobs:work && $as_root role add jobs && $as_root user grant-role jobs jobs
 for prefix in jobs/ old/; do $as_root role grant-permission jobs readwrite $prefix --prefix; done`,
 );
-await work();
+await startLoad();
 
-chapter('A rolling upgrade, with the old and the new version as leaders, and a rollback');
-const upgrade = only('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
-const change = (shell: Shell, version: string): Promise<void> =>
-  on([shell], inPublic(upgrade, shell).replace('VERSION=main', `VERSION=${version}`));
-await change(m2, 'main');
-await on([m1], `polder transfer m2 ${LOGIN}; sleep 3; polder status ${LOGIN}; polder transfer m1 ${LOGIN}; sleep 3`);
-await change(m2, RELEASED);
-for (const shell of [m2, m3, m1]) await change(shell, 'main');
-await on(
+logPhase('A rolling upgrade, with the old and the new version as leaders, and a rollback');
+const upgrade = readSingleStep('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
+const switchVersion = (shell: Shell, version: string): Promise<void> =>
+  runOn([shell], useClientPort(upgrade, shell).replace('VERSION=main', `VERSION=${version}`));
+await switchVersion(m2, 'main');
+await runOn([m1], `polder transfer m2 ${LOGIN}; sleep 3; polder status ${LOGIN}; polder transfer m1 ${LOGIN}; sleep 3`);
+await switchVersion(m2, RELEASED_COMMIT);
+for (const shell of [m2, m3, m1]) await switchVersion(shell, 'main');
+await runOn(
   [m1],
-  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${NEWEST_RULES}' | wc -l)" = 3 ]; do sleep 1; done`,
+  `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_RULES_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
-await on(
+await runOn(
   [m3],
-  `systemctl stop polder; git checkout ${RELEASED}
+  `systemctl stop polder; git checkout ${RELEASED_COMMIT}
 sudo -u polder polder serve --config /etc/polder.json > /root/refused.log 2>&1 || true; grep -o 'UnknownFormat.*' /root/refused.log`,
 );
-await change(m3, 'main');
+await switchVersion(m3, 'main');
 
-chapter('The options of the new version, and backups');
-await on([m1], `polder write flag on --level strong ${LOGIN}`);
-for (const shell of founders) await on([shell], `${configuration}\nsystemctl restart polder\n${ready.split('\n')[1]}`);
-await on([m1], backups);
+logPhase('The options of the new version, and backups');
+await runOn([m1], `polder write flag on --level strong ${LOGIN}`);
+for (const shell of initialHosts)
+  await runOn([shell], `${configuration}\nsystemctl restart polder\n${ready.split('\n')[1]}`);
+await runOn([m1], backups);
 
-chapter('A new member, a replaced one, and a removed one');
-const [prepare, join, add, replace, remove] = steps('MEMBERSHIP.md', '\n## Hosts with systemd', '\n## Move').map(
+logPhase('A new member, a replaced one, and a removed one');
+const [prepare, join, add, replace, remove] = readDocSteps('MEMBERSHIP.md', '\n## Hosts with systemd', '\n## Move').map(
   ({ commands }) => commands,
 ) as [string, string, string, string, string];
 for (const shell of [m4, m5]) {
   const number = shell.name.slice(1);
-  const own = (commands: string): string => commands.replaceAll(/(m|=|10\.0\.0\.)4\b/g, `$1${number}`);
-  await on([shell], install);
-  await on([m1], own(prepare));
-  await on([shell], `${configuration}\n${unit}\n${own(join)}`);
-  await on([m1], shell === m4 ? add : replace);
+  const adaptToHost = (commands: string): string => commands.replaceAll(/(m|=|10\.0\.0\.)4\b/g, `$1${number}`);
+  await runOn([shell], install);
+  await runOn([m1], adaptToHost(prepare));
+  await runOn([shell], `${configuration}\n${unit}\n${adaptToHost(join)}`);
+  await runOn([m1], shell === m4 ? add : replace);
 }
-await on([m1], `${remove}\npolder status ${LOGIN}\npolder read flag --level strong ${LOGIN}`);
+await runOn([m1], `${remove}\npolder status ${LOGIN}\npolder read flag --level strong ${LOGIN}`);
 
-chapter('New certificates');
-const served = 'openssl s_client -connect 10.0.0.1:2379 < /dev/null 2> /dev/null | openssl x509 -noout -serial';
-await on(
+logPhase('New certificates');
+const printCertificateSerial =
+  'openssl s_client -connect 10.0.0.1:2379 < /dev/null 2> /dev/null | openssl x509 -noout -serial';
+await runOn(
   [m1],
-  `before=$(${served})\n${only('SECURITY.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${served})" ]`,
+  `before=$(${printCertificateSerial})\n${readSingleStep('SECURITY.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${printCertificateSerial})" ]`,
 );
 
-chapter('A restored backup');
-await rest();
-const [copy, restore] = steps('BACKUP.md', '\n## Restore', '\n### Revisions').map(({ commands }) => commands) as [
-  string,
-  string,
-];
-await on([m1], `systemctl start polder-backup\n${copy}`);
-await on([m5], 'systemctl stop polder');
-await on(founders, restore);
-await on([m1], ready);
-await work();
+logPhase('A restored backup');
+await stopLoadAndVerify();
+const [copy, restore] = readDocSteps('BACKUP.md', '\n## Restore', '\n### Revisions').map(
+  ({ commands }) => commands,
+) as [string, string];
+await runOn([m1], `systemctl start polder-backup\n${copy}`);
+await runOn([m5], 'systemctl stop polder');
+await runOn(initialHosts, restore);
+await runOn([m1], ready);
+await startLoad();
 
-chapter('A full quota');
-for (const shell of founders) {
-  await on(
+logPhase('A full quota');
+for (const shell of initialHosts) {
+  await runOn(
     [shell],
     `sed -i 's|{|{ "quotaBytes": 30000000,|' /etc/polder.json\nsystemctl restart polder\n${ready.split('\n')[1]}`,
   );
 }
-await on([m1], `${LOAD} fill\npolder status ${LOGIN}`);
-await on(
+await runOn([m1], `${LOAD} fill\npolder status ${LOGIN}`);
+await runOn(
   [m1],
   `export POLDER_USER=root POLDER_PASSWORD=$(cat /etc/polder/root-password)
-${only('OPERATIONS.md', '\n**To get below the quota**', '\n**If the log itself')}
+${readSingleStep('OPERATIONS.md', '\n**To get below the quota**', '\n**If the log itself')}
 until polder put jobs/after-the-quota 1; do sleep 1; done
 unset POLDER_USER POLDER_PASSWORD`,
 );
 
-chapter('A lost password');
-await on([m1], `rm /etc/polder/root-password\n${only('SECURITY.md', "\n### When root's password", '\n## Web pages')}`);
-await on([m1], `${ready}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`);
-await rest();
+logPhase('A lost password');
+await runOn(
+  [m1],
+  `rm /etc/polder/root-password\n${readSingleStep('SECURITY.md', "\n### When root's password", '\n## Web pages')}`,
+);
+await runOn([m1], `${ready}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`);
+await stopLoadAndVerify();
 console.log('\nthe year is over');
 process.exit();
 
 /** Writes the configuration as the first release understands it. */
-function asReleased(): void {
+function downgradeConfig(): void {
   const fs = process.getBuiltinModule('node:fs');
   const file = '/etc/polder.json';
   const config = JSON.parse(fs.readFileSync(file, 'utf8'));
-  const known = Object.entries(config).filter(([name]) => !/^(listenMetricsUrls|auto.*)$/.test(name));
+  const supportedOptions = Object.entries(config).filter(([name]) => !/^(listenMetricsUrls|auto.*)$/.test(name));
   const members = config.members.split(',').map((member: string) => {
     const [, name, id, peerHost, peerPort, clientHost, clientPort] =
       /(.+)=(.+)@(.+):(.+)\/(.+):(.+)/.exec(member) ?? [];
     return { name, id: Number(id), peerHost, peerPort: Number(peerPort), clientHost, clientPort: Number(clientPort) };
   });
-  fs.writeFileSync(file, JSON.stringify({ ...Object.fromEntries(known), members }));
+  fs.writeFileSync(file, JSON.stringify({ ...Object.fromEntries(supportedOptions), members }));
 }

@@ -7,7 +7,7 @@ import { ClientError, connect } from '@polder/client';
 
 const WRITERS = 4;
 const PAUSE_MS = 25;
-const PAGE = 1_000;
+const PAGE_SIZE = 1_000;
 const CA = '/etc/polder/client-ca.crt';
 const [task, file = ''] = process.argv.slice(2);
 
@@ -47,7 +47,7 @@ async function check(): Promise<void> {
   const acknowledged = new Set(readFileSync(file, 'utf8').split('\n').filter(Boolean));
   const count = acknowledged.size;
   for (let from = 'jobs/'; ; ) {
-    const { entries, more } = await store.range({ from, to: 'jobs0' }, { limit: PAGE });
+    const { entries, more } = await store.range({ from, to: 'jobs0' }, { limit: PAGE_SIZE });
     for (const { key } of entries) acknowledged.delete(key);
     if (!more) break;
     from = `${entries.at(-1)?.key}\0`;

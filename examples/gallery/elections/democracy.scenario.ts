@@ -1,3 +1,3 @@
-import { electing } from './scenario.ts';
+import { createElectionScenario } from './scenario.ts';
 
-export default await electing('democracy');
+export default await createElectionScenario('democracy');

@@ -1,3 +1,3 @@
-import { electing } from './scenario.ts';
+import { createElectionScenario } from './scenario.ts';
 
-export default await electing('node-discover');
+export default await createElectionScenario('node-discover');

@@ -1,14 +1,14 @@
 import { crash, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
-import { oneLeader, type Role } from '../guarantees.ts';
+import { checkOneLeader, type Role } from '../guarantees.ts';
 
 /** Checks that exactly one member leads after the faults end. These packages allow two leaders in a partition. */
-export async function electing(name: string) {
+export async function createElectionScenario(name: string) {
   const replicas = await program<Role>(new URL(`${name}.mjs`, import.meta.url), {
     members: 3,
     env: () => ({ NETWORK: '10.0.0.' }),
     operation: () => null,
     leads: ({ leads }) => leads,
-    settled: oneLeader,
+    settled: checkOneLeader,
   });
   return scenario({ replicas, paceUs: seconds(3), faultPhaseUs: seconds(40) })
     .faults(swarm(crash({ loseUnsynced: false }), partition(), pause(), network.any()))

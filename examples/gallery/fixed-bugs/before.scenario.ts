@@ -1,3 +1,3 @@
-import { scenarioOf } from './bugs.ts';
+import { createBugScenario } from './bugs.ts';
 
-export default await scenarioOf(process.env['BUG'] ?? '', 'before');
+export default await createBugScenario(process.env['BUG'] ?? '', 'before');

@@ -32,46 +32,54 @@ interface Bug {
   readonly options?: Omit<Parameters<typeof scenario>[0], 'replicas'>;
 }
 
-const fileOf = (name: string) => new URL(`${name}.mjs`, import.meta.url);
+const programUrl = (name: string) => new URL(`${name}.mjs`, import.meta.url);
 const withRedis = () => ({ redis: redis() });
 const withPostgres = () => ({ db: postgres() });
 
-const DISK = [crash(), disk.slow(), pause()];
+const DISK_FAULTS = [crash(), disk.slow(), pause()];
 /** Faults that only delay, for guarantees that assume that no process dies. */
-const DELAYS = [network.any(), partition(), pause()];
+const DELAY_FAULTS = [network.any(), partition(), pause()];
 /** Crashes without power loss. After a power loss, a peer that only reads would hang in every version. */
 const KILL = crash({ loseUnsynced: false });
-const KILLS = [KILL, ...DELAYS];
+const KILL_AND_DELAY_FAULTS = [KILL, ...DELAY_FAULTS];
 /** The latency of a server in another zone: long enough for other events to occur during a round trip. */
-const REMOTE = { latency: { type: 'uniform', minUs: 2_000, maxUs: 8_000 } } as const;
-const OVERSEAS = { latency: { type: 'uniform', minUs: 30_000, maxUs: 50_000 } } as const;
+const CROSS_ZONE = { latency: { type: 'uniform', minUs: 2_000, maxUs: 8_000 } } as const;
+const CROSS_REGION = { latency: { type: 'uniform', minUs: 30_000, maxUs: 50_000 } } as const;
 
 export const BUGS: Readonly<Record<string, Bug>> = {
-  'write-file-atomic-sync': { routes: ['save'], faults: DISK },
-  'write-file-atomic-order': { routes: ['save'], faults: DISK },
-  streamroller: { routes: ['log', 'clean'], faults: DISK },
-  'sonic-boom': { routes: ['log', 'reopen'], faults: DISK },
-  tarn: { routes: ['query'], faults: KILLS, hosts: withRedis },
+  'write-file-atomic-sync': { routes: ['save'], faults: DISK_FAULTS },
+  'write-file-atomic-order': { routes: ['save'], faults: DISK_FAULTS },
+  streamroller: { routes: ['log', 'clean'], faults: DISK_FAULTS },
+  'sonic-boom': { routes: ['log', 'reopen'], faults: DISK_FAULTS },
+  tarn: { routes: ['query'], faults: KILL_AND_DELAY_FAULTS, hosts: withRedis },
   'generic-pool': { routes: ['query'], faults: [pause()], hosts: withRedis, options: { clients: 6 } },
   'lru-cache': { routes: ['read'], faults: [pause()] },
   'rate-limiter-flexible': { routes: ['visit'], faults: [pause()], members: 2, options: { faultPhaseUs: seconds(3) } },
-  'node-fetch': { routes: ['download'], faults: KILLS, hosts: () => ({ upstream: fileOf('node-fetch-upstream') }) },
-  ws: { routes: ['broadcast'], faults: KILLS, hosts: () => ({ subscriber: fileOf('ws-subscriber') }) },
-  pg: { routes: ['report'], faults: KILLS, hosts: withPostgres },
-  'pg-pool': { routes: ['query'], faults: KILLS, hosts: withPostgres },
-  'postgres-auth': { routes: ['query'], faults: DELAYS, hosts: withPostgres },
-  'postgres-chunk': { routes: ['query'], faults: DELAYS, hosts: withPostgres },
-  'postgres-migrations': { routes: ['ping'], faults: DELAYS, hosts: withPostgres, members: 3 },
-  'ioredis-scripts': { routes: ['count'], faults: KILLS, hosts: withRedis },
-  'ioredis-resend': { routes: ['count'], faults: [KILL], hosts: withRedis, options: OVERSEAS },
-  'node-redis': { routes: ['publish', 'listen'], faults: DELAYS, hosts: withRedis, options: REMOTE },
-  'redis-semaphore': { routes: ['work'], faults: DELAYS, hosts: withRedis, options: REMOTE },
+  'node-fetch': {
+    routes: ['download'],
+    faults: KILL_AND_DELAY_FAULTS,
+    hosts: () => ({ upstream: programUrl('node-fetch-upstream') }),
+  },
+  ws: {
+    routes: ['broadcast'],
+    faults: KILL_AND_DELAY_FAULTS,
+    hosts: () => ({ subscriber: programUrl('ws-subscriber') }),
+  },
+  pg: { routes: ['report'], faults: KILL_AND_DELAY_FAULTS, hosts: withPostgres },
+  'pg-pool': { routes: ['query'], faults: KILL_AND_DELAY_FAULTS, hosts: withPostgres },
+  'postgres-auth': { routes: ['query'], faults: DELAY_FAULTS, hosts: withPostgres },
+  'postgres-chunk': { routes: ['query'], faults: DELAY_FAULTS, hosts: withPostgres },
+  'postgres-migrations': { routes: ['ping'], faults: DELAY_FAULTS, hosts: withPostgres, members: 3 },
+  'ioredis-scripts': { routes: ['count'], faults: KILL_AND_DELAY_FAULTS, hosts: withRedis },
+  'ioredis-resend': { routes: ['count'], faults: [KILL], hosts: withRedis, options: CROSS_REGION },
+  'node-redis': { routes: ['publish', 'listen'], faults: DELAY_FAULTS, hosts: withRedis, options: CROSS_ZONE },
+  'redis-semaphore': { routes: ['work'], faults: DELAY_FAULTS, hosts: withRedis, options: CROSS_ZONE },
   bull: {
     routes: ['add'],
-    faults: DELAYS,
+    faults: DELAY_FAULTS,
     hosts: withRedis,
     members: 2,
-    options: { ...REMOTE, faultPhaseUs: seconds(6) },
+    options: { ...CROSS_ZONE, faultPhaseUs: seconds(6) },
   },
 };
 
@@ -82,11 +90,11 @@ const request: ProgramOptions['operation'] = async ({ f, key, value }, { fetch }
   return null;
 };
 
-export async function scenarioOf(name: string, version: Version) {
+export async function createBugScenario(name: string, version: Version) {
   const bug = BUGS[name];
   if (bug === undefined) throw new Error(`Unknown bug "${name}". Set BUG to one of: ${Object.keys(BUGS).join(', ')}.`);
   const { routes, faults, hosts, members = 1, options } = bug;
-  const replicas = await program<State>(fileOf(name), {
+  const replicas = await program<State>(programUrl(name), {
     members,
     hosts: hosts?.() ?? {},
     env: () => ({ PACKAGE: `${name}-${version}` }),

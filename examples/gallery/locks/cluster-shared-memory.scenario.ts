@@ -1,3 +1,3 @@
-import { locking } from './scenario.ts';
+import { createLockScenario } from './scenario.ts';
 
-export default await locking('cluster-shared-memory');
+export default await createLockScenario('cluster-shared-memory');

@@ -1,3 +1,3 @@
-import { locking } from './scenario.ts';
+import { createLockScenario } from './scenario.ts';
 
-export default await locking('cross-process-lock');
+export default await createLockScenario('cross-process-lock');

@@ -1,3 +1,3 @@
-import { locking } from './scenario.ts';
+import { createLockScenario } from './scenario.ts';
 
-export default await locking('proper-lockfile');
+export default await createLockScenario('proper-lockfile');

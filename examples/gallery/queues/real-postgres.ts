@@ -4,16 +4,19 @@ import { chmodSync, existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-const VERSIONS = '/usr/lib/postgresql';
+const VERSIONS_DIRECTORY = '/usr/lib/postgresql';
 const PORT = 23_347;
 const run = promisify(execFile);
 
 export const DATABASE_URL = `postgres://postgres@127.0.0.1:${PORT}/postgres`;
 
 function findBinary(program: string): string {
-  const paths = (existsSync(VERSIONS) ? readdirSync(VERSIONS) : []).map((each) => join(VERSIONS, each, 'bin', program));
+  const paths = (existsSync(VERSIONS_DIRECTORY) ? readdirSync(VERSIONS_DIRECTORY) : []).map((each) =>
+    join(VERSIONS_DIRECTORY, each, 'bin', program),
+  );
   const path = paths.findLast((each) => existsSync(each));
-  if (path === undefined) throw new Error(`${program} is missing in ${VERSIONS}. Run: apt-get install postgresql`);
+  if (path === undefined)
+    throw new Error(`${program} is missing in ${VERSIONS_DIRECTORY}. Run: apt-get install postgresql`);
   return path;
 }
 

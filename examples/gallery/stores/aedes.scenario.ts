@@ -1,5 +1,5 @@
 import { counted, direct, network, partition, pause, program, scenario, seconds, swarm } from '@polder/testing';
-import { allReceived, eachOnce, type Messages } from '../guarantees.ts';
+import { checkAllReceived, checkExactlyOnce, type Messages } from '../guarantees.ts';
 import { write } from './scenario.ts';
 
 const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta.url), {
@@ -8,8 +8,8 @@ const replicas = await program<Messages>(new URL('aedes-client.mjs', import.meta
   hosts: { broker: { file: new URL('aedes-broker.mjs', import.meta.url), env: { NETWORK: '10.0.0.' } } },
   env: () => ({ NETWORK: '10.0.0.' }),
   operation: write,
-  always: [{ name: 'Exactly once', holds: eachOnce }],
-  settled: allReceived,
+  always: [{ name: 'Exactly once', holds: checkExactlyOnce }],
+  settled: checkAllReceived,
 });
 
 // No member crashes, since both packages keep sessions in memory by default.

@@ -10,7 +10,7 @@ import {
   seconds,
   swarm,
 } from '@polder/testing';
-import { agreed, type Values } from '../guarantees.ts';
+import { checkConvergence, type Values } from '../guarantees.ts';
 
 export const write: ProgramOptions['operation'] = async ({ key, value }, { fetch, member }) => {
   await (await fetch(`http://10.0.0.${member}:23342/${key}/${JSON.stringify(value)}`)).text();
@@ -18,12 +18,12 @@ export const write: ProgramOptions['operation'] = async ({ key, value }, { fetch
 };
 
 /** Checks that all members converge after the faults end, while clients write to any member. */
-export async function converging(name: string) {
+export async function createConvergenceScenario(name: string) {
   const replicas = await program<Values>(new URL(`${name}.mjs`, import.meta.url), {
     members: 3,
     env: () => ({ NETWORK: '10.0.0.' }),
     operation: write,
-    settled: agreed,
+    settled: checkConvergence,
   });
   return scenario({ replicas, paceUs: 500_000, faultPhaseUs: seconds(6), thinkUs: seconds(1) })
     .workload(direct('writes', 'none', ({ draw, fresh }) => ({ f: 'write', key: `k${draw(20)}`, value: fresh() })))

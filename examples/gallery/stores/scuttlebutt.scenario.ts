@@ -1,3 +1,3 @@
-import { converging } from './scenario.ts';
+import { createConvergenceScenario } from './scenario.ts';
 
-export default await converging('scuttlebutt');
+export default await createConvergenceScenario('scuttlebutt');

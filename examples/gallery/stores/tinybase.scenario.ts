@@ -1,3 +1,3 @@
-import { converging } from './scenario.ts';
+import { createConvergenceScenario } from './scenario.ts';
 
-export default await converging('tinybase');
+export default await createConvergenceScenario('tinybase');

@@ -13,7 +13,7 @@ import { type Call, createGrpcServer } from './grpc.ts';
 import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from './wire.ts';
 
 const TERM = 1;
-const BOOKS = 1_000;
+const INITIAL_STOCK = 1_000;
 const EMPTY = new Uint8Array(0);
 
 const machine = new kv.KvStateMachine();
@@ -81,10 +81,10 @@ async function serveWatch({ request, signal, send }: Call): Promise<void> {
   };
   const flush = (): void => {
     for (let more = true; more && !signal.aborted; ) {
-      const news = watch.read();
-      if (news.type === 'compacted') throw new Error('The simulated store never compacts.');
-      if (news.events.length > 0) reply({ events: news.events.map(eventToWire) });
-      more = news.more;
+      const batch = watch.read();
+      if (batch.type === 'compacted') throw new Error('The simulated store never compacts.');
+      if (batch.events.length > 0) reply({ events: batch.events.map(eventToWire) });
+      more = batch.more;
     }
   };
   const keys = { from: key, to: kv.upperBound(key, rangeEnd) };
@@ -116,7 +116,7 @@ function audit(): Record<string, string> {
   return Object.fromEntries(kvs.map(({ key, value }) => [text(key).slice('shop/'.length), text(value)]));
 }
 
-execute({ type: 'put', key: utf8('shop/stock/book'), value: utf8(String(BOOKS)) });
+execute({ type: 'put', key: utf8('shop/stock/book'), value: utf8(String(INITIAL_STOCK)) });
 
 setInterval(() => {
   for (const command of lessor.onTurn(nowUs(), { role: 'leader', term: TERM }, machine)) apply(command);

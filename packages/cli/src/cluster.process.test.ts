@@ -66,8 +66,8 @@ function environment(): NodeJS.ProcessEnv {
   return { ...process.env, XDG_STATE_HOME: join(directory, 'state'), ETCDCTL_API: '3', NO_COLOR: '1' };
 }
 
-async function polder(...words: string[]): Promise<string> {
-  return (await run(process.execPath, [COMMAND, ...words], { env: environment() })).stdout;
+async function polder(...args: string[]): Promise<string> {
+  return (await run(process.execPath, [COMMAND, ...args], { env: environment() })).stdout;
 }
 
 async function status(): Promise<Status> {
@@ -91,11 +91,11 @@ describe('a cluster of processes', () => {
     const client = new Etcd3({ hosts: (await endpoints()).split(',') });
     try {
       await client.put('before').value('1');
-      const dead = await leader();
-      await polder('fail', dead);
+      const killedLeader = await leader();
+      await polder('fail', killedLeader);
       await polder('put', 'after', '2');
-      expect((await status()).members.find(({ name }) => name === dead)?.state).toBe('failed');
-      await polder('recover', dead);
+      expect((await status()).members.find(({ name }) => name === killedLeader)?.state).toBe('failed');
+      await polder('recover', killedLeader);
       expect(await polder('get', 'before')).toContain('1');
       expect(await client.get('before').string()).toBe('1');
       expect(await client.get('after').string()).toBe('2');
@@ -105,9 +105,9 @@ describe('a cluster of processes', () => {
   });
 
   it('watches until Ctrl-C, and survives the loss of the watched member', async () => {
-    const words = ['watch', 'job/', '--prefix', '--prev-kv', '--json'];
-    const watching = spawn(process.execPath, [COMMAND, ...words], { env: environment() });
-    const lines = createInterface({ input: watching.stdout })[Symbol.asyncIterator]();
+    const args = ['watch', 'job/', '--prefix', '--prev-kv', '--json'];
+    const watchProcess = spawn(process.execPath, [COMMAND, ...args], { env: environment() });
+    const lines = createInterface({ input: watchProcess.stdout })[Symbol.asyncIterator]();
     const next = async (): Promise<unknown> => JSON.parse((await lines.next()).value as string);
     // Repeats a write until the watch has started.
     const first = next();
@@ -123,29 +123,29 @@ describe('a cluster of processes', () => {
     await polder('del', 'job/2');
     expect(await next()).toMatchObject({ type: 'delete', key: 'job/2', prevKv: { value: 'running' } });
     await polder('recover', watchedMember);
-    watching.kill('SIGINT');
-    expect(await once(watching, 'exit')).toEqual([0, null]);
+    watchProcess.kill('SIGINT');
+    expect(await once(watchProcess, 'exit')).toEqual([0, null]);
   });
 
   it('serves registers at every level on both sides of a partition, and keeps them after a kill', async () => {
     const session = join(directory, 'session');
-    const runForFailure = (...words: string[]) =>
-      polder(...words).then(
+    const runForFailure = (...args: string[]) =>
+      polder(...args).then(
         () => ({ code: 0, stderr: '' }),
         ({ code, stderr }: { code: number; stderr: string }) => ({ code, stderr }),
       );
     expect(await polder('write', 'name', 'taken', '--level', 'strong')).toBe('OK\n');
     expect(await polder('read', 'name', '--level', 'strong', '--member', 'm2')).toBe('taken\n');
     await polder('write', 'question', 'why', '--level', 'causal', '--token-file', session, '--member', 'm1');
-    const moved = ['read', 'question', '--level', 'causal', '--token-file', session, '--member', 'm3'];
-    expect(await polder(...moved)).toBe('why\n');
+    const causalReadAtM3 = ['read', 'question', '--level', 'causal', '--token-file', session, '--member', 'm3'];
+    expect(await polder(...causalReadAtM3)).toBe('why\n');
 
     await polder('partition', 'm1', 'm2,m3');
-    const mine = ['write', 'name', 'mine', '--level', 'strong', '--timeout-ms', '500', '--member', 'm1'];
+    const minorityWrite = ['write', 'name', 'mine', '--level', 'strong', '--timeout-ms', '500', '--member', 'm1'];
     // Retries, because the request may time out on a busy machine.
-    const refused = { code: 1, stderr: expect.stringContaining('NoMajority') };
-    await expect.poll(() => runForFailure(...mine)).toMatchObject(refused);
-    const writeDegraded = () => polder(...mine, '--degrade-to', 'eventual', '--json').catch(String);
+    const noMajority = { code: 1, stderr: expect.stringContaining('NoMajority') };
+    await expect.poll(() => runForFailure(...minorityWrite)).toMatchObject(noMajority);
+    const writeDegraded = () => polder(...minorityWrite, '--degrade-to', 'eventual', '--json').catch(String);
     await expect.poll(writeDegraded).toContain('"level":"eventual"');
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
     expect(await polder('read', 'name', '--level', 'strong', '--member', 'm2')).toBe('taken\n');
@@ -174,7 +174,7 @@ describe('a cluster of processes', () => {
       const { members } = JSON.parse(await polder('registers', 'status', '--json')) as {
         members: { name: string; status: { state: string } | null }[];
       };
-      return members.map(({ name, status: of }) => `${name} ${of?.state}`);
+      return members.map(({ name, status: registerStatus }) => `${name} ${registerStatus?.state}`);
     };
     await expect.poll(memberStates).toEqual(['m1 ready', 'm2 ready', 'm3 ready']);
   });
@@ -185,15 +185,17 @@ describe('a cluster of processes', () => {
     ];
     expect(trace.valid).toBe(true);
     expect(trace.messages).toBeGreaterThan(10);
-    expect(trace.processes.map(({ process: of }) => of)).toEqual(expect.arrayContaining(['m1', 'm1#2', 'm2', 'm3']));
+    expect(trace.processes.map(({ process: name }) => name)).toEqual(
+      expect.arrayContaining(['m1', 'm1#2', 'm2', 'm3']),
+    );
     expect(await polder('trace', 'diagram', join(directory, 'events'), '--limit', '20')).toContain('m1');
   });
 
   it.runIf(hasEtcdctl)('serves etcdctl before, during and after a leader crash', async () => {
     const hosts = await endpoints();
-    const etcdctl = async (...words: string[]) =>
+    const etcdctl = async (...args: string[]) =>
       (
-        await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
+        await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args], { env: environment() })
       ).stdout.trim();
     const round = async (value: string): Promise<void> => {
       expect(await etcdctl('put', 'key', value)).toBe('OK');
@@ -211,10 +213,10 @@ describe('a cluster of processes', () => {
       expect(await etcdctl('get', 'leased')).toBe('');
     };
     await round('before');
-    const dead = await leader();
-    await polder('fail', dead);
+    const killedLeader = await leader();
+    await polder('fail', killedLeader);
     await round('during');
-    await polder('recover', dead);
+    await polder('recover', killedLeader);
     await round('after');
     expect((await etcdctl('endpoint', 'status')).split('\n')).toHaveLength(3);
   });

@@ -21,12 +21,12 @@ const exitCodesByCommand = new WeakMap<Command, ExitCodes>();
 
 /** Lists exit codes at the end of a command's help. A second call adds to the list, or replaces entries. */
 export function withExitCodes(command: Command, codes: ExitCodes): Command {
-  const before = exitCodesByCommand.get(command);
-  exitCodesByCommand.set(command, { ...before, ...codes });
-  if (before !== undefined) return command;
+  const existingCodes = exitCodesByCommand.get(command);
+  exitCodesByCommand.set(command, { ...existingCodes, ...codes });
+  if (existingCodes !== undefined) return command;
   // Subcommands without their own exit codes inherit those of their parent.
-  return command.addHelpText('afterAll', ({ command: shown }) =>
-    shown === command || !exitCodesByCommand.has(shown) ? exitCodeText(command) : '',
+  return command.addHelpText('afterAll', ({ command: helpCommand }) =>
+    helpCommand === command || !exitCodesByCommand.has(helpCommand) ? exitCodeText(command) : '',
   );
 }
 

@@ -101,9 +101,11 @@ function formatHelp(command: Command, seen: Map<string, string>): string {
     visibleCommands: () => [],
   });
   command.outputHelp();
-  const [text = '', all = ''] = printed.join('').trim().split('\n\nExit codes:');
+  const [text = '', allExitCodes = ''] = printed.join('').trim().split('\n\nExit codes:');
   const ownText = text.replace(/^Usage: |^(Options|Arguments):\n/gm, '');
-  const codes = all.replace(/\n {2}(.*)/g, (line, code: string) => (USUAL_EXIT_CODES.includes(code) ? '' : line));
+  const codes = allExitCodes.replace(/\n {2}(.*)/g, (line, code: string) =>
+    USUAL_EXIT_CODES.includes(code) ? '' : line,
+  );
   if (codes === '') return ownText;
   const first = codes.split(/\s+/).length > 10 ? seen.get(codes) : undefined;
   if (first === undefined) seen.set(codes, fullName(command));
@@ -123,8 +125,8 @@ function codeBlock(text: string): string {
 
 /** Writes arguments and flags as code: GitHub would take `<file>` for an HTML tag and drop it. */
 function formatSentence(text: string): string {
-  const shown = text.replace(/<[\w-]+>|\[\w+\]|--[\w-]+/g, '`$&`');
-  return `${shown.charAt(0).toUpperCase()}${shown.slice(1)}${text.endsWith('?') ? '' : '.'}`;
+  const markdown = text.replace(/<[\w-]+>|\[\w+\]|--[\w-]+/g, '`$&`');
+  return `${markdown.charAt(0).toUpperCase()}${markdown.slice(1)}${text.endsWith('?') ? '' : '.'}`;
 }
 
 function anchor(heading: string): string {
@@ -134,8 +136,8 @@ function anchor(heading: string): string {
 function formatSection(command: Command, seen: Map<string, string>): string {
   const note = startsMember(command) ? ' `SETTINGS` are the [settings of a member](CONFIGURATION.md).' : '';
   const help = formatHelp(command, seen);
-  const shown = help.includes('\n') ? codeBlock(help) : `\`${help}\`\n`;
-  return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${shown}`;
+  const helpBlock = help.includes('\n') ? codeBlock(help) : `\`${help}\`\n`;
+  return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${helpBlock}`;
 }
 
 function renderCommandsPage(): string {
@@ -144,9 +146,11 @@ function renderCommandsPage(): string {
     heading,
     commands: program.commands.filter((command) => groupHeading(command) === heading),
   }));
-  const shown = (command: Command) => withSubcommands(command).filter((each) => !isGroup(each));
+  const listDocumented = (command: Command) => withSubcommands(command).filter((each) => !isGroup(each));
   const contents = groups.map(({ heading, commands }) => {
-    const links = commands.map((command) => `[${command.name()}](${anchor(fullName(shown(command)[0] ?? command))})`);
+    const links = commands.map(
+      (command) => `[${command.name()}](${anchor(fullName(listDocumented(command)[0] ?? command))})`,
+    );
     return `- [${heading}](${anchor(heading)}): ${links.join(', ')}`;
   });
   const seen = new Map<string, string>();
@@ -161,7 +165,7 @@ function renderCommandsPage(): string {
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
     ...groups.flatMap(({ heading, commands }) => [
       `## ${heading}\n`,
-      ...commands.flatMap(shown).map((command) => formatSection(command, seen)),
+      ...commands.flatMap(listDocumented).map((command) => formatSection(command, seen)),
     ]),
     `## Common flags\n\n${formatOptions(allOptions.filter(isCommon))}`,
     `## Connection flags\n\n${formatOptions(allOptions.filter(isConnectionFlag))}`,

@@ -1,6 +1,6 @@
 /** Checks that every `polder …` invocation in the docs uses only commands and flags that exist. */
 import { extractCode } from '@polder/test-support/markdown';
-import { documentationPages, text } from '@polder/test-support/tree';
+import { documentationPages, readRepoFile } from '@polder/test-support/tree';
 import { Command } from 'commander';
 import { beforeAll, expect, test } from 'vitest';
 import { GROUPS } from './command-groups.ts';
@@ -39,5 +39,5 @@ function findUnknownWord(words: readonly string[]): string | undefined {
 }
 
 test.each(documentationPages())('%s shows commands and flags that exist', (path) => {
-  expect(extractCode(text(path)).flatMap(findInvocations).map(findUnknownWord).filter(Boolean)).toEqual([]);
+  expect(extractCode(readRepoFile(path)).flatMap(findInvocations).map(findUnknownWord).filter(Boolean)).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
@@ -45,7 +45,7 @@ test.each(['serves', 'starts'])(
     if (phase === 'starts') hang();
     const members = `m1=1@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
     const flags = ['--name', 'm1', '--members', members, '--data', join(directory, 'data')];
-    const command = tiedToParent(process.execPath, ['--require', preload, POLDER, 'serve', ...flags]);
+    const command = withParentDeathSignal(process.execPath, ['--require', preload, POLDER, 'serve', ...flags]);
     const child = spawn(...command, { stdio: ['ignore', 'ignore', 'pipe'] });
     onTestFinished(() => void child.kill('SIGKILL'));
     const errors = text(child.stderr);

@@ -122,7 +122,7 @@ async function nextMemberId(): Promise<number> {
 async function startJoiner(
   name: string,
   reserved?: { readonly id: number; readonly peerPort: number },
-): Promise<{ child: ChildProcess; peerUrl: string; ended: Promise<unknown[]> }> {
+): Promise<{ child: ChildProcess; peerUrl: string; exited: Promise<unknown[]> }> {
   const clientPort = await freePort();
   const { id, peerPort } = reserved ?? { id: await nextMemberId(), peerPort: await freePort() };
   const ownEntry = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
@@ -142,7 +142,7 @@ async function startJoiner(
   });
   joiners.push(child);
   await expect.poll(() => fetchStatus(`http://127.0.0.1:${clientPort}`)).not.toBeNull();
-  return { child, peerUrl: `http://127.0.0.1:${peerPort}`, ended: once(child, 'exit') };
+  return { child, peerUrl: `http://127.0.0.1:${peerPort}`, exited: once(child, 'exit') };
 }
 
 describe('membership of a cluster of processes', () => {
@@ -191,22 +191,22 @@ describe('membership of a cluster of processes', () => {
   });
 
   it('adds a manually started member, which exits with code 4 after its removal', async () => {
-    const { peerUrl, ended: exit } = await startJoiner('own');
+    const { peerUrl, exited } = await startJoiner('own');
     await polder('member', 'add', '--endpoints', endpoints(), '--peer-url', peerUrl);
     expect((await listMembers()).map(({ name }) => name)).toEqual(['m9', 'own']);
     await polder('member', 'remove', 'own', '--endpoints', endpoints());
-    expect((await exit)[0]).toBe(4);
+    expect((await exited)[0]).toBe(4);
   });
 
   it('adds a member before it runs, and explains how to start it', async () => {
     const peerPort = await freePort();
     const id = await nextMemberId();
-    const add = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];
-    expect(await polder(...add)).toBe(`number ${id}  not started  peers http://127.0.0.1:${peerPort}`);
-    const { ended: exit } = await startJoiner('late', { id, peerPort });
-    expect(await polder(...add)).toMatch(new RegExp(`^late  number ${id}  voter`));
+    const addArgs = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];
+    expect(await polder(...addArgs)).toBe(`number ${id}  not started  peers http://127.0.0.1:${peerPort}`);
+    const { exited } = await startJoiner('late', { id, peerPort });
+    expect(await polder(...addArgs)).toMatch(new RegExp(`^late  number ${id}  voter`));
     await polder('member', 'remove', 'late', '--endpoints', endpoints());
-    expect((await exit)[0]).toBe(4);
+    expect((await exited)[0]).toBe(4);
   });
 
   it.runIf(hasEtcdctl)('etcdctl adds both a running member and one that starts later', async () => {
@@ -218,14 +218,14 @@ describe('membership of a cluster of processes', () => {
     const lateUrl = `http://127.0.0.1:${peerPort}`;
     const findLateMember = async (): Promise<string> =>
       (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(lateUrl)) ?? '';
-    const number = await nextMemberId();
+    const lateId = await nextMemberId();
     await etcdctl('member', 'add', 'late2', `--peer-urls=${lateUrl}`);
     expect(await findLateMember()).toMatch(/, unstarted, , .*, , true$/);
-    await startJoiner('late2', { id: number, peerPort });
+    await startJoiner('late2', { id: lateId, peerPort });
     await expect.poll(findLateMember).toMatch(/, started, late2, .*, false$/);
     await etcdctl('member', 'remove', (await findLateMember()).split(',')[0] ?? '');
 
-    const { peerUrl, ended: exit } = await startJoiner('etcd');
+    const { peerUrl, exited } = await startJoiner('etcd');
     expect(await etcdctl('member', 'add', 'etcd', '--learner', `--peer-urls=${peerUrl}`)).toContain('added to cluster');
     const line = (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(peerUrl)) ?? '';
     expect(line).toMatch(/, started, etcd, .*, true$/);
@@ -233,7 +233,7 @@ describe('membership of a cluster of processes', () => {
     await expect.poll(() => etcdctl('member', 'promote', id).catch(String)).toContain('promoted');
     expect(await etcdctl('move-leader', id)).toContain('Leadership transferred');
     expect(await etcdctl('member', 'remove', id)).toContain('removed from cluster');
-    expect((await exit)[0]).toBe(4);
+    expect((await exited)[0]).toBe(4);
     expect((await etcdctl('member', 'list')).split('\n')).toHaveLength(1);
   });
 });

@@ -9,13 +9,13 @@ import { etcdProgram, hasEtcd } from '@polder/test-support/etcd-process';
 import { extractCode } from '@polder/test-support/markdown';
 import { POLDER, polderProgram } from '@polder/test-support/polder-process';
 import { ProcessCluster, type ServerProgram } from '@polder/test-support/process-cluster';
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { expect, onTestFinished, test } from 'vitest';
 
 const SCALE = 1_024;
 const QUOTA_BYTES = 2 ** 31 / SCALE;
 const PADDING = 'v'.repeat(1_000);
-const [, section = ''] = text('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
+const [, section = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
 
 /** Returns the section's command that begins with `start`. */
 function findCommand(start: string): string {

@@ -4,7 +4,7 @@ import type { CommandGroup } from './cluster-groups.ts';
 import { EXAMPLES_HELP, HELP_LAYOUT } from './command-help.ts';
 import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
-import { visibleTerminal } from './visible-text.ts';
+import { withEscaping } from './visible-text.ts';
 
 /** Runs one of the groups' commands and returns its exit code. Prints errors instead of throwing them. */
 export async function runCommand(
@@ -12,7 +12,7 @@ export async function runCommand(
   args: readonly string[],
   output: Terminal,
 ): Promise<number> {
-  const terminal = visibleTerminal(output);
+  const terminal = withEscaping(output);
   let exitCode: number = ExitCode.ok;
   try {
     // Node replaces invalid UTF-8 with U+FFFD, which would make different keys look the same.

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import { visibleLine } from './visible-text.ts';
+import { escapeSingleLine } from './visible-text.ts';
 
 export type Style = 'bold' | 'dim' | 'green' | 'red' | 'yellow';
 
@@ -25,7 +25,7 @@ export function createProcessTerminal(): Terminal {
 
 /** Aligns the columns, with two spaces between them. Escapes control characters, so that each row stays one line. */
 export function formatTable(headers: readonly string[], cells: readonly (readonly string[])[]): string {
-  const rows = cells.map((row) => row.map(visibleLine));
+  const rows = cells.map((row) => row.map(escapeSingleLine));
   const widths = headers.map((head, column) => Math.max(head.length, ...rows.map((row) => (row[column] ?? '').length)));
   const formatRow = (row: readonly string[]): string =>
     row

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { tiedToParent } from '@polder/test-support/child-processes';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
@@ -13,7 +13,7 @@ test('a member whose stdout is never read keeps serving, and SIGTERM ends it', a
   const members = `${name}=1@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
   const flags = ['--name', name, '--members', members, '--data', temporaryDirectory()];
   const compaction = ['--auto-compaction-retention', '10ms'];
-  const command = tiedToParent(process.execPath, [POLDER, 'serve', ...flags, ...compaction]);
+  const command = withParentDeathSignal(process.execPath, [POLDER, 'serve', ...flags, ...compaction]);
   const child = spawn(...command, { stdio: ['ignore', 'pipe', 'ignore'] });
   onTestFinished(() => void child.kill('SIGKILL'));
   const post = (path: string, body: string): Promise<number> =>

@@ -5,7 +5,7 @@ import { startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { runProgram } from './program.ts';
-import { visibleTerminal } from './visible-text.ts';
+import { withEscaping } from './visible-text.ts';
 
 /** Clears the screen in two ways, and reverses the text that follows. */
 const CONTROLS = '\u001b[2J\u009b2J\u202e';
@@ -63,7 +63,7 @@ test('keeps a message’s own colours, but escapes those in a name', () => {
   const lines: string[] = [];
   const print = (text: string): void => void lines.push(text);
   const red = (text: string): string => `\u001b[31m${text}\u001b[39m`;
-  const terminal = visibleTerminal({ data: print, progress: print, bytes: () => {}, style: (_, text) => red(text) });
+  const terminal = withEscaping({ data: print, progress: print, bytes: () => {}, style: (_, text) => red(text) });
   terminal.progress(`${terminal.style('red', 'error:')} ${red('name')}`);
   expect(lines).toEqual([`${red('error:')} \\u001b[31mname\\u001b[39m`]);
 });

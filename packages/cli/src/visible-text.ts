@@ -4,13 +4,13 @@ import type { Terminal } from './terminal.ts';
 const CONTROLS = /[^\P{Cc}\n\t]|\p{Bidi_Control}|[\u2028\u2029]/gu;
 
 /** Escapes control characters as in JSON (`\u001b`), because text from a file or a cluster must not control the terminal. */
-export function visibleText(text: string): string {
+export function escapeControls(text: string): string {
   return text.replace(CONTROLS, escapeCharacter);
 }
 
 /** Like `escapeControls`, but also escapes line breaks and tabs, so that a name cannot add a row or a column. */
-export function visibleLine(text: string): string {
-  return visibleText(text).replace(/[\n\t]/g, escapeCharacter);
+export function escapeSingleLine(text: string): string {
+  return escapeControls(text).replace(/[\n\t]/g, escapeCharacter);
 }
 
 function escapeCharacter(character: string): string {
@@ -21,20 +21,20 @@ function escapeCharacter(character: string): string {
  * Wraps a terminal so that all text is escaped, except for the colour codes that `style` has produced for the next
  * progress message. `bytes`, which carries raw keys and values, is not escaped.
  */
-export function visibleTerminal(terminal: Terminal): Terminal {
-  const styled: string[] = [];
+export function withEscaping(terminal: Terminal): Terminal {
+  const styledFragments: string[] = [];
   const escapeAround = (text: string, [first, ...others]: readonly string[]): string => {
-    if (first === undefined) return visibleText(text);
+    if (first === undefined) return escapeControls(text);
     const parts = text.split(first).map((part) => escapeAround(part, others));
     return parts.join(first);
   };
   return {
-    data: (text) => terminal.data(visibleText(text)),
+    data: (text) => terminal.data(escapeControls(text)),
     bytes: (bytes) => terminal.bytes(bytes),
-    progress: (text) => terminal.progress(escapeAround(text, styled.splice(0))),
+    progress: (text) => terminal.progress(escapeAround(text, styledFragments.splice(0))),
     style: (style, text) => {
-      const coloured = terminal.style(style, visibleText(text));
-      styled.push(coloured);
+      const coloured = terminal.style(style, escapeControls(text));
+      styledFragments.push(coloured);
       return coloured;
     },
   };

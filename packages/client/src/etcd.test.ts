@@ -16,7 +16,7 @@ it('uses only the given addresses, and fails immediately when no member is reach
   await configuredServer.close();
   const error = await failureOf(client.call('write', 'put', KEY, LONG_TIMEOUT));
   expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
-  expect(advertisedServer.connections).toBe(0);
+  expect(advertisedServer.connectionCount).toBe(0);
   client.close();
   await advertisedServer.close();
 });
@@ -31,13 +31,13 @@ it('serves stale reads from a member without a leader', async () => {
   const address = member.clientUrl ?? '';
   const client = new EtcdClient([address], { needsLeader: false });
   expect(await client.call('read', 'range', { ...KEY, serializable: true }, LONG_TIMEOUT)).toMatchObject({ count: 1n });
-  const strict = new EtcdClient([address], { waitForReady: false });
+  const leaderOnlyClient = new EtcdClient([address], { waitForReady: false });
   // The member needs a moment to notice that the others are gone.
   await expect
-    .poll(() => failureOf(strict.call('read', 'range', KEY, { timeout: 300 })))
+    .poll(() => failureOf(leaderOnlyClient.call('read', 'range', KEY, { timeout: 300 })))
     .toMatchObject({ code: 'NoLeader' });
   client.close();
-  strict.close();
+  leaderOnlyClient.close();
   await member.close();
 });
 
@@ -45,9 +45,9 @@ it('watches from exactly the requested revision, which may be the compacted one'
   const server = await ScriptedServer.start();
   const client = new EtcdClient([server.address]);
   const changes = client.watch({ ...KEY, rangeEnd: new Uint8Array(0) }, { from: 9 })[Symbol.asyncIterator]();
-  const ended = failureOf(changes.next());
+  const failure = failureOf(changes.next());
   await expect.poll(() => server.watches.map(({ startRevision }) => startRevision)).toEqual([9n]);
   client.close();
-  expect(await ended).toMatchObject({ code: 'Closed' });
+  expect(await failure).toMatchObject({ code: 'Closed' });
   await server.close();
 });

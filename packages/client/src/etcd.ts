@@ -9,7 +9,7 @@ import type { KeyRange } from './store/keyspace.ts';
 import type { Change, RequestOptions } from './store/types.ts';
 import { systemClock } from './support/clock.ts';
 import { ClientError } from './support/error.ts';
-import { checkOptions, is } from './support/options.ts';
+import { checkOptions, requireType } from './support/options.ts';
 import { Endpoints } from './transport/grpc/endpoints.ts';
 import { Failover } from './transport/grpc/failover.ts';
 import { Calls, type CallType } from './transport/remote/calls.ts';
@@ -60,8 +60,8 @@ export class EtcdClient {
 
   constructor(endpoints: readonly string[], options: EtcdClientOptions = {}) {
     checkOptions('EtcdClient', options, ['tls', 'user', 'onConnection'], {
-      waitForReady: is('boolean'),
-      needsLeader: is('boolean'),
+      waitForReady: requireType('boolean'),
+      needsLeader: requireType('boolean'),
     });
     const { tls, user, onConnection = () => undefined, waitForReady, needsLeader } = options;
     this.#members = new Failover({
@@ -89,10 +89,10 @@ export class EtcdClient {
     checkOptions(name, options, ['signal', 'timeout']);
     const {
       path,
-      request: requests,
+      request: requestCodec,
       response,
     } = METHODS[name] as unknown as Method<EtcdRequest<Name>, EtcdResponse<Name>>;
-    const message = requests.encode(messageOf(requests, request)).finish();
+    const message = requestCodec.encode(messageOf(requestCodec, request)).finish();
     return response.decode(await this.#calls.call(type, `/etcdserverpb.${path}`, message, options));
   }
 

@@ -14,7 +14,7 @@ function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOpti
   clock = new VirtualClock();
   // The times at which keep-alives were sent.
   const sent: number[] = [];
-  let revoked = 0;
+  let revokeCount = 0;
   const lease = keepLease({
     id: 7n,
     ttlMs: TTL_MS,
@@ -23,10 +23,10 @@ function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOpti
       sent.push(clock.monotonicMs());
       return respond(signal);
     },
-    revoke: async () => void revoked++,
+    revoke: async () => void revokeCount++,
     ...extraOptions,
   });
-  return { lease, sent, revocations: () => revoked };
+  return { lease, sent, revocations: () => revokeCount };
 }
 
 function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly reason: unknown }> {
@@ -35,7 +35,7 @@ function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly
   });
 }
 
-const never = (): Promise<number> => new Promise(() => undefined);
+const neverRespond = (): Promise<number> => new Promise(() => undefined);
 
 test('a lease is renewed after each third of its TTL', async () => {
   const { lease, sent } = startLease(async () => TTL_MS);
@@ -45,7 +45,7 @@ test('a lease is renewed after each third of its TTL', async () => {
 });
 
 test('an unanswered keep-alive is retried after a tenth of the TTL, and the lease is lost after nine tenths', async () => {
-  const { lease, sent } = startLease(never);
+  const { lease, sent } = startLease(neverRespond);
   const { atMs, reason } = await waitForLoss(lease);
   expect(sent).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
   expect(atMs).toBe(8_100);
@@ -61,7 +61,7 @@ test('a keep-alive that fails is retried too', async () => {
 
 test('counts the TTL from when a keep-alive was sent, not from its response', async () => {
   const { lease } = startLease(async () => {
-    if (clock.monotonicMs() > 3_000) return never();
+    if (clock.monotonicMs() > 3_000) return neverRespond();
     await clock.sleep(2_000);
     return TTL_MS;
   });
@@ -123,7 +123,7 @@ test('close() times out after 2 s and can be retried; disposing never throws', a
   clock = new VirtualClock();
   let isReachable = false;
   const revoke = async (): Promise<void> => (isReachable ? undefined : new Promise(() => undefined));
-  const lease = keepLease({ id: 7n, ttlMs: TTL_MS, clock, renew: never, revoke });
+  const lease = keepLease({ id: 7n, ttlMs: TTL_MS, clock, renew: neverRespond, revoke });
   await expect(lease.close()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
   await lease[Symbol.asyncDispose]();
   expect(clock.monotonicMs()).toBe(4_000);

@@ -56,8 +56,8 @@ export async function requestLease(
   options: Omit<KeepLeaseOptions, keyof Grant | 'asked'>,
   grant: () => Promise<Grant>,
 ): Promise<Lease> {
-  const asked = new Moment(options.clock);
-  return keepLease({ ...options, asked, ...(await grant()) });
+  const requestedAt = new Moment(options.clock);
+  return keepLease({ ...options, asked: requestedAt, ...(await grant()) });
 }
 
 /** Renews a lease until it is closed or lost. This does not keep the process alive. */
@@ -71,9 +71,9 @@ class ManagedLease implements Lease {
   readonly #options: KeepLeaseOptions;
   readonly #clock: Clock;
   readonly #lossError: LossError;
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   /** Aborted when the lease is closed or lost. */
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
   #ttlMs: number;
   /**
    * When the last acknowledged keep-alive was sent. The TTL is measured from the request, because the response may have
@@ -85,7 +85,7 @@ class ManagedLease implements Lease {
   constructor(options: KeepLeaseOptions) {
     const { id, ttlMs, clock = systemClock, asked = new Moment(clock), isRenewed = true, signal } = options;
     this.id = id;
-    this.lost = checkedSignal(this.#lost, () => this.#checkExpiry());
+    this.lost = checkedSignal(this.#lostController, () => this.#checkExpiry());
     this.#options = options;
     this.#clock = clock;
     this.#lossError = options.lossError ?? leaseLostError;
@@ -93,14 +93,16 @@ class ManagedLease implements Lease {
     this.#confirmedAt = asked;
     const onClose = (): void => this.#markLost(signal?.reason);
     signal?.addEventListener('abort', onClose, { once: true });
-    this.#ended.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), { once: true });
+    this.#endController.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), {
+      once: true,
+    });
     if (signal?.aborted === true) onClose();
     void (isRenewed ? this.#keepAlive() : this.#expire());
   }
 
   /** Revokes the lease, which deletes its keys. Rejects if no member responds in time, and can then be called again. */
   close(): Promise<void> {
-    this.#ended.abort();
+    this.#endController.abort();
     this.#closing ??= this.#revoke().catch((error: unknown) => {
       this.#closing = null;
       throw error;
@@ -129,8 +131,8 @@ class ManagedLease implements Lease {
   }
 
   async #expire(): Promise<void> {
-    while (!this.#ended.signal.aborted) {
-      await this.#clock.sleep(this.#remainingMs(), this.#ended.signal, true);
+    while (!this.#endController.signal.aborted) {
+      await this.#clock.sleep(this.#remainingMs(), this.#endController.signal, true);
       this.#checkExpiry();
     }
   }
@@ -138,10 +140,10 @@ class ManagedLease implements Lease {
   async #keepAlive(): Promise<void> {
     for (;;) {
       const dueMs = this.#ttlMs * RENEW_FRACTION - this.#confirmedAt.elapsedMs();
-      if (dueMs > 0) await this.#clock.sleep(dueMs, this.#ended.signal, true);
+      if (dueMs > 0) await this.#clock.sleep(dueMs, this.#endController.signal, true);
       // After a pause, renewing a lease that counts as lost would only delay the next holder.
       this.#checkExpiry();
-      if (this.#ended.signal.aborted) return;
+      if (this.#endController.signal.aborted) return;
       await this.#renew();
     }
   }
@@ -150,14 +152,14 @@ class ManagedLease implements Lease {
   async #renew(): Promise<void> {
     const acknowledged = new AbortController();
     const stop = (): void => acknowledged.abort();
-    this.#ended.signal.addEventListener('abort', stop, { once: true });
+    this.#endController.signal.addEventListener('abort', stop, { once: true });
     while (!acknowledged.signal.aborted) {
       void this.#send(acknowledged);
       const leftMs = this.#remainingMs();
       await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * RETRY_FRACTION), acknowledged.signal, true);
       this.#checkExpiry();
     }
-    this.#ended.signal.removeEventListener('abort', stop);
+    this.#endController.signal.removeEventListener('abort', stop);
   }
 
   async #send(acknowledged: AbortController): Promise<void> {
@@ -181,15 +183,15 @@ class ManagedLease implements Lease {
   }
 
   #checkExpiry(): void {
-    if (!this.#ended.signal.aborted && this.#remainingMs() <= 0)
+    if (!this.#endController.signal.aborted && this.#remainingMs() <= 0)
       this.#markLost(this.#lossError('no member renewed it in time'));
   }
 
   #markLost(reason: unknown): void {
-    if (this.#ended.signal.aborted) return;
+    if (this.#endController.signal.aborted) return;
     // End the lease first, because reading `lost.aborted` would otherwise call this method again.
-    this.#ended.abort();
-    this.#lost.abort(reason);
+    this.#endController.abort();
+    this.#lostController.abort(reason);
   }
 }
 

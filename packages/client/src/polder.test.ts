@@ -34,8 +34,8 @@ it('changes the membership, and reports why a change was rejected', async () => 
 it('reports whether a request without a response may have had an effect', async () => {
   const server = createServer((request) => request.socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const silent = new PolderMember(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  const write = (): Promise<unknown> => silent.askRegisters('write', { key: 'a', value: '2' }, TIMEOUT_MS);
+  const unresponsiveMember = new PolderMember(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const write = (): Promise<unknown> => unresponsiveMember.askRegisters('write', { key: 'a', value: '2' }, TIMEOUT_MS);
   expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
   await new Promise((resolve) => server.close(resolve));
   expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });

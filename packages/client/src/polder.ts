@@ -6,7 +6,7 @@ import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
 import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { ClientError, misused, redactAddress } from './support/error.ts';
-import { checkOptions, is } from './support/options.ts';
+import { checkOptions, requireType } from './support/options.ts';
 import type { Certificates, User } from './transport/remote/connect-options.ts';
 
 export type { MembershipRequest, NumberedChange } from './membership.ts';
@@ -69,7 +69,7 @@ export class PolderMember {
 
   /** `url` is the member's client URL, such as `http://10.0.0.1:2379`. */
   constructor(url: string, options: PolderMemberOptions = {}) {
-    checkOptions('PolderMember', options, ['tls', 'user'], { isCertificateUser: is('boolean') });
+    checkOptions('PolderMember', options, ['tls', 'user'], { isCertificateUser: requireType('boolean') });
     this.#url = url;
     this.#options = options;
   }

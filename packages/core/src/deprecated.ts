@@ -30,6 +30,10 @@ export {
   type Signer as Seals,
 } from './consensus/pbft/index.ts';
 export {
+  /** @deprecated Use `encodeVersionUpgrade`. */
+  encodeVersionUpgrade as encodeRaise,
+} from './consensus/rules-version.ts';
+export {
   /** @deprecated Use `BYZANTINE_FAULTS`. */
   BYZANTINE_FAULTS as PBFT_LIES,
   /** @deprecated Use `ByzantineFault`. */

@@ -1,5 +1,5 @@
 /** @packageDocumentation Replicas as pure state machines, their driver, a simulated world and consistency checkers. */
-export type { Kind, KindsOf } from './base/argument-checks.ts';
+export type { FieldValidators, Validator } from './base/argument-checks.ts';
 export * as argumentChecks from './base/argument-checks.ts';
 export { AssertionError, assert, defined, unreachable } from './base/assert.ts';
 export { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from './base/bytes.ts';
@@ -48,7 +48,7 @@ export {
 } from './consensus/replacement.ts';
 export type * from './consensus/replica.ts';
 export { type RulesPeers, RulesUpgrade } from './consensus/rules-upgrade.ts';
-export { encodeRaise, type Rules, RulesVersion, readFormat, writeFormat } from './consensus/rules-version.ts';
+export { encodeVersionUpgrade, type Rules, RulesVersion, readFormat, writeFormat } from './consensus/rules-version.ts';
 export { SessionTable } from './consensus/sessions.ts';
 export type * from './consensus/state-machine.ts';
 export type * from './consensus/timekeeper.ts';

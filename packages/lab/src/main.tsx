@@ -4,8 +4,8 @@ import './ring/ring.css';
 import './strip/strip.css';
 import { render } from 'preact';
 import { Page } from './page/page.tsx';
-import { startTheme } from './page/theme.ts';
+import { initTheme } from './page/theme.ts';
 import { createWorkerStore } from './run/start.ts';
 
-startTheme();
+initTheme();
 render(<Page run={createWorkerStore()} />, document.body);

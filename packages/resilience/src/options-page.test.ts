@@ -3,7 +3,7 @@
  * commands`.
  */
 
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { BREAKER_DEFAULTS } from './breaker/breaker.ts';
 import { SHARED_BREAKER_DEFAULTS } from './breaker/shared-breaker.ts';
@@ -44,7 +44,7 @@ const POLICIES: readonly (readonly [name: string, source: string, options: strin
 interface Option {
   readonly name: string;
   /** The default stated in the option's comment, or null if the option is required. */
-  readonly byDefault: string | null;
+  readonly defaultText: string | null;
   readonly meaning: string;
 }
 
@@ -58,7 +58,7 @@ function parseOptions(source: string, declaration: string): Option[] {
   return [...current.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
     ([, comment = '', name = '', optional]) => {
       const [meaning = '', byDefault = 'none'] = unwrapComment(comment).split(/ Default: (.*)\.$/);
-      return { name, meaning, byDefault: optional === '?' ? byDefault : null };
+      return { name, meaning, defaultText: optional === '?' ? byDefault : null };
     },
   );
 }
@@ -74,7 +74,7 @@ function extractDescription(source: string, name: string): string {
 }
 
 test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, declaration, defaults) => {
-  const options = parseOptions(text(`packages/resilience/src/${file}.ts`), declaration);
+  const options = parseOptions(readRepoFile(`packages/resilience/src/${file}.ts`), declaration);
   const optionNames = Object.keys(defaults).filter(
     (name) => declaration !== 'VotingOptions' || !(name in BREAKER_DEFAULTS),
   );
@@ -87,20 +87,20 @@ test.each(POLICIES)('the doc comments of %s cover every option and its default',
   for (const [name, value] of Object.entries(defaults)) {
     const option = options.find((each) => each.name === name);
     if (value !== undefined && option !== undefined)
-      expect(`${name}: ${option.byDefault}`).toBe(`${name}: ${formatDefault(value)}`);
+      expect(`${name}: ${option.defaultText}`).toBe(`${name}: ${formatDefault(value)}`);
   }
 });
 
 test('docs/RESILIENCE.md is up to date with the policy options (if not, run: npm run commands)', async () => {
   const sections = POLICIES.map(([name, file, declaration]) => {
-    const source = text(`packages/resilience/src/${file}.ts`);
+    const source = readRepoFile(`packages/resilience/src/${file}.ts`);
     const rows = parseOptions(source, declaration).map(
-      ({ name: option, byDefault, meaning }) => `| \`${option}\` | ${byDefault ?? 'required'} | ${meaning} |`,
+      ({ name: option, defaultText, meaning }) => `| \`${option}\` | ${defaultText ?? 'required'} | ${meaning} |`,
     );
     const table = ['| option | default | meaning |', '|---|---|---|', ...rows].join('\n');
     return `### ${name}\n\n${extractDescription(source, name)}\n\n${table}\n`;
   });
-  const page = text(PAGE);
+  const page = readRepoFile(PAGE);
   const before = page.slice(0, page.indexOf(START_MARKER));
   const after = page.slice(page.indexOf(END_MARKER) + END_MARKER.length);
   await expect(`${before}${START_MARKER}${sections.join('\n')}${END_MARKER}${after}`).toMatchFileSnapshot(

@@ -13,7 +13,7 @@ const RULE = { peer: '*', direction: 'in', mode: 'block' };
 const parseRules = (rules: readonly object[]) => parseLinkRules(JSON.stringify(rules), []);
 const split = (json: string, maxBytes: number) => [...new JsonSplitter(maxBytes).push(utf8(json))];
 
-function announcePiece(bytes: number): void {
+function sendChunkLength(bytes: number): void {
   const length = Buffer.alloc(4);
   length.writeUInt32LE(bytes);
   new CopyReceiver().write(new Uint8Array(length));
@@ -26,7 +26,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
   ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
   ['bytes of a sent chunk', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /failed to copy/],
-  ['bytes of a received chunk', 64 * MIB, announcePiece, /too long/],
+  ['bytes of a received chunk', 64 * MIB, sendChunkLength, /too long/],
 ])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
   expect(() => attempt(max)).not.toThrow();
   expect(() => attempt(max + 1)).toThrow(error);
@@ -35,18 +35,18 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
 test('a state snapshot is rejected if any byte has changed', () => {
   const bytes = new CopySource(1, [utf8('state')]).read(MIB);
   const isAccepted = (received: Uint8Array): boolean => {
-    const copy = new CopyReceiver();
+    const receiver = new CopyReceiver();
     try {
-      copy.write(received);
-      return copy.whole;
+      receiver.write(received);
+      return receiver.whole;
     } catch {
       return false;
     }
   };
   expect(isAccepted(bytes)).toBe(true);
-  expect([...bytes.keys()].filter((at) => isAccepted(bytes.map((byte, i) => (i === at ? byte ^ 1 : byte))))).toEqual(
-    [],
-  );
+  expect(
+    [...bytes.keys()].filter((offset) => isAccepted(bytes.map((byte, i) => (i === offset ? byte ^ 1 : byte)))),
+  ).toEqual([]);
 });
 
 test('a delayed link buffers 16 MiB, and drops anything beyond that', () => {
@@ -57,7 +57,7 @@ test('a delayed link buffers 16 MiB, and drops anything beyond that', () => {
 });
 
 describe('sessions', () => {
-  const DONE = { sequence: 1, checksum: 7, by: null, isByState: false };
+  const EXECUTION = { sequence: 1, checksum: 7, proposer: null, isProposerReplicated: false };
 
   test('the oldest session ends when more than 4096 are open', () => {
     const records = new SessionRecords();
@@ -67,20 +67,20 @@ describe('sessions', () => {
 
   test('cached results are limited to 64 KiB each and 32 MiB in total', () => {
     const records = new SessionRecords();
-    const keepsResult = (id: number): boolean => {
+    const hasCachedResult = (id: number): boolean => {
       const verdict = records.classify(id, 1, 7);
       return verdict.type === 'repeat' && verdict.result !== null;
     };
-    records.record(0, DONE, new Uint8Array(64 * 1024 + 1));
-    expect(keepsResult(0)).toBe(false);
+    records.record(0, EXECUTION, new Uint8Array(64 * 1024 + 1));
+    expect(hasCachedResult(0)).toBe(false);
     const result = new Uint8Array(64 * 1024);
-    for (let id = 1; id <= 513; id++) records.record(id, DONE, result);
-    expect([1, 2, 513].map(keepsResult)).toEqual([false, true, true]);
+    for (let id = 1; id <= 513; id++) records.record(id, EXECUTION, result);
+    expect([1, 2, 513].map(hasCachedResult)).toEqual([false, true, true]);
   });
 
   test('a retry must have the latest sequence number and the same command', () => {
     const records = new SessionRecords();
-    records.record(1, { ...DONE, sequence: 2 }, utf8('result'));
+    records.record(1, { ...EXECUTION, sequence: 2 }, utf8('result'));
     const verdicts = [records.classify(1, 2, 7), records.classify(1, 2, 8), records.classify(1, 1, 7)];
     expect(verdicts.map(({ type }) => type)).toEqual(['repeat', 'misused', 'overtaken']);
   });

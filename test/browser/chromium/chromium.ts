@@ -15,7 +15,7 @@ const FLAGS = [
   '--disable-sync',
 ];
 /** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
-const LAUNCH_MS = 120_000;
+const LAUNCH_TIMEOUT_MS = 120_000;
 
 /** Returns the path of Chromium, or null if it is not installed. */
 export function chromiumPath(): string | null {
@@ -25,14 +25,14 @@ export function chromiumPath(): string | null {
 
 /** Launches a separate browser with a temporary profile that is deleted on close. */
 export function launch(executablePath: string): Promise<Browser> {
-  return chromium.launch({ executablePath, headless: true, args: FLAGS, timeout: LAUNCH_MS });
+  return chromium.launch({ executablePath, headless: true, args: FLAGS, timeout: LAUNCH_TIMEOUT_MS });
 }
 
 /** Opens a blank page, runs `setup` in it, and then loads `entry` with all its imports. */
-export async function openPage(browser: Browser, entry: URL, before?: () => void): Promise<Page> {
+export async function openPage(browser: Browser, entry: URL, setup?: () => void): Promise<Page> {
   const page = await browser.newPage();
-  page.setDefaultTimeout(LAUNCH_MS);
-  if (before !== undefined) await page.evaluate(before);
+  page.setDefaultTimeout(LAUNCH_TIMEOUT_MS);
+  if (setup !== undefined) await page.evaluate(setup);
   await page.addScriptTag({ content: await bundle(entry) });
   return page;
 }

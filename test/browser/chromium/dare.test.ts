@@ -15,17 +15,17 @@ describe.skipIf(lacksChromium)('the dare', () => {
       .getByRole('img', { name: /^Client (Ann|Ben): \d+ is saved/ })
       .first()
       .waitFor();
-    const bug = page.getByRole('button', { name: 'Give them a bug in a new run: confirm before copying' });
+    const bugButton = page.getByRole('button', { name: 'Give them a bug in a new run: confirm before copying' });
     await stopLeader(page);
     await page.getByText('You stopped 1 leader. They lost 0 of').waitFor();
-    expect(await bug.count()).toBe(0);
+    expect(await bugButton.count()).toBe(0);
     await stopLeader(page);
     await page.getByText('You stopped 2 leaders. They lost 0 of').waitFor();
     const parts = ['h1', '.score', '.ring', '.acts'].map((part) => page.locator(part).boundingBox());
     const bottoms = (await Promise.all(parts)).map((box) => (box?.y ?? 0) + (box?.height ?? 0));
     expect(bottoms).toEqual(bottoms.toSorted((a, b) => a - b));
     expect(bottoms.at(-1)).toBeLessThanOrEqual(PHONE.height);
-    await bug.click();
+    await bugButton.click();
     await page.getByText('With the bug,').waitFor();
     await stopLeader(page);
     await page.getByRole('img', { name: /You said \d+ was saved!$/ }).waitFor();
@@ -37,13 +37,13 @@ describe.skipIf(lacksChromium)('the dare', () => {
     const { hash } = new URL(page.url());
     await page.close();
 
-    const other = await lab.open(hash);
-    await other.getByText(`stopped 1 leader and lost 1 of ${confirmed} writes. Can you?`).waitFor();
-    await expectAccessible(other);
-    await other.getByRole('button', { name: 'Try it in a new run' }).click();
-    await other.getByText('Ann and Ben write the next number').waitFor();
-    expect((await counters(other))[1]).toBe('0');
-    await other.close();
+    const otherPage = await lab.open(hash);
+    await otherPage.getByText(`stopped 1 leader and lost 1 of ${confirmed} writes. Can you?`).waitFor();
+    await expectAccessible(otherPage);
+    await otherPage.getByRole('button', { name: 'Try it in a new run' }).click();
+    await otherPage.getByText('Ann and Ben write the next number').waitFor();
+    expect((await counters(otherPage))[1]).toBe('0');
+    await otherPage.close();
   });
 
   test('offers the bug after a crash and a partition, and resumes writes after healing', async () => {
@@ -54,9 +54,9 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Cut the network' }).click();
     await page.getByText('No side of the water has a majority').waitFor();
     await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
-    const [before] = await counters(page);
+    const [confirmedBefore] = await counters(page);
     await page.locator('.act.main', { hasText: 'Heal the network' }).click();
-    await page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${before}$)`) }).waitFor();
+    await page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${confirmedBefore}$)`) }).waitFor();
     await page.close();
   });
 

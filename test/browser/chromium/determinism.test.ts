@@ -1,8 +1,8 @@
-import { divergentStretch, firstDivergence, HASH_EVERY, type Step, type Strand } from '@polder/core/simulation';
+import { findDivergentRange, firstDivergence, HASH_EVERY, type SeekableRun, type Step } from '@polder/core/simulation';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chromiumPath, launch, openPage } from './chromium.ts';
-import { type Name, type Run, run, stepsOf } from './runs.ts';
+import { type Run, run, type ScenarioName, stepsOf } from './runs.ts';
 
 /** The global that page.ts defines in the browser. */
 declare const polder: { readonly run: typeof run; readonly stepsOf: typeof stepsOf };
@@ -13,21 +13,27 @@ const path = chromiumPath();
 if (path === null) console.warn('skipped: chromium is not installed (apt-get install chromium)');
 
 /** Converts `steps` to the form that `firstDivergence` compares. They cover the events after number `after`. */
-function toStrand(after: number, steps: readonly (readonly Step[])[]): Strand {
-  const at = (event: number): readonly Step[] => steps[event - after - 1] ?? [];
+function toStrand(after: number, steps: readonly (readonly Step[])[]): SeekableRun {
+  const stepsAt = (event: number): readonly Step[] => steps[event - after - 1] ?? [];
   const hashes = [0];
   for (const each of steps) hashes.push(each.at(-1)?.fingerprint ?? (hashes.at(-1) as number));
   return {
     hashAt: (event) => hashes[Math.max(0, Math.min(event - after, steps.length))] as number,
-    stepsAt: at,
-    reaches: (event) => event <= after || at(event).at(-1)?.events === event,
+    stepsAt,
+    reaches: (event) => event <= after || stepsAt(event).at(-1)?.events === event,
   };
 }
 
 /** Describes the first event at which the run in Chromium diverges from the run in Node. */
-async function describeDivergence(page: Page, name: Name, seed: number, inNode: Run, inBrowser: Run): Promise<string> {
-  const last = { after: HASH_EVERY * inNode.hashes.length, upTo: Math.max(inNode.events, inBrowser.events) + 1 };
-  const { after, upTo } = divergentStretch(inNode.hashes, inBrowser.hashes, HASH_EVERY) ?? last;
+async function describeDivergence(
+  page: Page,
+  name: ScenarioName,
+  seed: number,
+  inNode: Run,
+  inBrowser: Run,
+): Promise<string> {
+  const finalRange = { after: HASH_EVERY * inNode.hashes.length, upTo: Math.max(inNode.events, inBrowser.events) + 1 };
+  const { after, upTo } = findDivergentRange(inNode.hashes, inBrowser.hashes, HASH_EVERY) ?? finalRange;
   const query = { name, seed, after, upTo };
   const browserSteps = await page.evaluate(
     (args) => polder.stepsOf(args.name, args.seed, args.after, args.upTo),
@@ -48,7 +54,7 @@ describe.skipIf(path === null)('Chromium', () => {
 
   afterAll(() => browser?.close());
 
-  async function compare(name: Name, seed: number): Promise<Run> {
+  async function compare(name: ScenarioName, seed: number): Promise<Run> {
     const inNode = run(name, seed);
     const inBrowser = await page.evaluate((args) => polder.run(args.name, args.seed), { name, seed });
     if (inBrowser.hash !== inNode.hash) expect.fail(await describeDivergence(page, name, seed, inNode, inBrowser));

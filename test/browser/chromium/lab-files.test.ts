@@ -57,10 +57,10 @@ describe.skipIf(lacksChromium)('the lab', () => {
   const withSecret = (address: string): string => address.replace('#', '?secret=hidden#');
   const waitForCaption = (page: Page, text: RegExp) => page.locator('.words h1').filter({ hasText: text }).waitFor();
 
-  async function save(page: Page, what: string): Promise<string> {
+  async function save(page: Page, buttonName: string): Promise<string> {
     await page.keyboard.press('e');
     const downloadStarted = page.waitForEvent('download');
-    await page.getByRole('button', { name: what }).click();
+    await page.getByRole('button', { name: buttonName }).click();
     const download = await downloadStarted;
     const file = join(directory, download.suggestedFilename());
     await download.saveAs(file);
@@ -77,8 +77,8 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize(viewport);
       await expectAccessible(page);
-      const isWider = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
-      expect(isWider, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
+      const overflowsHorizontally = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
+      expect(overflowsHorizontally, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
     }
     await page.setViewportSize(WIDE);
   }
@@ -105,9 +105,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.keyboard.press('Space');
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#cluster\?own=3&seed=1&scenario=[^&]+&at=\d+/);
     const link = page.url();
-    const other = await page.context().newPage();
-    await other.goto(link);
-    await waitForCaption(other, /^Client/);
+    const otherPage = await page.context().newPage();
+    await otherPage.goto(link);
+    await waitForCaption(otherPage, /^Client/);
     await page.context().close();
     const freshPage = await open(link);
     await freshPage
@@ -134,16 +134,16 @@ describe.skipIf(lacksChromium)('the lab', () => {
     const file = await save(page, 'The run, as a page');
     await page.context().close();
     expect(readFileSync(file, 'utf8')).not.toContain('alert(1)');
-    const saved = await open(pathToFileURL(file).href);
-    await waitForCaption(saved, /^Ticket 1 was given out twice <\/script>/);
-    expect(await saved.title()).toContain('Ticket 1 was given out twice </script>');
-    const link = saved.getByRole('link', { name: 'Open this run in the lab' });
+    const savedPage = await open(pathToFileURL(file).href);
+    await waitForCaption(savedPage, /^Ticket 1 was given out twice <\/script>/);
+    expect(await savedPage.title()).toContain('Ticket 1 was given out twice </script>');
+    const link = savedPage.getByRole('link', { name: 'Open this run in the lab' });
     expect(await link.getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
-    await saved.getByRole('img', { name: /^Replica A, running/ }).waitFor();
-    await saved.getByRole('button', { name: /^A loses power/ }).click();
-    await saved.getByRole('img', { name: /^Replica A, stopped/ }).waitFor();
-    await expectAccessibleInAllLayouts(saved);
-    await saved.context().close();
+    await savedPage.getByRole('img', { name: /^Replica A, running/ }).waitFor();
+    await savedPage.getByRole('button', { name: /^A loses power/ }).click();
+    await savedPage.getByRole('img', { name: /^Replica A, stopped/ }).waitFor();
+    await expectAccessibleInAllLayouts(savedPage);
+    await savedPage.context().close();
   });
 
   test('saves the current view as SVG and PNG, with its title and link', async () => {
@@ -153,14 +153,14 @@ describe.skipIf(lacksChromium)('the lab', () => {
     const svg = await save(page, 'The picture, as SVG');
     const png = readFileSync(await save(page, 'The picture, as PNG'));
     await page.context().close();
-    const shown = await open(pathToFileURL(svg).href);
-    const names = await shown.evaluate(
+    const svgPage = await open(pathToFileURL(svg).href);
+    const names = await svgPage.evaluate(
       "[...new Set([...document.querySelectorAll('*')].map((e) => e.localName))].sort()",
     );
     expect(names).toEqual(['a', 'circle', 'g', 'path', 'rect', 'svg', 'text', 'title']);
-    expect(await shown.evaluate('document.documentElement.textContent')).toContain(MARKUP);
-    expect(await shown.locator('a').getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
-    await shown.context().close();
+    expect(await svgPage.evaluate('document.documentElement.textContent')).toContain(MARKUP);
+    expect(await svgPage.locator('a').getAttribute('href')).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/#cluster\?own=3/);
+    await svgPage.context().close();
     // The background color of the dark theme.
     expect(readFileSync(svg, 'utf8')).toContain('fill="#0f171d"');
     expect(png.subarray(1, 4).toString()).toBe('PNG');

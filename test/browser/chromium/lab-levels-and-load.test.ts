@@ -66,9 +66,9 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     await page.keyboard.press('Home');
     await page.getByText('0 retries').waitFor();
     await expect.poll(() => new URL(page.url()).hash).toContain('view=retries.breaker.800.5');
-    const other = await open(new URL(page.url()).hash);
-    await waitForCaption(other, 'The service is back 4 seconds later.');
-    await other.close();
+    const otherPage = await open(new URL(page.url()).hash);
+    await waitForCaption(otherPage, 'The service is back 4 seconds later.');
+    await otherPage.close();
     await page.close();
   });
 

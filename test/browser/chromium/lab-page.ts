@@ -12,7 +12,7 @@ export const PHONE = { width: 390, height: 844 };
 
 const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
 /** Timeout for page actions. It is generous because pages are slow on a busy machine. */
-const WAIT_MS = 120_000;
+const ACTION_TIMEOUT_MS = 120_000;
 
 /** Speeds up the clocks that the lab's animations follow. Playwright's own clock can jump, but not run faster. */
 const FAST_FORWARD = `{
@@ -58,7 +58,7 @@ export function serveLab(): ServedLab {
 
   async function open(hash = '', options: BrowserContextOptions = {}, initScript?: string): Promise<Page> {
     const page = await browser.newPage({ viewport: WIDE, ...options });
-    page.setDefaultTimeout(WAIT_MS);
+    page.setDefaultTimeout(ACTION_TIMEOUT_MS);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
     page.on('request', (request) => expect(new URL(request.url()).origin).toBe(new URL(url).origin));
     if (initScript !== undefined) await page.addInitScript(initScript);
@@ -103,8 +103,8 @@ export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize(viewport);
     await expectAccessible(page);
-    const isWider = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
-    expect(isWider, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
+    const overflowsHorizontally = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
+    expect(overflowsHorizontally, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
   }
   await page.setViewportSize(WIDE);
 }

@@ -101,8 +101,8 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
   ] as const)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open(options);
     await expectAccessible(page);
-    const isWider = await page.evaluate('document.documentElement.scrollWidth > innerWidth');
-    expect(isWider).toBe(false);
+    const overflowsHorizontally = await page.evaluate('document.documentElement.scrollWidth > innerWidth');
+    expect(overflowsHorizontally).toBe(false);
     await page.close();
   });
 });

@@ -21,24 +21,24 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   const lab = serveLab();
   let folder = '';
   let home = '';
-  const missing: string[] = [];
-  const host = createServer(({ url = '' }, response) => {
+  const notFoundUrls: string[] = [];
+  const staticServer = createServer(({ url = '' }, response) => {
     const path = url.replace(/\?.*/, '').replace(/\/$/, '/index.html');
     readFile(join(folder, path)).then(
       (content) => response.writeHead(200, { 'content-type': TYPES[extname(path)] ?? 'image/png' }).end(content),
-      () => response.writeHead(404).end(void missing.push(url)),
+      () => response.writeHead(404).end(void notFoundUrls.push(url)),
     );
   });
 
   beforeAll(async () => {
     folder = temporaryDirectory();
-    await once(host.listen(0, '127.0.0.1'), 'listening');
-    home = `http://127.0.0.1:${(host.address() as AddressInfo).port}${BASE_PATH}`;
+    await once(staticServer.listen(0, '127.0.0.1'), 'listening');
+    home = `http://127.0.0.1:${(staticServer.address() as AddressInfo).port}${BASE_PATH}`;
     await makeSite(lab.browser, lab.url, join(folder, BASE_PATH), ['lessons/elections.html']);
   });
 
   afterAll(() => {
-    host.close();
+    staticServer.close();
   });
 
   async function visit(url: string, options: BrowserContextOptions = {}): Promise<Page> {
@@ -50,14 +50,14 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
   }
 
   /** Sets the canonical URL as a public build would. Tests pass a local URL, so links never leave this machine. */
-  async function publish(page: Page, address: string | null): Promise<void> {
+  async function setCanonicalUrl(page: Page, address: string | null): Promise<void> {
     await page.locator('.replica').first().waitFor();
     const link = address === null ? '' : `<link rel="canonical" href="${address}">`;
     await page.evaluate(`document.querySelector('[rel=canonical]')?.remove();
       document.head.insertAdjacentHTML('beforeend', '${link}')`);
   }
 
-  async function copy(page: Page): Promise<string> {
+  async function copyLink(page: Page): Promise<string> {
     await page.getByRole('button', { name: 'Copy link' }).click();
     await page.getByRole('button', { name: 'Copied' }).waitFor();
     return page.evaluate<string>('navigator.clipboard.readText()');
@@ -74,14 +74,14 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
       await page.locator('nav').getByRole('link', { name }).click();
       await page.getByRole('region', { name, exact: true }).locator('.words h1').waitFor();
     }
-    expect(missing).toEqual([]);
+    expect(notFoundUrls).toEqual([]);
     await page.close();
   });
 
   test('a local lab copies the public address, without its secret, and that link opens the run', async () => {
     const page = await visit(`${new URL(lab.url).origin}/?secret=hidden#cluster?paxos=3&seed=9`, CLIPBOARD);
-    await publish(page, home);
-    const link = await copy(page);
+    await setCanonicalUrl(page, home);
+    const link = await copyLink(page);
     await page.close();
     expect(link).toMatch(`${home}#cluster?paxos=3&seed=9&`);
     const other = await visit(link);
@@ -91,16 +91,16 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
 
   test('without a public address, the page warns that the link works only on this computer', async () => {
     const page = await visit(lab.url, CLIPBOARD);
-    await publish(page, null);
-    expect(await copy(page)).toMatch(`${new URL(lab.url).origin}/#`);
+    await setCanonicalUrl(page, null);
+    expect(await copyLink(page)).toMatch(`${new URL(lab.url).origin}/#`);
     await page.getByText('This link opens only on this computer').waitFor();
     await page.close();
   });
 
   test('a lesson is shared as its own page, which leads to the same step', async () => {
     const page = await visit(`${home}#lessons/elections/2`, CLIPBOARD);
-    await publish(page, home);
-    const link = await copy(page);
+    await setCanonicalUrl(page, home);
+    const link = await copyLink(page);
     await page.close();
     expect(link).toBe(`${home}lessons/elections.html#2`);
     const other = await visit(link);
@@ -128,7 +128,7 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
     const page = await visit('about:blank', TOUCH);
     await page.addInitScript('navigator.share = async (data) => { globalThis.shared = data; }');
     await page.goto(`${home}#cluster`);
-    await publish(page, home);
+    await setCanonicalUrl(page, home);
     await page.getByRole('button', { name: 'Share' }).tap();
     await expect.poll(() => page.evaluate('globalThis.shared?.url')).toMatch(`${home}#cluster?raft=5`);
     await page.getByRole('button', { name: 'Cluster' }).tap();
@@ -164,11 +164,11 @@ describe.skipIf(lacksChromium)('sharing the lab', () => {
         .flat().some((element) => element.closest('.water'))`);
     expect([await hasWaterAt(32), await hasWaterAt(70)]).toEqual([false, true]);
     await page.keyboard.press('e');
-    const [saved] = await Promise.all([page.waitForEvent('download'), page.getByText('as SVG').click()]);
-    await saved.saveAs(join(folder, 'cut.svg'));
+    const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('as SVG').click()]);
+    await download.saveAs(join(folder, 'cut.svg'));
     await page.goto(pathToFileURL(join(folder, 'cut.svg')).href);
-    const onTop = 'Array.from({ length: 120 }, (_, i) => document.elementFromPoint(8 * i, 44).localName)';
-    expect(new Set(await page.evaluate<string[]>(onTop))).toEqual(new Set(['rect', 'text']));
+    const topElementsScript = 'Array.from({ length: 120 }, (_, i) => document.elementFromPoint(8 * i, 44).localName)';
+    expect(new Set(await page.evaluate<string[]>(topElementsScript))).toEqual(new Set(['rect', 'text']));
     await page.close();
   });
 });

@@ -47,13 +47,13 @@ describe.skipIf(lacksChromium)('the lab', () => {
     const page = await open();
     await waitForCaption(page, /^Nobody leads/);
     await waitForCaption(page, LEADER_CAPTION);
-    const first = await currentLeader(page);
-    await page.getByRole('button', { name: `Stop ${first}` }).click();
+    const firstLeader = await currentLeader(page);
+    await page.getByRole('button', { name: `Stop ${firstLeader}` }).click();
     await waitForCaption(page, /has stopped/);
     await waitForCaption(page, LEADER_CAPTION);
-    expect(await currentLeader(page)).not.toBe(first);
-    await page.getByRole('button', { name: `Replica ${first}, stopped` }).click();
-    await page.getByRole('button', { name: `Replica ${first}, follower` }).waitFor();
+    expect(await currentLeader(page)).not.toBe(firstLeader);
+    await page.getByRole('button', { name: `Replica ${firstLeader}, stopped` }).click();
+    await page.getByRole('button', { name: `Replica ${firstLeader}, follower` }).waitFor();
     await page.close();
   });
 
@@ -73,12 +73,12 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.getByRole('button', { name: 'Heal the network' }).click();
     await waitForCaption(page, LEADER_CAPTION);
     // Look up the leader again: the partition may have caused an election, and only the leader's links carry messages.
-    const first = await currentLeader(page);
-    const link = page.getByRole('button', { name: new RegExp(`^Link from ${first} to`) }).first();
+    const leader = await currentLeader(page);
+    const link = page.getByRole('button', { name: new RegExp(`^Link from ${leader} to`) }).first();
     // Dispatch the click directly to the link, because a passing message may cover it.
     await link.locator('.reach').dispatchEvent('click');
-    const cut = page.getByRole('button', { name: new RegExp(`^The link from ${first} to . is cut`) });
-    const [direction = ''] = /from . to ./.exec((await cut.getAttribute('aria-label')) ?? '') ?? [];
+    const cutLink = page.getByRole('button', { name: new RegExp(`^The link from ${leader} to . is cut`) });
+    const [direction = ''] = /from . to ./.exec((await cutLink.getAttribute('aria-label')) ?? '') ?? [];
     // Pause so that the message is not delivered before it is clicked.
     await page.getByRole('button', { name: 'Pause' }).click();
     await (await stepUntilInFlight(page, new RegExp(`^Message ${direction}`))).click();
@@ -201,14 +201,14 @@ describe.skipIf(lacksChromium)('the lab', () => {
 
     test('finds bugs in other protocols, and shows the rule with its paper', async () => {
       const page = await openZoo();
-      for (const [protocol, mistake, end] of [
+      for (const [protocol, bug, symptom] of [
         ['Registers', 'Takes a majority of the reachable replicas only', 'An old answer'],
         ['PBFT', 'Believes the first answer', 'A lie'],
       ] as const) {
         await page.getByRole('radio', { name: protocol }).check({ force: true });
-        await page.getByText(mistake).click();
+        await page.getByText(bug).click();
         await page.getByRole('button', { name: 'Find it' }).click();
-        await page.getByRole('button', { name: end }).click();
+        await page.getByRole('button', { name: symptom }).click();
         await page.getByText('Which rule did they break?').waitFor();
         await page.keyboard.press('1');
         await page.getByRole('link', { name: /^Read it in the (ABD|PBFT) paper/ }).waitFor();
@@ -226,8 +226,8 @@ describe.skipIf(lacksChromium)('the lab', () => {
       await page.getByRole('button', { name: 'What happens next' }).waitFor();
       const question = page.getByText('Which rule did they break?');
       while (!(await question.isVisible())) await page.keyboard.press('Enter');
-      const right = page.getByRole('button', { name: 'A leader needs the votes of more than half' });
-      await page.keyboard.press((await right.getAttribute('aria-keyshortcuts')) ?? '');
+      const correctOption = page.getByRole('button', { name: 'A leader needs the votes of more than half' });
+      await page.keyboard.press((await correctOption.getAttribute('aria-keyshortcuts')) ?? '');
       await page.getByText('Yes, they broke this rule').waitFor();
       const { hash } = new URL(page.url());
       await page.keyboard.press('n');

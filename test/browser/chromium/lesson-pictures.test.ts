@@ -96,9 +96,9 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     const page = await open('#lessons/chaos/2', { reducedMotion: 'reduce' });
     await page.locator('.option').first().click();
     await page.locator('.option.right').waitFor();
-    const lost = await page.locator('.seed-grid .lost').allInnerTexts();
-    expect(lost).toContain('11');
-    await page.getByText(`${lost.length} of 20 runs fail`).waitFor();
+    const failingSeeds = await page.locator('.seed-grid .lost').allInnerTexts();
+    expect(failingSeeds).toContain('11');
+    await page.getByText(`${failingSeeds.length} of 20 runs fail`).waitFor();
     await page.locator('.timeline svg').getByText('new leader').waitFor();
     await page.locator('.timeline svg').getByText('saved, then lost').waitFor();
     await page.close();
@@ -109,9 +109,9 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.locator('.registers').waitFor();
     // From now on the worker never answers, so the frames of the first lesson stay.
     await page.evaluate('Worker.prototype.postMessage = () => {}');
-    const loaded = page.waitForResponse(/stage-.*\.js/);
+    const stageResponse = page.waitForResponse(/stage-.*\.js/);
     await page.evaluate("location.hash = '#lessons/retries/1'");
-    await page.evaluate(`import(${JSON.stringify((await loaded).url())}).then(() => {})`);
+    await page.evaluate(`import(${JSON.stringify((await stageResponse).url())}).then(() => {})`);
     await page.evaluate('new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))');
     expect(await page.locator('.stage').innerHTML()).toBe('');
     await page.close();
@@ -139,12 +139,12 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
   test('a picture is loaded when its lesson is opened', async () => {
     const page = await open('#lessons');
     await page.getByRole('link', { name: /Clocks/ }).waitFor();
-    const loaded: string[] = [];
-    page.on('request', (request) => loaded.push(new URL(request.url()).pathname));
+    const requestedPaths: string[] = [];
+    page.on('request', (request) => requestedPaths.push(new URL(request.url()).pathname));
     await page.getByRole('link', { name: /Clocks/ }).click();
     await page.locator('.clocks svg').waitFor();
-    expect(loaded.filter((file) => file.endsWith('.js')).length).toBeGreaterThan(1);
-    expect(loaded.filter((file) => file.endsWith('.css'))).toHaveLength(1);
+    expect(requestedPaths.filter((file) => file.endsWith('.js')).length).toBeGreaterThan(1);
+    expect(requestedPaths.filter((file) => file.endsWith('.css'))).toHaveLength(1);
     await page.close();
   });
 

@@ -96,13 +96,13 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await leader.waitFor();
     await expectAccessible(page);
     // Read after the slow accessibility check, during which the leader may change.
-    const first = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
-    await page.getByRole('button', { name: `Stop ${first}` }).click();
-    await page.getByRole('button', { name: `Replica ${first}, stopped` }).waitFor();
+    const firstLeader = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
+    await page.getByRole('button', { name: `Stop ${firstLeader}` }).click();
+    await page.getByRole('button', { name: `Replica ${firstLeader}, stopped` }).waitFor();
     await leader.waitFor();
-    await page.getByRole('heading', { name: `${first} does not answer` }).waitFor();
+    await page.getByRole('heading', { name: `${firstLeader} does not answer` }).waitFor();
     await page.keyboard.press('r');
-    await page.getByRole('button', { name: `Replica ${first}, follower` }).waitFor();
+    await page.getByRole('button', { name: `Replica ${firstLeader}, follower` }).waitFor();
 
     await page.getByRole('button', { name: 'Keys' }).click();
     await page.getByRole('button', { name: 'shop/' }).click();
@@ -129,7 +129,7 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
   });
 
   test('`polder lab` offers the Live view only while the cluster runs', async () => {
-    const address = async (): Promise<string> => {
+    const getLabUrl = async (): Promise<string> => {
       const env = { ...process.env, XDG_STATE_HOME: join(directory, 'state') };
       const lab = spawn(process.execPath, [COMMAND, 'lab'], { env, stdio: ['ignore', 'pipe', 'ignore'] });
       const [line] = (await once(lab.stdout, 'data')) as [Buffer];
@@ -137,10 +137,10 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
       return line.toString();
     };
     // The header shows the Live link only if the URL carries the secret.
-    expect(await address()).toContain('?secret=');
+    expect(await getLabUrl()).toContain('?secret=');
     const exited = once(cluster, 'exit');
     cluster.kill('SIGTERM');
     await exited;
-    expect(await address()).not.toContain('?secret=');
+    expect(await getLabUrl()).not.toContain('?secret=');
   });
 });

@@ -58,7 +58,7 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     await page.getByRole('link', { name: '2 Waiting' }).waitFor();
     expect(await page.getByRole('listitem').count()).toBe(1);
     isAllowed = false;
-    await page.getByText('These figures are old. You may not see this page.').waitFor();
+    await page.getByText('These figures are out of date. You may not see this page.').waitFor();
     isAllowed = true;
   });
 
@@ -68,8 +68,8 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     app.all('/jobs', (request, reply) => handler(request.raw, reply.hijack().raw));
     onTestFinished(() => app.close());
     const queue = store.queue('bills');
-    const press = async (question: string, name: string, outcome: string): Promise<void> => {
-      await page.getByText(question).click();
+    const confirmAction = async (actionLabel: string, name: string, outcome: string): Promise<void> => {
+      await page.getByText(actionLabel).click();
       await page.getByRole('button', { name }).click();
       await page.getByText(outcome).waitFor();
     };
@@ -88,10 +88,10 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     await page.waitForURL(/job=c/);
     expect(await page.getByRole('heading', { level: 2 }).allTextContents()).toEqual(['c d']);
     await failAll();
-    await press('Retry all …', 'Retry all failed jobs', 'Requeued 2 failed jobs.');
+    await confirmAction('Retry all …', 'Retry all failed jobs', 'Requeued 2 failed jobs.');
     await failAll();
-    await press('Expire …', 'Older than 7 days', 'Nothing changed');
-    await press('Discard all …', 'Discard all failed jobs', 'Discarded 2 failed jobs.');
+    await confirmAction('Expire …', 'Older than 7 days', 'Nothing changed');
+    await confirmAction('Discard all …', 'Discard all failed jobs', 'Discarded 2 failed jobs.');
     expect(await queue.failed()).toEqual([]);
   });
 
@@ -108,12 +108,17 @@ describe.skipIf(path === null)('the queue page in a browser', () => {
     [1440, 'light'],
     [390, 'dark'],
   ] as const)('is accessible at %i px, %s, even with long names', async (width, colorScheme) => {
-    const long = 'x'.repeat(300);
-    await store.queue(long).add(long, { id: long });
-    await store.put(`queues/${long}/failed/${long}`, JSON.stringify({ value: long, error: long }));
+    const longName = 'x'.repeat(300);
+    await store.queue(longName).add(longName, { id: longName });
+    await store.put(`queues/${longName}/failed/${longName}`, JSON.stringify({ value: longName, error: longName }));
     await page.setViewportSize({ width, height: 800 });
     await page.emulateMedia({ colorScheme });
-    for (const query of ['', `?queue=${long}`, `?queue=${long}&list=failed&from=x`, `?queue=${long}&job=${long}`]) {
+    for (const query of [
+      '',
+      `?queue=${longName}`,
+      `?queue=${longName}&list=failed&from=x`,
+      `?queue=${longName}&job=${longName}`,
+    ]) {
       await page.goto(url + query);
       await page.evaluate(axe.source);
       expect(await page.evaluate('axe.run().then(({ violations }) => violations.map(({ id }) => id))')).toEqual([]);

@@ -4,7 +4,7 @@
 import { generalRaft, type ProtocolTypes, type RunReport, type Scenario, type Step } from '@polder/core/simulation';
 import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts';
 
-export type Name = 'raft' | 'two-phase commit';
+export type ScenarioName = 'raft' | 'two-phase commit';
 
 export interface Run {
   readonly hash: string;
@@ -14,18 +14,18 @@ export interface Run {
   readonly violation: RunReport['violation'];
 }
 
-export function run(name: Name, seed: number): Run {
+export function run(name: ScenarioName, seed: number): Run {
   const { hash, hashes, events, operations, violation } = createScenario(name).record(seed);
   return { hash, hashes, events, operations, violation };
 }
 
 /** Returns the hashed steps of each event from `after` + 1 to `upTo`. */
-export function stepsOf(name: Name, seed: number, after: number, upTo: number): readonly (readonly Step[])[] {
+export function stepsOf(name: ScenarioName, seed: number, after: number, upTo: number): readonly (readonly Step[])[] {
   const timeline = createScenario(name).timeline(seed);
   return Array.from({ length: upTo - after }, (_, i) => timeline.stepsAt(after + 1 + i));
 }
 
-function createScenario(name: Name): Scenario<ProtocolTypes> {
+function createScenario(name: ScenarioName): Scenario<ProtocolTypes> {
   switch (name) {
     case 'raft':
       return generalRaft() as unknown as Scenario<ProtocolTypes>;

@@ -31,16 +31,16 @@ class Dispenser implements Participant<Message> {
   }
 
   onOperation(id: number, _operation: Intent): void {
-    if (this.#self.member === 1) this.#self.ok(id, this.#take());
+    if (this.#self.member === 1) this.#self.ok(id, this.#issueTicket());
     else this.#self.send(1, { type: 'want', id, note: MARKUP });
   }
 
   onMessage(from: number, message: Message): void {
-    if (message.type === 'want') this.#self.send(from, { type: 'have', id: message.id, ticket: this.#take() });
+    if (message.type === 'want') this.#self.send(from, { type: 'have', id: message.id, ticket: this.#issueTicket() });
     else this.#self.ok(message.id, message.ticket);
   }
 
-  #take(): number {
+  #issueTicket(): number {
     this.state.last++;
     this.#self.store('last', this.state.last);
     return this.state.last;
@@ -48,11 +48,12 @@ class Dispenser implements Participant<Message> {
 }
 
 const unique = check('Unique', (history) => {
-  const given = new Set<unknown>();
+  const issuedTickets = new Set<unknown>();
   for (const { type, value } of history) {
     if (type !== 'ok') continue;
-    if (given.has(value)) return { result: 'invalid', sentence: `ticket ${value} was given out twice ${MARKUP}` };
-    given.add(value);
+    if (issuedTickets.has(value))
+      return { result: 'invalid', sentence: `ticket ${value} was given out twice ${MARKUP}` };
+    issuedTickets.add(value);
   }
   return { result: 'valid', sentence: '' };
 });

@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { bundle, findChromium, serve } from './browser.ts';
 
 /** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
-const LAUNCH_MS = 120_000;
+const LAUNCH_TIMEOUT_MS = 120_000;
 const ROOT = { name: 'root', password: 'secret' };
 
 /** The bundle's exports, in the page. */
@@ -17,25 +17,30 @@ declare const page: typeof client;
 const executablePath = findChromium();
 
 /** Runs in the page. */
-async function useStore([url, refusing, user]: readonly [string, string, typeof ROOT]) {
+async function useStore([url, noCorsUrl, user]: readonly [string, string, typeof ROOT]) {
   const store: WebStore = await page.connect([url], { user, prefix: 'page/' });
   const changes = store.watch({ prefix: 'a' })[Symbol.asyncIterator]();
-  const first = changes.next();
+  const firstChange = changes.next();
   await store.put('a', 'größer');
-  const counted = await store.transact(async (t) => {
+  const newCount = await store.transact(async (t) => {
     const count = Number((await t.get('count'))?.text ?? 0) + 1;
     t.put('count', String(count));
     return count;
   });
-  const seen = (await first).value;
-  const found = await store.get('a');
-  const refusal = await page.connect([refusing], { timeout: '2s' }).catch((error: Error) => error.message);
+  const change = (await firstChange).value;
+  const getResult = await store.get('a');
+  const corsError = await page.connect([noCorsUrl], { timeout: '2s' }).catch((error: Error) => error.message);
   await changes.return?.();
   await store.close();
-  return { counted, seen: seen?.type === 'put' && seen.entry.text, found: found.entry?.text, refusal };
+  return {
+    counted: newCount,
+    watchedText: change?.type === 'put' && change.entry.text,
+    storedText: getResult.entry?.text,
+    refusal: corsError,
+  };
 }
 
-async function enableUsers(url: string): Promise<void> {
+async function enableAuth(url: string): Promise<void> {
   const post = async (path: string, body: object): Promise<void> => {
     const response = await fetch(`${url}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });
     expect(response.status, path).toBe(200);
@@ -52,24 +57,27 @@ test.skipIf(executablePath === null)(
     const script = await bundle(createRequire(import.meta.url).resolve('@polder/client/browser'));
     const { url, server } = await serve(script, () => 404);
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const self = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
-    const members = [await startMember({ ...self, cors: [origin] }), await startMember(self)] as const;
+    const memberOptions = { name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] };
+    const members = [
+      await startMember({ ...memberOptions, cors: [origin] }),
+      await startMember(memberOptions),
+    ] as const;
     const [corsUrl = '', noCorsUrl = ''] = members.map((member) => member.clientUrl ?? '');
     const browser = await chromium.launch({
       executablePath: executablePath ?? '',
       args: ['--no-sandbox'],
-      timeout: LAUNCH_MS,
+      timeout: LAUNCH_TIMEOUT_MS,
     });
     try {
-      await enableUsers(corsUrl);
+      await enableAuth(corsUrl);
       const tab = await browser.newPage();
-      await tab.goto(url, { timeout: LAUNCH_MS });
+      await tab.goto(url, { timeout: LAUNCH_TIMEOUT_MS });
       const report = await tab.evaluate(useStore, [corsUrl, noCorsUrl, ROOT] as const);
       expect(report).toEqual({
-        counted: 1,
-        seen: 'größer',
-        found: 'größer',
-        refusal: expect.stringContaining('does not allow this page (--cors)'),
+        newCount: 1,
+        watchedText: 'größer',
+        storedText: 'größer',
+        corsError: expect.stringContaining('does not allow this page (--cors)'),
       });
     } finally {
       await browser.close();

@@ -38,9 +38,9 @@ export async function runInPage(): Promise<PageReport> {
     signal = context.signal;
     return fetch('/hang', { signal: context.signal });
   });
-  const guard = breaker({ consecutiveFailures: 1, on: isTransient });
-  await guard.run(() => fetch('/down'));
-  const open = await guard.tryRun(() => fetch('/down'));
+  const circuitBreaker = breaker({ consecutiveFailures: 1, on: isTransient });
+  await circuitBreaker.run(() => fetch('/down'));
+  const open = await circuitBreaker.tryRun(() => fetch('/down'));
   const controller = new AbortController();
   const pendingCall = users.tryRun((context) => fetch('/hang', { signal: context.signal }), {
     signal: controller.signal,

@@ -5,7 +5,7 @@ import { bundle, findChromium, serve } from './browser.ts';
 import { fleetSamples, type PageReport } from './resilience-scenario.ts';
 
 /** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
-const LAUNCH_MS = 120_000;
+const LAUNCH_TIMEOUT_MS = 120_000;
 
 const executablePath = findChromium();
 
@@ -19,11 +19,11 @@ test.skipIf(executablePath === null)('@polder/resilience works in a page as it d
   const browser = await chromium.launch({
     executablePath: executablePath ?? '',
     args: ['--no-sandbox'],
-    timeout: LAUNCH_MS,
+    timeout: LAUNCH_TIMEOUT_MS,
   });
   try {
     const page = await browser.newPage();
-    await page.goto(url, { timeout: LAUNCH_MS });
+    await page.goto(url, { timeout: LAUNCH_TIMEOUT_MS });
     const report = (await page.evaluate('page.runInPage()')) as PageReport;
     expect(report).toMatchObject({
       retried: { status: 200, attempts: 3 },

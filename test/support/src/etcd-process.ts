@@ -50,10 +50,10 @@ export function etcdProgram({
 /**
  * Starts an empty single-member etcd, calls `callback` with its address, and then shuts it down and deletes its data.
  */
-export async function askEtcd<Result>(ask: (address: string) => Promise<Result>): Promise<Result> {
+export async function withEtcd<Result>(callback: (address: string) => Promise<Result>): Promise<Result> {
   const cluster = await ProcessCluster.launch(etcdProgram(), 1);
   try {
-    return await ask((await cluster.leader()).address);
+    return await callback((await cluster.leader()).address);
   } finally {
     await cluster.close();
   }
@@ -70,7 +70,7 @@ export async function startBreakableEtcd(): Promise<ProcessCluster> {
       const { self } = await waitFor(`the id of ${member.name}`, () => fetchLeaderView(member));
       const fromMember = new RegExp(`^X-Server-From: ${self}\\r$`, 'im');
       for (const [name, proxy] of proxies) {
-        proxy.shouldReject = (opening) => isIsolated && (name === member.name || fromMember.test(opening));
+        proxy.shouldReject = (firstBytes) => isIsolated && (name === member.name || fromMember.test(firstBytes));
         proxy.disconnect(true);
       }
     },

@@ -33,10 +33,10 @@ export interface Replica extends Closable {
 }
 
 /** A three-member cluster. `leader` and `followers` are the roles at the time this object was created. */
-export interface Cluster<Each extends Replica = Member> {
-  readonly members: readonly [Each, Each, Each];
-  readonly leader: Each;
-  readonly followers: readonly [Each, Each];
+export interface Cluster<MemberType extends Replica = Member> {
+  readonly members: readonly [MemberType, MemberType, MemberType];
+  readonly leader: MemberType;
+  readonly followers: readonly [MemberType, MemberType];
   /** Connects the members, unless their transport is `tcp`. */
   readonly network: LocalNetwork;
 }
@@ -57,19 +57,21 @@ export type MemberPlacement = Pick<EmbeddedOptions, 'network' | 'dataDirectory' 
   readonly members: readonly MemberAddresses[];
 };
 
-const running = new Set<Closable>();
+const trackedMembers = new Set<Closable>();
 
 /** Registers a member for `closeMembers`. */
-export async function track<Each extends Closable>(starting: Each | Promise<Each>): Promise<Each> {
+export async function track<MemberType extends Closable>(
+  starting: MemberType | Promise<MemberType>,
+): Promise<MemberType> {
   const member = await starting;
-  running.add(member);
+  trackedMembers.add(member);
   return member;
 }
 
 /** Closes all tracked members. It skips the leadership transfer, which would wait for peers that are closing too. */
 export async function closeMembers(): Promise<void> {
-  const members = [...running];
-  running.clear();
+  const members = [...trackedMembers];
+  trackedMembers.clear();
   await Promise.all(members.map((member) => member.close({ handOver: false })));
 }
 
@@ -91,11 +93,11 @@ export function startCluster(
  * Starts three members of any kind, by default with `FAST_TIMING`, and waits for their leader. `ready` must complete a
  * request through its member: a new cluster tolerates no failure until every member has taken part.
  */
-export async function startClusterOf<Each extends Replica>(
-  start: (placement: MemberPlacement) => Promise<Each>,
-  ready: (member: Each) => Promise<unknown>,
+export async function startClusterOf<MemberType extends Replica>(
+  start: (placement: MemberPlacement) => Promise<MemberType>,
+  ready: (member: MemberType) => Promise<unknown>,
   { transport = 'memory', directory }: ClusterLayout = {},
-): Promise<Cluster<Each>> {
+): Promise<Cluster<MemberType>> {
   const network = new LocalNetwork();
   const addresses = await addressesFor(transport);
   const shared = { members: addresses, timing: FAST_TIMING, ...(transport !== 'tcp' && { network }) };
@@ -104,22 +106,22 @@ export async function startClusterOf<Each extends Replica>(
   );
   // If one member fails to start, the others must be tracked before the test's cleanup runs.
   await Promise.allSettled(starting);
-  const members = (await Promise.all(starting)) as Each[] as [Each, Each, Each];
+  const members = (await Promise.all(starting)) as MemberType[] as [MemberType, MemberType, MemberType];
   await Promise.all(members.map(ready));
   return withCurrentRoles({ members, network });
 }
 
 /** Waits for a leader that all members follow, and returns the cluster with the roles that they have now. */
-export async function withCurrentRoles<Each extends Replica>({
+export async function withCurrentRoles<MemberType extends Replica>({
   members,
   network,
-}: Pick<Cluster<Each>, 'members' | 'network'>): Promise<Cluster<Each>> {
+}: Pick<Cluster<MemberType>, 'members' | 'network'>): Promise<Cluster<MemberType>> {
   const leader = await waitForLeader(members, (member) => ({
     self: member.name,
     leader: member.leader()?.name ?? null,
     term: member.status().term,
   }));
-  const followers = members.filter((member) => member !== leader) as [Each, Each];
+  const followers = members.filter((member) => member !== leader) as [MemberType, MemberType];
   return { members, network, leader, followers };
 }
 
@@ -128,17 +130,17 @@ export async function withCurrentRoles<Each extends Replica>({
  * machine may cause more. Such a run proves nothing, so it is retried on a new cluster from `prepare`. The tenth run
  * always counts.
  */
-export async function withElections<Each extends Replica, Result>(
+export async function withElections<MemberType extends Replica, Result>(
   elections: number,
-  prepare: () => Promise<Cluster<Each>>,
-  experiment: (cluster: Cluster<Each>) => Promise<Result>,
+  prepare: () => Promise<Cluster<MemberType>>,
+  experiment: (cluster: Cluster<MemberType>) => Promise<Result>,
 ): Promise<Result> {
   for (let attempt = 1; ; attempt++) {
     const cluster = await prepare();
-    const before = latestTerm(cluster);
+    const initialTerm = latestTerm(cluster);
     const outcome = experiment(cluster);
     await Promise.allSettled([outcome]);
-    if (latestTerm(cluster) - before <= elections || attempt === MAX_EXPERIMENTS) return outcome;
+    if (latestTerm(cluster) - initialTerm <= elections || attempt === MAX_EXPERIMENTS) return outcome;
   }
 }
 

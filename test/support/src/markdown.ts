@@ -3,7 +3,7 @@
 /** Tags that pages use on purpose. GitHub drops a tag that it does not know, and shows `<a>` or `<b>` as formatting. */
 const ALLOWED_TAGS = /^<(\/?(details|summary|picture|kbd|sub|sup)|br ?\/?|(img|source) [^>]*)>$/;
 
-export function withoutBlocks(page: string): string {
+export function withoutCodeBlocks(page: string): string {
   return page.replace(/^ *```[\s\S]*?^ *```/gm, '');
 }
 
@@ -12,7 +12,7 @@ export function extractCode(page: string): string[] {
   const blocks = [...page.matchAll(/^ *```.*\n([\s\S]*?)^ *```/gm)].flatMap(([, block = '']) =>
     block.replaceAll('\\\n', ' ').split('\n'),
   );
-  const spans = [...withoutBlocks(page).matchAll(/`([^`\n]+)`/g)];
+  const spans = [...withoutCodeBlocks(page).matchAll(/`([^`\n]+)`/g)];
   return [...blocks, ...spans.map(([, span = '']) => span)];
 }
 
@@ -25,7 +25,7 @@ export function toAnchor(heading: string): string {
 }
 
 export function listAnchors(page: string): string[] {
-  return [...withoutBlocks(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
+  return [...withoutCodeBlocks(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) => toAnchor(heading));
 }
 
 /** Counts words as `wc -w` does. */
@@ -35,7 +35,7 @@ export function countWords(page: string): number {
 
 /** Returns the trimmed cells of each row of each table, including header rows. */
 export function tableRows(page: string): string[][] {
-  const rows = withoutBlocks(page).match(/^\|.*\|$/gm) ?? [];
+  const rows = withoutCodeBlocks(page).match(/^\|.*\|$/gm) ?? [];
   return rows.map((row) =>
     row
       .split(/(?<!\\)\|/)
@@ -49,21 +49,21 @@ export function tableRows(page: string): string[][] {
  * code.
  */
 export function brokenRows(page: string): string[] {
-  const cells = (row: string) =>
+  const countCells = (row: string) =>
     row
       .trim()
       .replace(/(?<!\\)\|$/, '')
       .split(/(?<!\\)\|/).length;
-  return (withoutBlocks(page).match(/(?:^ *\|.*(?:\n|$))+/gm) ?? []).flatMap((table) => {
+  return (withoutCodeBlocks(page).match(/(?:^ *\|.*(?:\n|$))+/gm) ?? []).flatMap((table) => {
     const rows = table.trimEnd().split('\n');
     const [head = '', line = ''] = rows;
-    return /^[ |:-]+$/.test(line) ? rows.filter((row) => cells(row) !== cells(head)) : rows;
+    return /^[ |:-]+$/.test(line) ? rows.filter((row) => countCells(row) !== countCells(head)) : rows;
   });
 }
 
 /** Returns text that GitHub would mistake for an HTML tag and drop, such as `<key>` outside code. */
 export function findUnescapedTags(page: string): string[] {
-  const prose = withoutBlocks(page)
+  const prose = withoutCodeBlocks(page)
     .replace(/\n\n(?: {4}.*\n+)+/g, '\n\n')
     .replace(/\\[<`]|(`+)(?!`)(?:(?!\n\n)[\s\S])*?(?<!`)\1(?!`)/g, '');
   return (prose.match(/<\/?[a-z][a-z\d-]*(?:\s[^<>]*)?\/?>/gi) ?? []).filter((tag) => !ALLOWED_TAGS.test(tag));
@@ -73,7 +73,7 @@ export function findUnescapedTags(page: string): string[] {
 export function formatTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const escapeCell = (cell: string) =>
     cell.replace(/`[^`]*`|<(?!br>)/g, (found) => (found === '<' ? '\\<' : found)).replaceAll('|', '\\|');
-  const line = (row: readonly string[]) =>
-    `|${head.map((_, at) => (row[at] ? ` ${escapeCell(row[at])} |` : '|')).join('')}`;
-  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+  const formatRow = (row: readonly string[]) =>
+    `|${head.map((_, index) => (row[index] ? ` ${escapeCell(row[index])} |` : '|')).join('')}`;
+  return [formatRow(head), `|${'---|'.repeat(head.length)}`, ...rows.map(formatRow)].join('\n');
 }

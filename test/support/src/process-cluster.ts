@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { StatusRequest, StatusResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import type { MemberAddresses } from '@polder/server';
-import { tiedToParent } from './child-processes.ts';
+import { withParentDeathSignal } from './child-processes.ts';
 import { temporaryDirectory } from './directories.ts';
 import { type LeaderView, waitForLeader } from './leader.ts';
 import { loopbackMembers } from './ports.ts';
@@ -96,7 +96,7 @@ export class ProcessCluster {
   /** Spawns the member's process, without waiting until it serves. */
   startMember(member: ProcessMember): void {
     const [command, ...args] = this.#program.command(member, this);
-    const child = spawn(...tiedToParent(command, args), { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(...withParentDeathSignal(command, args), { stdio: ['ignore', 'pipe', 'pipe'] });
     const record = (text: Buffer | Error): void => {
       this.#output = (this.#output + text.toString()).slice(-MAX_OUTPUT_CHARS);
     };

@@ -6,8 +6,8 @@ interface Link {
   readonly client: Socket;
   readonly server: Socket;
   /** The first bytes that the client sent. */
-  opening: string;
-  isCut: boolean;
+  firstBytes: string;
+  isBlackholed: boolean;
 }
 
 const MAX_CONTROL_BYTES = 30;
@@ -16,7 +16,7 @@ export class FaultyProxy {
   /** The port to which new connections are forwarded. */
   targetPort: number;
   /** Decides from a connection's first bytes whether to close it. */
-  shouldReject: (opening: string) => boolean = () => false;
+  shouldReject: (firstBytes: string) => boolean = () => false;
   #dropResponseTrigger: string | null = null;
   bytesToClients = 0;
   readonly #server: Server;
@@ -45,8 +45,8 @@ export class FaultyProxy {
 
   /** Closes all connections, or those that `shouldReject` would close now. */
   disconnect(onlyRejected = false): void {
-    for (const { client, server, opening } of this.#links) {
-      if (onlyRejected && !this.shouldReject(opening)) continue;
+    for (const { client, server, firstBytes } of this.#links) {
+      if (onlyRejected && !this.shouldReject(firstBytes)) continue;
       client.destroy();
       server.destroy();
     }
@@ -59,7 +59,7 @@ export class FaultyProxy {
 
   /** Makes all current connections silently drop data in both directions. New connections are unaffected. */
   blackhole(): void {
-    for (const link of this.#links) link.isCut = true;
+    for (const link of this.#links) link.isBlackholed = true;
   }
 
   async close(): Promise<void> {
@@ -71,33 +71,33 @@ export class FaultyProxy {
 
   #accept(client: Socket): void {
     const server = connect(this.targetPort, '127.0.0.1');
-    const link: Link = { client, server, opening: '', isCut: false };
+    const link: Link = { client, server, firstBytes: '', isBlackholed: false };
     this.#links.add(link);
     let isDroppingResponse = false;
     client.on('data', (bytes: Buffer) => {
-      link.opening ||= bytes.toString('latin1');
-      if (this.shouldReject(link.opening)) return void client.destroy();
+      link.firstBytes ||= bytes.toString('latin1');
+      if (this.shouldReject(link.firstBytes)) return void client.destroy();
       if (this.#dropResponseTrigger !== null && bytes.includes(this.#dropResponseTrigger)) {
         isDroppingResponse = true;
         this.#dropResponseTrigger = null;
       }
-      if (!link.isCut && !server.write(bytes)) pauseUntilDrained(client, server);
+      if (!link.isBlackholed && !server.write(bytes)) pauseUntilDrained(client, server);
     });
     server.on('data', (bytes: Buffer) => {
       // Use the length to distinguish the response from HTTP/2 SETTINGS and PING acknowledgements.
       if (isDroppingResponse && bytes.length > MAX_CONTROL_BYTES) return void client.destroy();
-      if (link.isCut || isDroppingResponse) return;
+      if (link.isBlackholed || isDroppingResponse) return;
       this.bytesToClients += bytes.length;
       if (!client.write(bytes)) pauseUntilDrained(server, client);
     });
-    for (const [one, other] of [
+    for (const [socket, peer] of [
       [client, server],
       [server, client],
     ] as const) {
-      one.on('error', () => undefined);
-      one.on('end', () => link.isCut || other.end());
-      one.on('close', () => {
-        if (!link.isCut) other.destroy();
+      socket.on('error', () => undefined);
+      socket.on('end', () => link.isBlackholed || peer.end());
+      socket.on('close', () => {
+        if (!link.isBlackholed) peer.destroy();
         if (client.destroyed && server.destroyed) this.#links.delete(link);
       });
     }

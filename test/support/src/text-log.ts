@@ -13,22 +13,27 @@ interface Request {
  * requests are applied just before their response, some long before. One client at a time gets much faster responses
  * than the others.
  */
-export function textLog(pick: (bound: number) => number, clients: number, keys: number, requests: number) {
+export function generateStringHistory(
+  randomBelow: (bound: number) => number,
+  clients: number,
+  keys: number,
+  requests: number,
+) {
   const events: HistoryEvent[] = [];
   const values = new Map<string, string>();
-  const open: (Request & { answer: string })[] = [];
+  const inFlight: (Request & { answer: string })[] = [];
   let nextValueId = 0;
   let fastClient = 0;
   const record = ({ process, f, key }: Request, type: HistoryEvent['type'], value: unknown): void => {
     events.push({ index: events.length, process, type, f, key, value, time: 0 });
   };
   const invoke = (process: number): void => {
-    const roll = pick(100);
+    const roll = randomBelow(100);
     const f = roll < 40 ? 'get' : roll < 47 ? 'put' : 'append';
     const value = f === 'get' ? null : `x ${process} ${nextValueId++} y`;
-    const request = { process, f, key: `${pick(keys)}`, value, applied: false, answer: '' };
+    const request = { process, f, key: `${randomBelow(keys)}`, value, applied: false, answer: '' };
     record(request, 'invoke', value);
-    open.push(request);
+    inFlight.push(request);
   };
   const apply = (request: Request & { answer: string }): void => {
     if (request.applied) return;
@@ -38,14 +43,16 @@ export function textLog(pick: (bound: number) => number, clients: number, keys: 
     else values.set(request.key, request.f === 'put' ? `${request.value}` : `${before}${request.value}`);
   };
   for (let process = 0; process < clients; process++) invoke(process);
-  for (let answered = 0; open.length > 0; ) {
-    if (pick(30) === 0) fastClient = pick(clients);
-    if (pick(20) === 0) {
-      apply(open[pick(open.length)] as Request & { answer: string });
+  for (let answered = 0; inFlight.length > 0; ) {
+    if (randomBelow(30) === 0) fastClient = randomBelow(clients);
+    if (randomBelow(20) === 0) {
+      apply(inFlight[randomBelow(inFlight.length)] as Request & { answer: string });
       continue;
     }
-    const at = pick(20) === 0 ? -1 : open.findIndex(({ process }) => process === fastClient);
-    const [request] = open.splice(at < 0 ? pick(open.length) : at, 1) as [Request & { answer: string }];
+    const index = randomBelow(20) === 0 ? -1 : inFlight.findIndex(({ process }) => process === fastClient);
+    const [request] = inFlight.splice(index < 0 ? randomBelow(inFlight.length) : index, 1) as [
+      Request & { answer: string },
+    ];
     apply(request);
     record(request, 'ok', request.f === 'get' ? request.answer : request.value);
     if (++answered <= requests - clients) invoke(request.process);

@@ -8,13 +8,13 @@ export const root = fileURLToPath(new URL('../../..', import.meta.url));
 const SKIPPED_NAMES = new Set(['node_modules', 'dist', 'generated', '.git', '.cache', 'coverage', 'polder-data']);
 
 /** Lists every file and folder of the repository, relative to its root, with `/` as separator. Folders end with `/`. */
-export function walk(folder: string = root): string[] {
+export function listRepositoryPaths(folder: string = root): string[] {
   const paths: string[] = [];
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     if (SKIPPED_NAMES.has(entry.name)) continue;
     const path = join(folder, entry.name);
     const name = relative(root, path).split(sep).join('/');
-    if (entry.isDirectory()) paths.push(`${name}/`, ...walk(path));
+    if (entry.isDirectory()) paths.push(`${name}/`, ...listRepositoryPaths(path));
     else if (entry.isFile()) paths.push(name);
   }
   return paths;
@@ -22,15 +22,15 @@ export function walk(folder: string = root): string[] {
 
 /** The Markdown files that users read: those in the root, the manual, and the READMEs in packages. */
 export function documentationPages(): string[] {
-  return walk().filter((path) => /^([^/]+|docs\/[^/]+|packages\/.+\/README)\.md$/.test(path));
+  return listRepositoryPaths().filter((path) => /^([^/]+|docs\/[^/]+|packages\/.+\/README)\.md$/.test(path));
 }
 
-export function text(path: string): string {
+export function readRepoFile(path: string): string {
   return readFileSync(join(root, path), 'utf8');
 }
 
 /** Returns the titles passed to `test`, `it` and `describe`, including `test.each(...)(title)`. */
-export function titles(source: string): string[] {
+export function extractTestTitles(source: string): string[] {
   const title = /(?:\b(?:test|it|describe)\b[^'"`\n(]*\(|\)\()\s*(['"`])((?:\\.|(?!\1)[^\\])*)\1/g;
   return [...source.matchAll(title)].map((match) => match[2] ?? '');
 }

@@ -19,7 +19,7 @@ export interface WaitOptions {
  * in the timeout error.
  */
 export async function waitFor<Value>(
-  what: string,
+  description: string,
   probe: () => Value | null | false | Promise<Value | null | false>,
   { timeoutMs = TIMEOUT_MS, pollMs = POLL_MS, signal }: WaitOptions = {},
 ): Promise<Value> {
@@ -28,7 +28,9 @@ export async function waitFor<Value>(
     const value = await probe();
     if (value !== null && value !== false) return value;
     if (performance.now() > deadlineMs) {
-      throw Object.assign(new Error(`Timed out after ${timeoutMs} ms waiting for ${what}.`), { code: 'WaitTimeout' });
+      throw Object.assign(new Error(`Timed out after ${timeoutMs} ms waiting for ${description}.`), {
+        code: 'WaitTimeout',
+      });
     }
     await sleep(pollMs, undefined, { signal });
   }

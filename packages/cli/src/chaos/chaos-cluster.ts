@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { canReadAllData, fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
-import { performMembership } from '../member/membership-call.ts';
+import { sendMembershipRequest } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';
-import { writeFounderConfig, writeJoinerConfig } from '../up/member-config.ts';
+import { writeJoinerConfig, writeStartupConfig } from '../up/member-config.ts';
 import { HOST, newPlan, type Plan } from '../up/plan.ts';
 import { ChaosMember } from './chaos-member.ts';
 import { Cluster, type ClusterFault } from './cluster.ts';
@@ -43,7 +43,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     this.#plan = plan;
     this.#observer = observer;
     for (const entry of plan.members) {
-      writeFounderConfig(directory, plan, entry, SETTINGS);
+      writeStartupConfig(directory, plan, entry, SETTINGS);
       this.members.push(this.#newMember(entry, entry.name));
     }
   }
@@ -60,10 +60,10 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     return cluster;
   }
 
-  #newMember(entry: Plan['members'][number], data: string): ChaosMember {
+  #newMember(entry: Plan['members'][number], dataDirectoryName: string): ChaosMember {
     const { name } = entry;
     const observer = this.#observer;
-    return new ChaosMember(this.#directory, entry, data, {
+    return new ChaosMember(this.#directory, entry, dataDirectoryName, {
       onStarted: () => observer.onStarted(name),
       onElected: (term) => observer.onElected(name, term),
       onStopped: (lastLines, expectedCause) => observer.onStopped(name, lastLines, expectedCause),
@@ -116,7 +116,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
       const members = this.members.map(({ name, url }) => ({ name, url, pid: null }));
       try {
         // The request is idempotent: if an earlier attempt succeeded after all, this returns the same ID.
-        const id = await performMembership({ local: null, members }, request, ADD_TIMEOUT_MS);
+        const id = await sendMembershipRequest({ local: null, members }, request, ADD_TIMEOUT_MS);
         const entry = { name: `m${id}`, id, peerHost: HOST, peerPort, clientHost: HOST, clientPort, pid: null };
         writeJoinerConfig(this.#directory, this.#plan, entry, SETTINGS);
         const member = this.#newMember(entry, `${entry.name}-${id}`);

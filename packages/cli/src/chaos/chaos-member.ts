@@ -48,11 +48,11 @@ export class ChaosMember implements ClusterMember {
   #rules: readonly LinkFault[] = [];
 
   /** `directory` holds the member's configuration, its log file, and the subdirectory `dataDirectoryName`. */
-  constructor(directory: string, entry: MemberEntry, data: string, observer: MemberObserver) {
+  constructor(directory: string, entry: MemberEntry, dataDirectoryName: string, observer: MemberObserver) {
     this.entry = entry;
     this.url = `http://${entry.clientHost}:${entry.clientPort}`;
     this.#observer = observer;
-    this.#directory = join(directory, data);
+    this.#directory = join(directory, dataDirectoryName);
     this.#process = new MemberProcess(
       entry.name,
       configPath(directory, entry.name),

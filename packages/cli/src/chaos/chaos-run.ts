@@ -52,7 +52,7 @@ export interface Load {
   /** Called with every fault. Returns why it cannot be injected, or null. */
   apply?(fault: AnyFault): Promise<string | null>;
   /** Called with false before each fault, and with true when the cluster has recovered from a full `heal`. */
-  setFaultFree?(isCalm: boolean): void;
+  setFaultFree?(isFaultFree: boolean): void;
   /** Lets the clients finish, because members cannot be compared while writes continue. */
   drain(): Promise<void>;
   /** Skipped if the run was interrupted, or the members did not converge. */
@@ -132,8 +132,8 @@ export class ChaosRun {
     const load = this.#load;
     const cluster = await ChaosCluster.start(directory, script.members, slowdown, {
       onJoining: (member) => load.onJoining?.(member),
-      onStarted: (member) => this.#timeline.member(member, 'serves'),
-      onElected: (member, term) => this.#timeline.member(member, `leads term ${term}`),
+      onStarted: (member) => this.#timeline.recordMemberEvent(member, 'serves'),
+      onElected: (member, term) => this.#timeline.recordMemberEvent(member, `leads term ${term}`),
       onStopped: (member, lastLines, expectedCause) => this.#onStopped(member, lastLines, expectedCause),
     });
     const stopController = new AbortController();
@@ -183,22 +183,22 @@ export class ChaosRun {
         ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#waitForRecovery(cluster) } : {}),
       }),
     );
-    const line = new ProgressLine(this.#terminal, () => this.#formatProgress());
+    const progressLine = new ProgressLine(this.#terminal, () => this.#formatProgress());
     const apply = async (fault: AnyFault, description: string): Promise<void> => {
       const text = await this.#inject(cluster, fault, description);
-      if (faults.length <= MAX_PRINTED_FAULTS) line.print(text);
+      if (faults.length <= MAX_PRINTED_FAULTS) progressLine.print(text);
     };
     try {
       this.#stepsPlayed = await runScript(steps, { apply, forMs, signal: this.#signal });
     } finally {
-      line.end();
+      progressLine.end();
     }
   }
 
   async #inject(cluster: ChaosCluster, fault: AnyFault, text: string): Promise<string> {
     const atUs = Math.round((performance.now() - this.#startedMs) * 1_000);
     const member = 'member' in fault ? cluster.members.find(({ entry }) => entry.id === fault.member) : undefined;
-    this.#timeline.fault(text, 'process' in fault ? `p${fault.process}` : member?.entry.name);
+    this.#timeline.recordFault(text, 'process' in fault ? `p${fault.process}` : member?.entry.name);
     if (!isRepairStep(fault)) this.#load.setFaultFree?.(false);
     const skipReason =
       ('process' in fault ? null : await cluster.apply(fault)) ?? (await this.#load.apply?.(fault)) ?? null;
@@ -240,7 +240,7 @@ export class ChaosRun {
   async #recover(cluster: ChaosCluster): Promise<boolean> {
     if (this.#signal.aborted) return false;
     this.#log('all faults end; waiting until the clients have finished and the members have converged');
-    this.#timeline.fault('all faults end');
+    this.#timeline.recordFault('all faults end');
     await cluster.repair();
     await this.#load.drain();
     const problem =
@@ -255,7 +255,7 @@ export class ChaosRun {
   }
 
   #onStopped(member: string, lastLines: string, expectedCause: string | null): void {
-    this.#timeline.member(
+    this.#timeline.recordMemberEvent(
       member,
       `exits${expectedCause === null ? ' unexpectedly' : `, as expected: ${expectedCause}`}`,
     );

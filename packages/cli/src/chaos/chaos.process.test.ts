@@ -118,18 +118,18 @@ async function runWorkload(fixture: string, faults: readonly (readonly [number, 
   writeFileSync(path, JSON.stringify({ members: 1, script }));
   const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
   const { code, out, stderr } = await runChaos([path, '--workload', workload, '--json']);
-  return { code, told: out + stderr, result: JSON.parse(out) };
+  return { code, output: out + stderr, result: JSON.parse(out) };
 }
 
 test('the jobs workload passes when a worker and a lock holder pause for longer than their leases', async () => {
-  const { code, told: output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
+  const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(0);
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
 test('the jobs workload finds a worker that ignores job.held, a lost job, and a holder that ignores its lost lock', async () => {
   vi.stubEnv('MISTAKES', 'yes');
-  const { code, told: output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
+  const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]]);
   expect(code, output).toBe(1);
   for (const finding of [
     / is duplicated: it was done 2 times/,
@@ -143,7 +143,7 @@ test('the jobs workload finds a worker that ignores job.held, a lost job, and a 
 
 test('the jobs workload finds a job that stalls while workers are idle', async () => {
   vi.stubEnv('MISTAKES', 'stall');
-  const { code, told: output, result } = await runWorkload('mistakes', [[5, { type: 'heal' }]]);
+  const { code, output, result } = await runWorkload('mistakes', [[5, { type: 'heal' }]]);
   expect(code, output).toBe(1);
   expect(result.failures).toContainEqual(expect.stringMatching(/^The job p\d\.1-1 stalled: it was ready from /));
 });
@@ -151,11 +151,7 @@ test('the jobs workload finds a job that stalls while workers are idle', async (
 test("a workload's process is killed, paused and cut off, and its clock is shifted", async () => {
   // A full heal waits for successful operations, so the process is running when the next fault arrives.
   const healAll = { type: 'heal', all: true };
-  const {
-    code,
-    told: output,
-    result,
-  } = await runWorkload('probe', [
+  const { code, output, result } = await runWorkload('probe', [
     [0, healAll],
     [0, { type: 'cutOff', process: 1, how: 'reset' }],
     [2, healAll],
@@ -175,8 +171,8 @@ test("a workload's process is killed, paused and cut off, and its clock is shift
   expect([...new Set(events.map(({ type }) => type))]).toEqual(['ok', 'fail']);
   const hours = events.map(({ value }) => (value.wallAheadMs - (events[0]?.value.wallAheadMs ?? 0)) / 3_600_000);
   expect([...new Set(hours.map((each) => Math.abs(Math.round(each))))]).toEqual([0, 1]);
-  const first = events.filter(({ process }) => process === 'p1.1');
-  expect(first.some(({ atMs }, i) => atMs - (first[i - 1]?.atMs ?? atMs) > 2_000)).toBe(true);
+  const firstIncarnation = events.filter(({ process }) => process === 'p1.1');
+  expect(firstIncarnation.some(({ atMs }, i) => atMs - (firstIncarnation[i - 1]?.atMs ?? atMs) > 2_000)).toBe(true);
 });
 
 test('the README’s workload runs under random faults for the requested duration', async () => {

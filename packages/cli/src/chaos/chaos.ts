@@ -52,7 +52,7 @@ export async function chaos(
   terminal.progress(`${plan}, on ${pluralize(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
   const load = (context: LoadContext): Load =>
     workload === null ? new RegisterLoad(context) : new WorkloadRunner(workload, context);
-  const options = { script, slowdown, forMs: flags.for, directory: files.members, load };
+  const options = { script, slowdown, forMs: flags.for, directory: files.membersDirectory, load };
   const record = await new ChaosRun(options, terminal, signal).run();
   if (flags.for !== undefined)
     files.writeScript({ ...script, faults: script.faults.slice(0, record.stepsRun) }, slowdown);
@@ -66,7 +66,7 @@ export async function chaos(
   terminal.data(flags.json === true ? json : formatResultText(result));
   terminal.progress(
     [
-      ...(exitCode === ExitCode.failure ? [`Data and logs of the members: ${files.members}`] : []),
+      ...(exitCode === ExitCode.failure ? [`Data and logs of the members: ${files.membersDirectory}`] : []),
       `Timeline: ${timeline}`,
       workload === null ? `History: ${history}` : `Events of the processes: ${events}`,
       `To see ${workload === null ? 'them, open these files' : 'the timeline, open it'} in the lab: ${polderCommand()} lab`,

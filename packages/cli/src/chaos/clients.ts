@@ -30,7 +30,7 @@ interface AcknowledgedWrite {
 
 interface ClientsOptions {
   /** Receives the revision of each write. */
-  readonly told?: Pick<ToldRevisions, 'newest' | 'add'>;
+  readonly revisionLog?: Pick<ToldRevisions, 'newest' | 'add'>;
   /** Whether some values are padded to be large. Default: false, so that the values stay readable. */
   readonly padsValues?: boolean;
 }
@@ -39,7 +39,7 @@ export class Clients {
   readonly #recorder = new Recorder();
   readonly #members: readonly Member[];
   readonly #prefix: string;
-  readonly #revisionLog: ClientsOptions['told'];
+  readonly #revisionLog: ClientsOptions['revisionLog'];
   readonly #padsValues: boolean;
   readonly #startedMs = performance.now();
   /** Keys that are written only once, with their value. Each must still have it at the end. */
@@ -49,11 +49,11 @@ export class Clients {
   #isRunning = false;
   #valueCount = 0;
 
-  constructor(members: readonly Member[], prefix: string, { told, padsValues = false }: ClientsOptions = {}) {
+  constructor(members: readonly Member[], prefix: string, { revisionLog, padsValues = false }: ClientsOptions = {}) {
     this.#padsValues = padsValues;
     this.#members = members;
     this.#prefix = prefix;
-    this.#revisionLog = told;
+    this.#revisionLog = revisionLog;
   }
 
   get history(): readonly HistoryEvent[] {
@@ -156,13 +156,13 @@ export class Clients {
 
   /** Runs a client, which fails over to the next member after an error. */
   async #runClient(
-    n: number,
+    clientIndex: number,
     thinkMs: number,
     operate: (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome>,
   ): Promise<void> {
     const client = new RecordedClient(this.#recorder, this.#padsValues);
     const members = this.#members.map(({ name, url }) => ({ name, client: clientFor([url]) }));
-    let memberIndex = n % members.length;
+    let memberIndex = clientIndex % members.length;
     while (this.#isRunning) {
       const { name, client: member } = members[memberIndex] as (typeof members)[number];
       const minRevision = this.#revisionLog?.newest(name) ?? 0;

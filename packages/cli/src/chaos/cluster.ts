@@ -1,5 +1,5 @@
 /** A cluster of real members: the faults that a script can cause, and the conditions that it can wait for. */
-import type { Ending, Fault, FaultType } from '@polder/core/simulation';
+import type { Fault, FaultType, ShutdownMode } from '@polder/core/simulation';
 import { fetchStatus, isLeader, knowsLeader, type LinkFault, type MemberStatus } from '../cluster/member-http.ts';
 import { Links } from './links.ts';
 import { expectEventually, pollUntil } from './script.ts';
@@ -154,7 +154,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     );
   }
 
-  async #restartAll(how: Ending): Promise<void> {
+  async #restartAll(how: ShutdownMode): Promise<void> {
     const stopMember = (member: Member): Promise<unknown> =>
       (how === 'stop' ? member.stop?.() : undefined) ??
       member.apply({ type: 'crash', member: member.id, power: how === 'power' });

@@ -10,17 +10,17 @@ const MIN_MEMBERS = 3;
  * Flips one bit in the store's file. `randomValue` selects a nonzero byte, since most zeros are unused
  * space. A running member has memory-mapped the file, so it sees the change. Returns false if there is no store yet.
  */
-export function flipStoreBit(directory: string, pick: number): boolean {
+export function flipStoreBit(directory: string, randomValue: number): boolean {
   const name = existsSync(directory) ? readdirSync(directory).find(isStoreName) : undefined;
   const file = name === undefined ? null : openIfExists(join(directory, name));
   if (file === null) return false;
   try {
     const bytes = readFileSync(file);
-    const startOffset = pick % Math.max(1, bytes.length);
+    const startOffset = randomValue % Math.max(1, bytes.length);
     const distance = bytes.subarray(startOffset).findIndex((byte) => byte !== 0);
     const offset = distance >= 0 ? startOffset + distance : bytes.findLastIndex((byte) => byte !== 0);
     if (offset < 0) return false;
-    writeSync(file, Uint8Array.of((bytes[offset] as number) ^ (1 << (pick % 8))), 0, 1, offset);
+    writeSync(file, Uint8Array.of((bytes[offset] as number) ^ (1 << (randomValue % 8))), 0, 1, offset);
     return true;
   } finally {
     closeSync(file);

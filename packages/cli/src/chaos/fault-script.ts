@@ -137,9 +137,9 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
     );
   }
   for (const [name, field] of Object.entries(fields)) {
-    const { [name]: given = field.default } = fault;
-    if (given === undefined && field.isOptional === true) continue;
-    parsedFault[name] = field.read(given);
+    const { [name]: value = field.default } = fault;
+    if (value === undefined && field.isOptional === true) continue;
+    parsedFault[name] = field.read(value);
     if (parsedFault[name] === undefined) throw scriptError(`${stepName}, a ${type}, needs "${name}": ${field.text}`);
   }
   return parsedFault as unknown as AnyFault;
@@ -154,8 +154,7 @@ function checkMembers(fault: Fault, members: number, stepName: string): void {
 
 /** Processes connect only to the initial members. */
 function checkProcess(fault: ProcessFault, processes: number, members: number, stepName: string): void {
-  if (processes === 0)
-    throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);
+  if (processes === 0) throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);
   if (fault.process > processes)
     throw scriptError(`${stepName} names process ${fault.process}, but there are only ${processes}`);
   const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;

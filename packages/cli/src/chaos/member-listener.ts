@@ -9,7 +9,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { type Event, Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import type { ToldChange } from '@polder/core/checkers';
+import type { ReportedChange } from '@polder/core/checkers';
 import { fetchStatus } from '../cluster/member-http.ts';
 import { decodeValue } from './recorded-client.ts';
 import type { RevisionLog } from './revision-log.ts';
@@ -55,8 +55,8 @@ export class MemberListener {
       this.#resumeWatch(member, stopSignal),
       this.#runShortWatches(member, stopSignal),
       this.#runReads(member, stopSignal),
-    ].map((client) =>
-      client
+    ].map((task) =>
+      task
         .catch((error: unknown) => {
           if (!(error instanceof GrpcError)) throw error;
         })
@@ -151,7 +151,7 @@ export class MemberListener {
   }
 }
 
-function toChange({ type, kv }: Event): ToldChange {
+function toChange({ type, kv }: Event): ReportedChange {
   const value = type === EventType.DELETE ? null : decodeValue(kv?.value);
   return { revision: Number(kv?.modRevision), key: decoder.decode(kv?.key), value };
 }

@@ -6,7 +6,7 @@ import { integer } from '../integer-flag.ts';
 import { parseDurationFlag } from '../simulate/duration.ts';
 import { interruptible } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
+import { withEscaping } from '../visible-text.ts';
 import { type ChaosFlags, chaos } from './chaos.ts';
 import { MAX_MEMBERS } from './fault-script.ts';
 
@@ -23,7 +23,7 @@ function parseRunDuration(text: string): number {
 }
 
 export function addChaos(program: Command, output: Terminal, setExit: (code: ExitCode) => void): void {
-  const terminal = visibleTerminal(output);
+  const terminal = withEscaping(output);
   const command = program
     .command('chaos [file]')
     .description('inject faults into a new cluster of real processes under load, and check that no data is lost')

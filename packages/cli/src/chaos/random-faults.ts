@@ -8,8 +8,8 @@ import {
   type Fault,
   isRepair,
   type Message,
+  memberJoin,
   network,
-  newcomer,
   type Participant,
   participants,
   partition,
@@ -75,9 +75,9 @@ export function generateFaults(seed: number, members: number, budget: FaultBudge
     );
   }
   // Rescales the times, because some seeds generate faults five times as often as others.
-  const slowdown = (count * intervalUs) / (rawFaults.at(-1)?.atUs ?? 1);
+  const timeScale = (count * intervalUs) / (rawFaults.at(-1)?.atUs ?? 1);
   const merged = [
-    ...rawFaults.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
+    ...rawFaults.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * timeScale), fault })),
     ...generateProcessFaults(seed, members, processes, count * intervalUs),
   ].sort((a, b) => a.atUs - b.atUs);
   const faults = processes === 0 ? merged : insertFaultFreePeriods(merged);
@@ -154,7 +154,7 @@ function generateMemberFaults(seed: number, members: number, faultPhaseUs: numbe
     paceUs: FAULT_INTERVAL_US,
   })
     .faults(
-      ...(members > 1 ? [partition(), network.lossy(), newcomer()] : []),
+      ...(members > 1 ? [partition(), network.lossy(), memberJoin()] : []),
       crash({ aimed: false }),
       blackout(),
       restartAll(),

@@ -42,7 +42,7 @@ export class RegisterLoad implements Load {
 
   async start({ members }: ChaosCluster): Promise<void> {
     for (const member of members) this.onJoining(member);
-    this.#clients = new Clients(members, 'chaos/', { told: this.#revisions, padsValues: true });
+    this.#clients = new Clients(members, 'chaos/', { revisionLog: this.#revisions, padsValues: true });
     this.#clients.start();
   }
 

@@ -1,6 +1,6 @@
 /** Checks the revisions that members report to clients, and logs each report as a line of JSON. */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { type Told, ToldRevisions } from '@polder/core/checkers';
+import { type MemberReport, ToldRevisions } from '@polder/core/checkers';
 
 /** Reported violations are capped, because one bug often causes many. */
 const MAX_FAILURES = 5;
@@ -21,7 +21,7 @@ export class RevisionLog extends ToldRevisions {
     this.#file = createWriteStream(path).on('error', () => undefined);
   }
 
-  override add(report: Told): void {
+  override add(report: MemberReport): void {
     this.#file.write(`${JSON.stringify(report)}\n`);
     super.add(report);
   }

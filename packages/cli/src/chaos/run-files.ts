@@ -14,8 +14,8 @@ export class RunFiles {
   constructor(directory: string) {
     this.#directory = directory;
     try {
-      rmSync(this.members, { recursive: true, force: true });
-      makeDirectory(this.members);
+      rmSync(this.membersDirectory, { recursive: true, force: true });
+      makeDirectory(this.membersDirectory);
     } catch (cause) {
       const advice = 'Choose a writable directory with --out.';
       throw new CommandError(ExitCode.unknown, `Cannot write to ${directory}: ${systemReason(cause)}. ${advice}`, {
@@ -25,7 +25,7 @@ export class RunFiles {
   }
 
   /** The directory of the members' data and logs. */
-  get members(): string {
+  get membersDirectory(): string {
     return join(this.#directory, 'members');
   }
 
@@ -67,6 +67,6 @@ export class RunFiles {
   }
 
   removeMembers(): void {
-    rmSync(this.members, { recursive: true, force: true });
+    rmSync(this.membersDirectory, { recursive: true, force: true });
   }
 }

@@ -18,7 +18,7 @@ export interface Step<Fault> {
    */
   readonly do?: () => readonly Fault[] | Promise<readonly Fault[]>;
   /** Waits for the expected outcome and describes it, or throws. It receives the time at which the faults were injected. */
-  readonly expects?: (doneMs: number) => Promise<string | void>;
+  readonly expects?: (injectedAtMs: number) => Promise<string | void>;
 }
 
 export interface Outcome {

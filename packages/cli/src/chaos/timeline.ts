@@ -27,12 +27,12 @@ export class Timeline {
   }
 
   /** `member` is the target of the fault, if it has exactly one. */
-  fault(text: string, member?: string): void {
+  recordFault(text: string, member?: string): void {
     const { clock } = this.#getLane(FAULTS_LANE).receive(this.#receivedClock, `${this.elapsedText}: ${text}`);
     if (member !== undefined) this.#getLane(member).receive(clock, `${this.elapsedText}: ${text}`);
   }
 
-  member(name: string, text: string): void {
+  recordMemberEvent(name: string, text: string): void {
     this.#mergeClock(this.#getLane(name).send(`${this.elapsedText}: ${text}`));
   }
 

@@ -32,7 +32,7 @@ export function toCommandError(error: ClientError): CommandError {
  * Returns whether `--user a:b` is a user name that contains a colon (with the password in POLDER_PASSWORD), rather than
  * name:password. It finds out by trying to log in both ways.
  */
-export async function isWholeName(flags: ClusterFlags): Promise<boolean> {
+export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean> {
   if (!isAmbiguousUser(flags, process.env)) return false;
   return (await isLoginRejected(flags)) === true && (await isLoginRejected({ ...flags, isWholeName: true })) === false;
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { CONNECTION_FLAGS, withExitCodes } from '../command-help.ts';
-import { isWholeName } from './clients.ts';
+import { isUserNameWithColon } from './clients.ts';
 
 /** Adds a command that talks to a running cluster, with the flags that `locate` reads. */
 export function clusterCommand(parent: Command, nameAndArguments: string): Command {
@@ -16,7 +16,7 @@ export function clusterCommand(parent: Command, nameAndArguments: string): Comma
     .option('--password-file <file>', 'file that contains the password (or set POLDER_PASSWORD)')
     .optionsGroup('Options:')
     .hook('preAction', async () => {
-      if (await isWholeName(command.opts())) command.setOptionValue('isWholeName', true);
+      if (await isUserNameWithColon(command.opts())) command.setOptionValue('isWholeName', true);
     });
   return withExitCodes(command, {
     0: 'done',

@@ -55,12 +55,12 @@ export class ControlServer {
     };
     if (!this.#isAuthorized(request)) return respond(403, 'The token from cluster.json is missing or wrong.');
     const [, members, name, action, id] = (request.url ?? '').split('/');
-    const wanted = parseControlRequest(action, id);
-    if (request.method !== 'POST' || members !== 'members' || name === undefined || wanted === null) {
+    const controlRequest = parseControlRequest(action, id);
+    if (request.method !== 'POST' || members !== 'members' || name === undefined || controlRequest === null) {
       return respond(404, USAGE);
     }
     try {
-      await this.#onAction(wanted, decodeURIComponent(name));
+      await this.#onAction(controlRequest, decodeURIComponent(name));
       respond(200, 'done');
     } catch (error) {
       respond(409, messageOf(error));
@@ -69,8 +69,8 @@ export class ControlServer {
 
   #isAuthorized(request: IncomingMessage): boolean {
     const actual = Buffer.from(request.headers.authorization ?? '');
-    const wanted = Buffer.from(`Bearer ${this.#token}`);
-    return actual.length === wanted.length && timingSafeEqual(actual, wanted);
+    const expected = Buffer.from(`Bearer ${this.#token}`);
+    return actual.length === expected.length && timingSafeEqual(actual, expected);
   }
 }
 
@@ -86,7 +86,7 @@ function isMemberAction(text: string | undefined): text is MemberAction {
 }
 
 /** Whether the `polder up` that wrote this file is still running. */
-export async function isControlled({ control }: ClusterFile): Promise<boolean> {
+export async function isSupervisorRunning({ control }: ClusterFile): Promise<boolean> {
   try {
     const response = await fetch(control.url, {
       headers: authorizationHeader(control),

@@ -29,7 +29,7 @@ afterAll(async () => {
   if (cluster.exitCode === null) await once(cluster, 'exit');
 });
 
-async function polder(...words: string[]): Promise<string> {
+async function polder(...args: string[]): Promise<string> {
   const out: string[] = [];
   const terminal = {
     data: (text: string) => void out.push(text),
@@ -37,7 +37,7 @@ async function polder(...words: string[]): Promise<string> {
     progress: () => undefined,
     style: (_: unknown, text: string) => text,
   };
-  expect(await runProgram(words, terminal), words.join(' ')).toBe(0);
+  expect(await runProgram(args, terminal), args.join(' ')).toBe(0);
   return out.join('\n');
 }
 

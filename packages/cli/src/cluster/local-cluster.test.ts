@@ -60,8 +60,8 @@ test('commands for a stopped cluster explain how to start it again with its data
   });
   vi.stubEnv('npm_command', 'exec');
   expect((await run('get', 'key', '--data', directory)).progress).toContain(`Start the cluster: npx ${command}\n`);
-  const elsewhere = await run('get', 'key', '--endpoints', `127.0.0.1:${clientPort}`);
-  expect(elsewhere.progress).toBe(`error: No member answers at 127.0.0.1:${clientPort} (connection refused).\n`);
+  const withEndpoints = await run('get', 'key', '--endpoints', `127.0.0.1:${clientPort}`);
+  expect(withEndpoints.progress).toBe(`error: No member answers at 127.0.0.1:${clientPort} (connection refused).\n`);
 });
 
 test('"polder up" on a cluster whose port is taken does not suggest another --base-port', async () => {

@@ -159,8 +159,8 @@ function addByzantineFaults(program: Command, terminal: Terminal): void {
       const located = locate(options);
       const names = located.members.map((member) => member.name);
       parseGroup(name, names);
-      const lie: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: options.mode };
-      await applyPlan(located, new Map([[name, [lie]]]));
+      const fault: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: options.mode };
+      await applyPlan(located, new Map([[name, [fault]]]));
       terminal.progress(`${name} is now Byzantine (${options.mode}). To undo: ${polderCommand()} heal`);
     });
 }

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { performMembership } from '../member/membership-call.ts';
+import { sendMembershipRequest } from '../member/membership-call.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
 import type { Terminal } from '../terminal.ts';
 import { type LocatedCluster, locate } from './locate.ts';
@@ -57,7 +57,7 @@ test('requests a backup from the named member, even if only endpoints are known'
 
 test('a membership change without a leader is rejected, and the error says what the cluster needs', async () => {
   cannedResponse = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
-  await expect(performMembership(located, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
+  await expect(sendMembershipRequest(located, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
     code: 'NoLeader',
     message: expect.stringMatching(
       /^No leader, so nothing was changed\. More than half of the members must be running/,

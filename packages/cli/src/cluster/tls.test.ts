@@ -53,11 +53,11 @@ test('commands reach a member over TLS: store, registers, status and backup', as
 test('without TLS or a certificate, the error names the missing flag', async () => {
   const { cacert, cert } = certificates.client;
   const failures: [string[], string][] = [
-    [['get', 'key', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
+    [['get', 'key', '--endpoints', httpsUrl()], 'from a CA that is not trusted here'],
     [['get', 'key', '--endpoints', httpsUrl(), '--cacert', cacert], 'it asks for a certificate'],
     [['get', 'key', '--endpoints', httpsUrl().replace('https', 'http')], 'use https://'],
-    [['write', 'key', 'value', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
-    [['status', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
+    [['write', 'key', 'value', '--endpoints', httpsUrl()], 'from a CA that is not trusted here'],
+    [['status', '--endpoints', httpsUrl()], 'from a CA that is not trusted here'],
     [['get', 'key', '--endpoints', httpsUrl(), '--cert', cert], 'Set both --cert and --key'],
     [
       ['get', 'key', '--endpoints', httpsUrl(), '--cacert', join(directory, 'nowhere')],
@@ -77,10 +77,14 @@ test('with a revoked certificate, the error says that it may be revoked', async 
   const crlFile = join(directory, 'revoked.crl');
   await authority.revoke(crlFile, [revoked]);
   const clientTls = { ...server, trustedCaFile: authority.caFile, crlFile };
-  await using strict = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], clientTls });
+  await using memberWithCrl = await startMember({
+    name: 'a',
+    members: [{ name: 'a', id: 1, clientPort: 0 }],
+    clientTls,
+  });
   const flags = ['--cacert', authority.caFile, '--cert', revoked.certFile, '--key', revoked.keyFile];
   for (const command of [['status'], ['get', 'key'], ['write', 'key', 'value']]) {
-    const { stderr } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
+    const { stderr } = await run(...command, '--endpoints', memberWithCrl.clientUrl ?? '', ...flags);
     expect(stderr, command[0]).toContain('may be revoked');
   }
 });

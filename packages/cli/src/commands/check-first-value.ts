@@ -11,24 +11,24 @@ import { InvalidArgumentError } from 'commander';
 import { shellWord } from '../shell-word.ts';
 
 /** The combined values of all `--first-value` flags. */
-export interface GivenValues extends FirstValues {
+export interface FirstValueFlags extends FirstValues {
   /** Whether to infer the initial values of the remaining keys from their first responses. */
-  readonly seen?: boolean;
+  readonly shouldInfer?: boolean;
 }
 
 const SEEN = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` flag, and merges it with the earlier flags. */
-export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
-  if (text === SEEN) return { ...before, seen: true };
-  const forAll = tryParseJson(text);
-  if (forAll !== undefined) return { ...before, firstValue: forAll };
+export function addFirstValue(text: string, previous: FirstValueFlags = {}): FirstValueFlags {
+  if (text === SEEN) return { ...previous, shouldInfer: true };
+  const valueForAllKeys = tryParseJson(text);
+  if (valueForAllKeys !== undefined) return { ...previous, firstValue: valueForAllKeys };
   // Keys and values may themselves contain `=`.
   for (let equalsIndex = text.indexOf('='); equalsIndex >= 0; equalsIndex = text.indexOf('=', equalsIndex + 1)) {
     const value = tryParseJson(text.slice(equalsIndex + 1));
     if (value === undefined) continue;
-    return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, equalsIndex), value) };
+    return { ...previous, firstValues: new Map(previous.firstValues).set(text.slice(0, equalsIndex), value) };
   }
   throw new InvalidArgumentError(`It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${SEEN}".`);
 }
@@ -47,25 +47,28 @@ function tryParseJson(json: string): unknown {
  * that the history does not have, which is probably a typo.
  */
 export function resolveFirstValues(
-  { seen, ...given }: GivenValues,
+  { shouldInfer, ...explicitValues }: FirstValueFlags,
   events: readonly HistoryEvent[],
 ): { readonly values: FirstValues; readonly lines: readonly string[] } {
   const keys = new Set(events.map(({ key }) => key));
-  const unknownKey = [...(given.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
+  const unknownKey = [...(explicitValues.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
   if (unknownKey !== undefined) {
     const problem = `--first-value names the key ${JSON.stringify(unknownKey)}, which no operation uses`;
     const knownKeys = [...keys].slice(0, MAX_SHOWN_KEYS).map((key) => JSON.stringify(key));
     throw new PolderError('InvalidFirstValue', `${problem}. Use one of ${knownKeys.join(', ')}`);
   }
-  if (seen !== true) return { values: given, lines: [] };
-  const inferred = [...firstValuesSeen(events)].filter(([key]) => given.firstValues?.has(key) !== true);
+  if (shouldInfer !== true) return { values: explicitValues, lines: [] };
+  const inferred = [...firstValuesSeen(events)].filter(([key]) => explicitValues.firstValues?.has(key) !== true);
   const nonNull = inferred.filter(([, value]) => value !== null);
   const list = nonNull
     .slice(0, MAX_SHOWN_KEYS)
     .map(([key, value]) => (key === '' ? toJson(value) : `${key}=${toJson(value)}`));
   if (nonNull.length > MAX_SHOWN_KEYS) list.push(`and ${nonNull.length - MAX_SHOWN_KEYS} more`);
   const line = `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
-  return { values: { ...given, firstValues: new Map([...inferred, ...(given.firstValues ?? [])]) }, lines: [line] };
+  return {
+    values: { ...explicitValues, firstValues: new Map([...inferred, ...(explicitValues.firstValues ?? [])]) },
+    lines: [line],
+  };
 }
 
 /** If another initial value could explain a violation, says which one was assumed and how to change it. */
@@ -77,11 +80,14 @@ export function describeAssumption(
   const { key, prefixLength } = violation;
   const flag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;
   const keyEvents = events.slice(0, prefixLength).filter((event) => event.key === key);
-  const seen = firstValuesSeen(keyEvents).get(key) ?? null;
-  const isExplained = seen !== null && checkLinearizable(keyEvents, { model, firstValue: seen }).result === 'valid';
+  const inferredValue = firstValuesSeen(keyEvents).get(key) ?? null;
+  const isExplained =
+    inferredValue !== null && checkLinearizable(keyEvents, { model, firstValue: inferredValue }).result === 'valid';
   if (!isExplained) return [`this assumes that ${assumed}; if not, add ${flag('VALUE')}`];
   const others = keys > 1 ? `, or --first-value ${SEEN} if other keys held values, too` : '';
-  return [`this assumes that ${assumed}; if it held ${toJson(seen)}, add ${flag(toJson(seen))}${others}`];
+  return [
+    `this assumes that ${assumed}; if it held ${toJson(inferredValue)}, add ${flag(toJson(inferredValue))}${others}`,
+  ];
 }
 
 function toJson(value: unknown): string {

@@ -16,8 +16,8 @@ export function checkOperations(events: readonly HistoryEvent[], options: CheckO
   for (const model of otherModels(events, verdict.model)) {
     const other = tryCheck(events, { ...options, model });
     if (other === null || other.result === verdict.result) continue;
-    const both = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${other.result}`;
-    const reason = `the operations fit several models, with different results: ${both}; choose one with --model`;
+    const comparison = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${other.result}`;
+    const reason = `the operations fit several models, with different results: ${comparison}; choose one with --model`;
     const { violation: _guessed, ...summary } = verdict;
     return { ...summary, result: 'unknown', reason };
   }

@@ -30,15 +30,15 @@ export function shouldCheckTransactions(events: readonly HistoryEvent[], model: 
 export function checkTransactionHistory(
   events: readonly HistoryEvent[],
   model: string | undefined,
-  where: (position: number) => string,
+  describePosition: (position: number) => string,
 ): TransactionVerdict {
-  const verdict = checkTransactions(pairOperations(events, where), {
+  const verdict = checkTransactions(pairOperations(events, describePosition), {
     model: findTransactionModel(model) ?? 'serializable',
   });
-  const other = events.findIndex(({ f }) => f !== 'txn');
-  if (other < 0) return verdict;
+  const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
+  if (nonTransactionIndex < 0) return verdict;
   // A non-transactional operation may have written a value that a transaction read.
-  const reason = `${where(other)} is not a transaction; check transactions and other operations separately`;
+  const reason = `${describePosition(nonTransactionIndex)} is not a transaction; check transactions and other operations separately`;
   return { ...verdict, result: 'unknown', reason };
 }
 

@@ -140,11 +140,11 @@ test('checks transactions with their default model, or with --model', async () =
 
 test('initial values for transactions are given as a first transaction', async () => {
   const read = event(0, 'invoke', 'txn', [['r', 'x', null]]);
-  const answer = event(0, 'ok', 'txn', [['r', 'x', 100]]);
-  expect((await check(`${read}\n${answer}`)).out).toContain('start the file with a transaction that writes');
+  const response = event(0, 'ok', 'txn', [['r', 'x', 100]]);
+  expect((await check(`${read}\n${response}`)).out).toContain('start the file with a transaction that writes');
   const first = ['invoke', 'ok'].map((type) => event(1, type, 'txn', [['w', 'x', 100]])).join('\n');
-  expect((await check(`${first}\n${read}\n${answer}`)).code).toBe(0);
-  expect((await check(`${read}\n${answer}`, '--first-value', '100')).progress).toContain('Start the file with');
+  expect((await check(`${first}\n${read}\n${response}`)).code).toBe(0);
+  expect((await check(`${read}\n${response}`, '--first-value', '100')).progress).toContain('Start the file with');
 });
 
 test('reports ignored lines, and is undecided if one may have been an operation', async () => {
@@ -198,8 +198,8 @@ test('states the assumed initial value, which --first-value overrides', async ()
     code: 0,
     out: expect.stringContaining('first values, inferred from the first responses: a=7, b="old text"\n'),
   });
-  const signs = read(0, 'a=b', 'c=d');
-  expect((await check(signs, '--first-value', 'a=b="c=d"')).code).toBe(0);
+  const withEqualsSigns = read(0, 'a=b', 'c=d');
+  expect((await check(withEqualsSigns, '--first-value', 'a=b="c=d"')).code).toBe(0);
   for (const [flagValue, message] of [
     ['x=7', 'names the key "x", which no operation uses. Use one of "a", "b", "c"'],
     ['old text', 'It must be JSON'],
@@ -247,18 +247,20 @@ test('check refers to clients by name, in text and in JSON', async () => {
 });
 
 test('check reports a prefix as valid only if the search for every key covered it', async () => {
-  const hard = [
+  const slowToCheck = [
     ...overlappingOperations('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
     ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlappingOperations('a', 'dequeue', [value])),
   ];
-  const ghost = overlappingOperations('b', 'dequeue', ['ghost']);
-  const { code, out } = await check([...hard, ...ghost].join('\n'), '--max-states', '20');
+  const phantomDequeue = overlappingOperations('b', 'dequeue', ['ghost']);
+  const { code, out } = await check([...slowToCheck, ...phantomDequeue].join('\n'), '--max-states', '20');
   expect(code).toBe(1);
   expect(out).toContain('the first 28 events cannot be explained; the search of key "a" was cut short');
-  expect((await check([...hard, ...ghost].join('\n'))).out).toContain(
+  expect((await check([...slowToCheck, ...phantomDequeue].join('\n'))).out).toContain(
     '26 events cannot be explained, the first 25 can',
   );
-  expect((await check([...ghost, ...hard].join('\n'), '--max-states', '20')).out).toContain('the first 1 can');
+  expect((await check([...phantomDequeue, ...slowToCheck].join('\n'), '--max-states', '20')).out).toContain(
+    'the first 1 can',
+  );
 });
 
 test('check also counts the anomalies that it does not describe', async () => {

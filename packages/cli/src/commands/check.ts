@@ -20,7 +20,7 @@ import { formatCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
-import { describeAssumption, type GivenValues, resolveFirstValues } from './check-first-value.ts';
+import { describeAssumption, type FirstValueFlags, resolveFirstValues } from './check-first-value.ts';
 import { checkOperations } from './check-models.ts';
 import {
   checkTransactionHistory,
@@ -39,7 +39,7 @@ export interface CheckFileOptions {
   readonly format?: string;
   readonly maxStates?: number;
   /** The initial values of the objects. */
-  readonly firstValue?: GivenValues;
+  readonly firstValue?: FirstValueFlags;
   /** For the model `kv`, the revision of the empty store before the first event. */
   readonly firstRevision?: number;
 }
@@ -79,7 +79,7 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
 
 /** Returns the verdict as JSON, with each `process` set to the client's name in the file. */
 export function verdictJson(verdict: CheckOutput['verdict']): string {
-  return JSON.stringify(verdict, function named(this: Partial<Operation>, name, value: unknown) {
+  return JSON.stringify(verdict, function useClientNames(this: Partial<Operation>, name, value: unknown) {
     // Checks two fields to recognize an operation, because user values may also have a field named `process`.
     if (this.invokedAt === undefined || this.processName === undefined) return value;
     return name === 'process' ? this.processName : name === 'processName' ? undefined : value;
@@ -90,9 +90,9 @@ export function verdictJson(verdict: CheckOutput['verdict']): string {
 function formatAdvice(content: string, error: unknown): string {
   // An error with `knownFormats` means that no format was recognized, and already lists them.
   if (!(error instanceof PolderError) || error.code !== 'MalformedHistory' || 'knownFormats' in error) return '';
-  const read = formatOf(content);
-  const others = FORMATS.filter((format) => format !== read).join(' or ');
-  return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[read]}. For another format, add --format ${others}.`;
+  const detectedFormat = formatOf(content);
+  const others = FORMATS.filter((format) => format !== detectedFormat).join(' or ');
+  return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[detectedFormat]}. For another format, add --format ${others}.`;
 }
 
 function checkHistory(
@@ -115,21 +115,21 @@ function checkHistory(
     return { verdict, text: formatTransactionVerdict(verdict) };
   }
   const { values, lines } = resolveFirstValues(firstValue ?? {}, events);
-  const all = { ...options, ...values, ...(model === undefined ? {} : { model }) };
-  const verdict = markUndecided(checkOperations(events, all), doubt);
+  const checkOptions = { ...options, ...values, ...(model === undefined ? {} : { model }) };
+  const verdict = markUndecided(checkOperations(events, checkOptions), doubt);
   return { verdict, text: [formatVerdict(verdict, events), ...lines].join('\n') };
 }
 
-function invalidFirstValueError(what: string): PolderError {
-  return new PolderError('InvalidFirstValue', what);
+function invalidFirstValueError(message: string): PolderError {
+  return new PolderError('InvalidFirstValue', message);
 }
 
 /** Makes a verdict undecided if part of the file is unreadable: that part could explain a violation, or contain one. */
 function markUndecided<AnyVerdict extends Verdict | KvVerdict | TransactionVerdict>(
   verdict: AnyVerdict,
-  doubt: string | null,
+  undecidedReason: string | null,
 ): AnyVerdict {
-  return doubt === null ? verdict : { ...verdict, result: 'unknown', reason: doubt };
+  return undecidedReason === null ? verdict : { ...verdict, result: 'unknown', reason: undecidedReason };
 }
 
 function formatIgnoredLines(leftOut: RecordedHistory['leftOut']): string[] {

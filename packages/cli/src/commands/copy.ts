@@ -2,7 +2,7 @@
 import { ClientError, type ConnectOptions, connect } from '@polder/client';
 import { type CopyProgress, copy } from '@polder/client/migration';
 import type { Command } from 'commander';
-import { isWholeName, toCommandError } from '../cluster/clients.ts';
+import { isUserNameWithColon, toCommandError } from '../cluster/clients.ts';
 import { type CredentialFiles, credentialsFor, useCredentials } from '../cluster/credentials.ts';
 import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
@@ -45,7 +45,7 @@ export function addCopy(program: Command, terminal: Terminal): void {
     .option('--to-user <name[:password]>', 'user of the target')
     .option('--to-password-file <file>', 'file that contains the password of this user')
     .optionsGroup('Options:')
-    .action((flags: CopyFlags) => interruptible((interrupted) => run(flags, terminal, interrupted)));
+    .action((flags: CopyFlags) => interruptible((signal) => run(flags, terminal, signal)));
   withExitCodes(command, {
     0: 'done: both clusters have the same keys',
     1: 'failed or interrupted; the same command continues the copy',
@@ -54,12 +54,12 @@ export function addCopy(program: Command, terminal: Terminal): void {
   });
 }
 
-async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSignal): Promise<void> {
+async function run(flags: CopyFlags, terminal: Terminal, interruptSignal: AbortSignal): Promise<void> {
   const openStores: { close(): Promise<void> }[] = [];
-  const open = async (list: string, user?: string, passwordFile?: string) => {
+  const open = async (endpoints: string, user?: string, passwordFile?: string) => {
     const store = await connect(
-      list.split(',').map((each) => each.trim()),
-      { ...(await connectOptions(flags, list, user, passwordFile)), signal: interrupted },
+      endpoints.split(',').map((each) => each.trim()),
+      { ...(await connectOptions(flags, endpoints, user, passwordFile)), signal: interruptSignal },
     );
     openStores.push(store);
     return store;
@@ -67,10 +67,10 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
   try {
     const source = await open(flags.from, flags.fromUser, flags.fromPasswordFile);
     const target = await open(flags.to, flags.toUser, flags.toPasswordFile);
-    const phases = new PhaseTracker(terminal, interrupted);
+    const phases = new PhaseTracker(terminal, interruptSignal);
     const result = await copy(source, target, {
-      signal: phases.stop,
-      until: flags.once ? undefined : phases.end,
+      signal: phases.abortSignal,
+      until: flags.once ? undefined : phases.finishSignal,
       replace: flags.replace,
       raiseRevision: flags.raise,
       onProgress: (progress) => phases.report(progress),
@@ -82,11 +82,11 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
     }
     const { keys, leased, digest, sourceRevision, targetRevision } = result;
     const text = `Both clusters have the same ${keys} keys, with the digest ${digest}.`;
-    const rest = leased === 0 ? '' : ` ${leased} keys with a lease were left out; their owners create them again.`;
+    const leaseNote = leased === 0 ? '' : ` ${leased} keys with a lease were left out; their owners create them again.`;
     const revisions = `The target is at revision ${targetRevision}, the source at ${sourceRevision}.`;
-    terminal.data(flags.json ? JSON.stringify(result) : `${text}${rest} ${revisions}`);
+    terminal.data(flags.json ? JSON.stringify(result) : `${text}${leaseNote} ${revisions}`);
   } catch (error) {
-    throw toUserError(error, interrupted);
+    throw toUserError(error, interruptSignal);
   } finally {
     await Promise.all(openStores.map((store) => store.close()));
   }
@@ -94,7 +94,7 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
 
 async function connectOptions(
   files: CredentialFiles,
-  list: string,
+  endpoints: string,
   user: string | undefined,
   passwordFile: string | undefined,
 ): Promise<ConnectOptions> {
@@ -102,10 +102,10 @@ async function connectOptions(
     ...(user === undefined ? {} : { user }),
     ...(passwordFile === undefined ? {} : { passwordFile }),
   };
-  const isWhole = await isWholeName({ ...files, ...loginFlags, endpoints: list });
+  const isWhole = await isUserNameWithColon({ ...files, ...loginFlags, endpoints });
   const login = resolveUser({ ...loginFlags, isWholeName: isWhole }, process.env);
   useCredentials(files);
-  return { tls: list.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
+  return { tls: endpoints.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
 
 /**
@@ -114,26 +114,27 @@ async function connectOptions(
  */
 class PhaseTracker {
   readonly #terminal: Terminal;
-  readonly #stop = new AbortController();
-  readonly #end = new AbortController();
+  readonly #abortController = new AbortController();
+  readonly #finishController = new AbortController();
   #isFollowing = false;
   /** The number of source keys in the last comparison. */
   #comparedKeys = 0;
   #reportedMs = performance.now();
 
-  constructor(terminal: Terminal, interrupted: AbortSignal) {
+  constructor(terminal: Terminal, interruptSignal: AbortSignal) {
     this.#terminal = terminal;
-    const onInterrupt = (): void => (this.#isFollowing ? this.#end : this.#stop).abort(interrupted.reason);
-    if (interrupted.aborted) onInterrupt();
-    else interrupted.addEventListener('abort', onInterrupt, { once: true });
+    const onInterrupt = (): void =>
+      (this.#isFollowing ? this.#finishController : this.#abortController).abort(interruptSignal.reason);
+    if (interruptSignal.aborted) onInterrupt();
+    else interruptSignal.addEventListener('abort', onInterrupt, { once: true });
   }
 
-  get stop(): AbortSignal {
-    return this.#stop.signal;
+  get abortSignal(): AbortSignal {
+    return this.#abortController.signal;
   }
 
-  get end(): AbortSignal {
-    return this.#end.signal;
+  get finishSignal(): AbortSignal {
+    return this.#finishController.signal;
   }
 
   report({ phase, keys, written, revision }: CopyProgress): void {
@@ -148,17 +149,17 @@ class PhaseTracker {
     }
     if (performance.now() - this.#reportedMs < REPORT_INTERVAL_MS) return;
     this.#reportedMs = performance.now();
-    const texts = {
+    const messages = {
       copying: compared,
       raising: `Raising the target's revision, now ${revision}.`,
       following: `Wrote ${written} changes, up to revision ${revision} of the source.`,
     };
-    this.#terminal.progress(texts[phase]);
+    this.#terminal.progress(messages[phase]);
   }
 }
 
-function toUserError(error: unknown, interrupted: AbortSignal): unknown {
-  if (interrupted.aborted) {
+function toUserError(error: unknown, interruptSignal: AbortSignal): unknown {
+  if (interruptSignal.aborted) {
     return new CommandError(ExitCode.failure, 'The copy was interrupted. The same command continues it.', {
       cause: error,
     });

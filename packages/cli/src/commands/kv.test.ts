@@ -33,8 +33,8 @@ test('prints binary values unchanged, including in transaction results', async (
 });
 
 test('encodes binary values as base64 in JSON', async () => {
-  const got = await runForOutput('get', 'bytes', '--json');
-  expect(JSON.parse(got.toString())).toMatchObject({ kvs: [{ key: 'bytes', valueBase64: '/wD+' }] });
-  const read = await runForOutput('txn', '--then', 'get bytes', '--json');
-  expect(JSON.parse(read.toString())).toMatchObject({ responses: [{ kvs: [{ valueBase64: '/wD+' }] }] });
+  const getOutput = await runForOutput('get', 'bytes', '--json');
+  expect(JSON.parse(getOutput.toString())).toMatchObject({ kvs: [{ key: 'bytes', valueBase64: '/wD+' }] });
+  const txnOutput = await runForOutput('txn', '--then', 'get bytes', '--json');
+  expect(JSON.parse(txnOutput.toString())).toMatchObject({ responses: [{ kvs: [{ valueBase64: '/wD+' }] }] });
 });

@@ -205,8 +205,8 @@ export function writeLine(terminal: Terminal, bytes: Uint8Array): void {
   terminal.bytes(encoder.encode('\n'));
 }
 
-function headerJson(from: rpc.ResponseHeader | undefined): { revision: number; raftTerm: number } {
-  return { revision: Number(from?.revision ?? 0), raftTerm: Number(from?.raftTerm ?? 0) };
+function headerJson(header: rpc.ResponseHeader | undefined): { revision: number; raftTerm: number } {
+  return { revision: Number(header?.revision ?? 0), raftTerm: Number(header?.raftTerm ?? 0) };
 }
 
 interface StoredKey extends Pick<rpc.RangeResponse['kvs'][number], 'key' | 'value' | 'lease'> {

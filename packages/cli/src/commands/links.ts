@@ -41,15 +41,15 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
 }
 
 export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promise<void> {
-  const chosen = located.members.filter((member) => plan.has(member.name));
+  const affectedMembers = located.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.
-  const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
-  const unreachable = chosen.filter((_, index) => statuses[index] === null).map(({ name }) => name);
+  const statuses = await Promise.all(affectedMembers.map(({ url }) => fetchStatus(url)));
+  const unreachable = affectedMembers.filter((_, index) => statuses[index] === null).map(({ name }) => name);
   if (unreachable.length > 0) {
     const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
     throw new CommandError(ExitCode.failure, text);
   }
-  await Promise.all(chosen.map((member) => postLinks(member, plan.get(member.name) ?? [], located.local)));
+  await Promise.all(affectedMembers.map((member) => postLinks(member, plan.get(member.name) ?? [], located.local)));
 }
 
 /** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */

@@ -106,8 +106,8 @@ test('learners do not count toward a majority, and a member waiting to be added 
 });
 
 test('explains a missing leader only for a new cluster', () => {
-  const fresh = toStatusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
-  expect(explainMissingLeader([fresh, toStatusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
+  const newMember = toStatusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
+  expect(explainMissingLeader([newMember, toStatusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
     /The first start needs/,
   );
   expect(explainMissingLeader(rows)).toBeNull();

@@ -1,7 +1,7 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isMember, type MemberStatus } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
-import { visibleLine } from '../visible-text.ts';
+import { escapeSingleLine } from '../visible-text.ts';
 
 /**
  * healthy: the member answers and reaches a majority, itself included. partitioned: it answers but reaches no majority, so it
@@ -127,7 +127,7 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} refuses writes: ${whyNoSpace}`]),
   ]);
-  return [table, ...alarms.map((line) => visibleLine(line))].join('\n');
+  return [table, ...alarms.map((line) => escapeSingleLine(line))].join('\n');
 }
 
 /** Returns the state to show in the table. The names in the JSON are a public API and must not change. */

@@ -38,15 +38,15 @@ export async function watch(
   const firstRevision = options.rev ?? nextRevision;
   if (firstRevision > nextRevision)
     terminal.progress(`Waiting for revision ${firstRevision}. The store is at ${nextRevision - 1}.`);
-  let isLost = false;
+  let isDisconnected = false;
   const client = clientFor(
     located.members.map(({ url }) => url),
     {
       waitForReady: true,
       onConnection: ({ type, endpoint, reason }) => {
         if (type === 'down') terminal.progress(`${endpoint}: ${reason}. Looking for another member.`);
-        else if (isLost) terminal.progress(`${endpoint} continues the watch.`);
-        isLost = type === 'down';
+        else if (isDisconnected) terminal.progress(`${endpoint} continues the watch.`);
+        isDisconnected = type === 'down';
       },
     },
   );

@@ -25,12 +25,12 @@ test('decodes a complete file, even if it is longer than a chunk', () => {
 });
 
 test('decompresses a gzip file, up to the size limit', () => {
-  const packed = gzipSync('café\n'.repeat(100_000));
-  expect(readTextFile(file(packed))).toBe('café\n'.repeat(100_000));
-  expect(() => readTextFile(file(packed), 'Read a part.', 1 << 17)).toThrow(
+  const compressed = gzipSync('café\n'.repeat(100_000));
+  expect(readTextFile(file(compressed))).toBe('café\n'.repeat(100_000));
+  expect(() => readTextFile(file(compressed), 'Read a part.', 1 << 17)).toThrow(
     /^At most 0 MiB can be read, but the file is larger/,
   );
-  expect(() => readTextFile(file(packed.subarray(0, 100)))).toThrow(/^The gzip file is damaged or cut short: /);
+  expect(() => readTextFile(file(compressed.subarray(0, 100)))).toThrow(/^The gzip file is damaged or cut short: /);
 });
 
 test('rejects a file that is too large before reading it, and explains the limit', () => {

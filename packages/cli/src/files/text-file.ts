@@ -52,10 +52,10 @@ function readBytes(file: number, maxBytes: number, advice: string): Uint8Array {
   let length = 0;
   for (;;) {
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    const read = readChunk(file, chunk);
-    if (read === 0) return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, length);
-    chunks.push(chunk.subarray(0, read));
-    length += read;
+    const bytesRead = readChunk(file, chunk);
+    if (bytesRead === 0) return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, length);
+    chunks.push(chunk.subarray(0, bytesRead));
+    length += bytesRead;
     if (length > maxBytes) throw tooLargeError(null, maxBytes, advice);
   }
 }

@@ -68,6 +68,6 @@ function kvCommand(parent: Command, nameAndArguments: string): Command {
     .option('--timeout-ms <n>', 'time limit in milliseconds', integer(1, MAX_TIMEOUT_MS), DEFAULT_TIMEOUT_MS);
 }
 
-function collect(text: string, before: readonly string[] | undefined): string[] {
-  return [...(before ?? []), text];
+function collect(text: string, previous: readonly string[] | undefined): string[] {
+  return [...(previous ?? []), text];
 }

@@ -17,9 +17,9 @@ test('serves the page with a policy that allows only its own files', async () =>
   expect(response.headers.get('content-security-policy')).toMatch(/^default-src 'none'; script-src 'self';/);
   const html = await response.text();
   const [, script = ''] = /<script type="module"[^>]* src="\.\/([^"]+)"/.exec(html) ?? [];
-  const loaded = await fetch(page.url + script);
-  expect(loaded.headers.get('content-type')).toBe('text/javascript; charset=utf-8');
-  expect(loaded.headers.get('cache-control')).toContain('immutable');
+  const scriptResponse = await fetch(page.url + script);
+  expect(scriptResponse.headers.get('content-type')).toBe('text/javascript; charset=utf-8');
+  expect(scriptResponse.headers.get('cache-control')).toContain('immutable');
 });
 
 test.each(['package.json', '..%2fpackage.json', '.tsbuildinfo', 'src/main.tsx'])('does not serve %s', async (path) => {
@@ -32,8 +32,8 @@ test('accepts only GET and HEAD', async () => {
 });
 
 test('says which port is taken', async () => {
-  const taken = Number(new URL(page.url).port);
-  await expect(servePage(taken)).rejects.toThrow(`Port ${taken} cannot be used`);
+  const usedPort = Number(new URL(page.url).port);
+  await expect(servePage(usedPort)).rejects.toThrow(`Port ${usedPort} cannot be used`);
 });
 
 test('reuses its address after a restart, and picks another while a lab is running', async () => {

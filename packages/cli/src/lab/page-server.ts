@@ -117,8 +117,8 @@ export async function servePage(
   });
   server.maxConnections = MAX_CONNECTIONS;
   await (port === undefined ? listenOnDefaultPort(server) : listen(server, port));
-  const { port: chosen } = server.address() as AddressInfo;
-  const url = `http://127.0.0.1:${chosen}/`;
+  const { port: boundPort } = server.address() as AddressInfo;
+  const url = `http://127.0.0.1:${boundPort}/`;
   const query = live === null ? '' : `?secret=${live.secret}`;
   return {
     url,

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { isControlled } from '../cluster/control.ts';
+import { isSupervisorRunning } from '../cluster/control.ts';
 import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -61,13 +61,13 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
 /** Loads the simulator only if it is needed. */
 async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
   if (flags.scenario === undefined && flags.export === undefined) return null;
-  const [{ resolveScenarioSource }, { scenarioCode }, { interruptible }] = await Promise.all([
+  const [{ resolveScenarioSource }, { bundleScenario }, { interruptible }] = await Promise.all([
     import('../simulate/scenarios.ts'),
     import('./scenario-code.ts'),
     import('../simulate/interruption.ts'),
   ]);
   const source = resolveScenarioSource(flags);
-  return source.type === 'file' ? interruptible((signal) => scenarioCode(source, signal)) : null;
+  return source.type === 'file' ? interruptible((signal) => bundleScenario(source, signal)) : null;
 }
 
 /**
@@ -78,8 +78,8 @@ async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(()
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;
   try {
     const located = locate(flags);
-    const isRemembered = !isNamed && (process.env['POLDER_DATA'] ?? '') === '';
-    if (isRemembered && located.local !== null && !(await isControlled(located.local.file))) return null;
+    const usesLastCluster = !isNamed && (process.env['POLDER_DATA'] ?? '') === '';
+    if (usesLastCluster && located.local !== null && !(await isSupervisorRunning(located.local.file))) return null;
     const data = located.local?.directory;
     // Pin the data directory, so that the page keeps showing this cluster if another is started later.
     return data === undefined ? () => located : () => locate({ ...flags, data });

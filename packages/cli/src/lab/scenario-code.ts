@@ -16,9 +16,9 @@ export interface ServedScenario {
 }
 
 /** Throws a `CommandError` if the file has no scenario, or one that browsers cannot run. */
-export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
+export async function bundleScenario(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
   // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
-  const { empty, members, canRewind } = await withThreads(1, signal, ([thread]) =>
+  const { emptyReport, members, canRewind } = await withThreads(1, signal, ([thread]) =>
     (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, hashOfSeed: null }),
   ).catch((error) => {
     if (error instanceof Interrupted)
@@ -32,7 +32,7 @@ export async function scenarioCode(source: ScenarioFile, signal: AbortSignal): P
     const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exported === 'default' ? '' : ` --export ${shellWord(source.exported)}`}`;
     throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }
-  return { name: empty.scenario, members, code: await bundle(source) };
+  return { name: emptyReport.scenario, members, code: await bundle(source) };
 }
 
 const ENTRY = '\0scenario';
@@ -54,10 +54,10 @@ async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
     load: (id: string) => (id === ENTRY ? entry : null),
   };
   try {
-    const built = await rolldown({ input: ENTRY, platform: 'browser', plugins: [plugin], logLevel: 'silent' });
+    const build = await rolldown({ input: ENTRY, platform: 'browser', plugins: [plugin], logLevel: 'silent' });
     // With the source map, the browser's debugger shows the original source.
-    const { output } = await built.generate({ format: 'esm', codeSplitting: false, sourcemap: 'inline' });
-    await built.close();
+    const { output } = await build.generate({ format: 'esm', codeSplitting: false, sourcemap: 'inline' });
+    await build.close();
     const { code, imports } = output[0];
     if (imports.length > 0) throw new Error(describeMissingImports(imports));
     return Buffer.from(code);

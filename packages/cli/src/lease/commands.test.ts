@@ -23,14 +23,14 @@ test('keep-alive continues after an outage', async () => {
     progress: () => onRetry(),
     style: (_style, text) => text,
   };
-  const first = nextRenewal();
-  const ended = runProgram(['lease', 'keep-alive', '7', '--endpoints', clientUrl], terminal);
-  await first;
+  const firstRenewal = nextRenewal();
+  const exitCode = runProgram(['lease', 'keep-alive', '7', '--endpoints', clientUrl], terminal);
+  await firstRenewal;
   await member.close();
   await retried;
   member = await start(Number(new URL(clientUrl).port));
   await nextRenewal();
   await member.propose({ type: 'leaseRevoke', id: 7n }, {});
-  expect(await ended).toBe(1);
+  expect(await exitCode).toBe(1);
   await member.close();
 });

@@ -41,7 +41,7 @@ interface Holder {
 export function lock(
   located: LocatedCluster,
   name: string,
-  words: readonly string[],
+  commandLine: readonly string[],
   options: LockOptions,
   terminal: Terminal,
 ): Promise<number> {
@@ -49,21 +49,28 @@ export function lock(
   const ttlMs = options.ttl * 1_000;
   const isSingleAttempt = options.timeoutMs === 0;
   const timeoutMs = isSingleAttempt ? undefined : options.timeoutMs;
-  return withSession(located, { awaited: subject, timeoutMs, terminal }, async (session) => {
-    const held = await session.store.lock(name, {
+  return withSession(located, { waitingFor: subject, timeoutMs, terminal }, async (session) => {
+    const handle = await session.store.lock(name, {
       ttl: ttlMs,
-      signal: session.wait,
+      signal: session.waitSignal,
       timeout: isSingleAttempt ? 0 : undefined,
     });
-    const [file, ...args] = words;
-    return hold(session, held, { name, subject, terminal }, async (holder) => {
-      if (file === undefined) return printAndWait(holder, held, session.stop, options, terminal);
+    const [file, ...args] = commandLine;
+    return hold(session, handle, { name, subject, terminal }, async (holder) => {
+      if (file === undefined) return printAndWait(holder, handle, session.stopSignal, options, terminal);
       // As in etcdctl, the revision is one at which this process held the lock. `handle.token` is older, and may be
       // lower than the ETCD_LOCK_REV of an etcdctl process that held the lock earlier.
       const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
       const { graceMs } = options;
       const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
-      return runGuarded(file, args, { env, stop: session.stop, graceMs, lost: held.signal, lossGraceMs, terminal });
+      return runGuarded(file, args, {
+        env,
+        stop: session.stopSignal,
+        graceMs,
+        lost: handle.signal,
+        lossGraceMs,
+        terminal,
+      });
     });
   });
 }
@@ -77,19 +84,19 @@ export function campaign(
   terminal: Terminal,
 ): Promise<void> {
   const subject = `the leadership of "${name}"`;
-  return withSession(located, { awaited: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
-    const { store, stop, wait } = session;
+  return withSession(located, { waitingFor: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
+    const { store, stopSignal, waitSignal } = session;
     // `lead` ends a term when its signal aborts, so `waitSignal` may abort that signal only until this process is
     // elected.
     const candidacy = new AbortController();
     const withdraw = (): void => candidacy.abort();
-    wait.addEventListener('abort', withdraw);
-    if (wait.aborted) withdraw();
+    waitSignal.addEventListener('abort', withdraw);
+    if (waitSignal.aborted) withdraw();
     let outcome: Promise<unknown> | undefined;
     const serve = async (term: Held): Promise<void> => {
-      wait.removeEventListener('abort', withdraw);
+      waitSignal.removeEventListener('abort', withdraw);
       outcome = hold(session, term, { name, subject, terminal }, (holder) =>
-        printAndWait(holder, term, stop, options, terminal),
+        printAndWait(holder, term, stopSignal, options, terminal),
       );
       // `lead` would campaign again after a lost term. Withdraw instead, so that the consumer of the output learns of
       // the loss.
@@ -109,10 +116,10 @@ export async function observe(
   terminal: Terminal,
 ): Promise<void> {
   try {
-    await withSession(located, { awaited: `a leader of "${name}"`, terminal }, async ({ store, stop }) => {
+    await withSession(located, { waitingFor: `a leader of "${name}"`, terminal }, async ({ store, stopSignal }) => {
       let printedRevision = 0;
-      for await (const leader of store.leader(name, { signal: stop })) {
-        const holder = leader === null ? null : await readHolder(store, name, leader.token, stop);
+      for await (const leader of store.leader(name, { signal: stopSignal })) {
+        const holder = leader === null ? null : await readHolder(store, name, leader.token, stopSignal);
         if (holder === null || holder.entry.revision === printedRevision) continue;
         printedRevision = holder.entry.revision;
         print(holder, options, terminal);
@@ -125,25 +132,25 @@ export async function observe(
 
 /** Runs `work` and then releases `handle`. Throws if the lock or leadership was lost in the meantime. */
 async function hold(
-  { store, stop }: Session,
-  held: Held,
+  { store, stopSignal }: Session,
+  handle: Held,
   { name, subject, terminal }: { readonly name: string; readonly subject: string; readonly terminal: Terminal },
   work: (holder: Holder) => Promise<number>,
 ): Promise<number> {
   const lossError = (): CommandError => {
-    const reason = held.signal.aborted ? messageOf(held.signal.reason) : 'Its key was deleted.';
+    const reason = handle.signal.aborted ? messageOf(handle.signal.reason) : 'Its key was deleted.';
     return new CommandError(ExitCode.failure, `Lost ${subject}. ${reason}`);
   };
   try {
-    const holder = await readHolder(store, name, held.token, AbortSignal.any([stop, held.signal]));
-    if (stop.aborted) throw new WaitInterrupted(subject);
-    if (holder === null || held.signal.aborted) throw lossError();
+    const holder = await readHolder(store, name, handle.token, AbortSignal.any([stopSignal, handle.signal]));
+    if (stopSignal.aborted) throw new WaitInterrupted(subject);
+    if (holder === null || handle.signal.aborted) throw lossError();
     const exitCode = await work(holder);
-    if (held.signal.aborted) throw lossError();
+    if (handle.signal.aborted) throw lossError();
     return exitCode;
   } finally {
-    const isLost = held.signal.aborted;
-    await held.release().catch((error: unknown) => {
+    const isLost = handle.signal.aborted;
+    await handle.release().catch((error: unknown) => {
       if (!isLost) terminal.progress(`Could not release ${subject}. ${messageOf(error)}`);
     });
   }
@@ -166,14 +173,14 @@ async function readHolder(store: Store, name: string, token: number, signal: Abo
 
 async function printAndWait(
   holder: Holder,
-  held: Held,
+  handle: Held,
   stop: AbortSignal,
   options: HoldOptions,
   terminal: Terminal,
 ): Promise<number> {
   print(holder, options, terminal);
-  const ended = AbortSignal.any([stop, held.signal]);
-  if (!ended.aborted) await once(ended, 'abort');
+  const endSignal = AbortSignal.any([stop, handle.signal]);
+  if (!endSignal.aborted) await once(endSignal, 'abort');
   return ExitCode.ok;
 }
 

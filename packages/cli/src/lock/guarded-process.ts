@@ -8,14 +8,14 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Terminal } from '../terminal.ts';
-import { visibleText } from '../visible-text.ts';
+import { escapeControls } from '../visible-text.ts';
 
 /** The exit codes of a POSIX shell. */
 const NOT_EXECUTABLE = 126;
 const NOT_FOUND = 127;
 const SIGNAL_BASE = 128;
 const POLL_MS = 20;
-const HAS_GROUPS = process.platform !== 'win32';
+const HAS_PROCESS_GROUPS = process.platform !== 'win32';
 
 /**
  * A script that kills the process group when the script's stdin closes, which happens even if the parent gets SIGKILL.
@@ -41,7 +41,7 @@ export async function runGuarded(file: string, args: readonly string[], options:
   // The command starts before `supervise` handles Ctrl-Z. This listener makes Node defer the signal, instead of
   // suspending only itself.
   const defer = (): void => {};
-  if (HAS_GROUPS) process.on('SIGTSTP', defer);
+  if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', defer);
   try {
     return await startAndSupervise(file, args, options);
   } finally {
@@ -52,17 +52,17 @@ export async function runGuarded(file: string, args: readonly string[], options:
 async function startAndSupervise(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
   let child: ChildProcess;
   try {
-    child = spawn(file, args, { env: options.env, stdio: 'inherit', detached: HAS_GROUPS });
+    child = spawn(file, args, { env: options.env, stdio: 'inherit', detached: HAS_PROCESS_GROUPS });
     if (child.pid === undefined) await once(child, 'spawn');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const reason = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
     options.terminal.progress(
-      `${options.terminal.style('red', 'error:')} Cannot run "${visibleText(file)}": ${reason}.`,
+      `${options.terminal.style('red', 'error:')} Cannot run "${escapeControls(file)}": ${reason}.`,
     );
     return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE;
   }
-  const watchdog = HAS_GROUPS ? startWatchdog(child) : null;
+  const watchdog = HAS_PROCESS_GROUPS ? startWatchdog(child) : null;
   try {
     return await supervise(child, options);
   } finally {
@@ -106,7 +106,7 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
   };
   stop.addEventListener('abort', onStop);
   lost.addEventListener('abort', onLost);
-  if (HAS_GROUPS) process.on('SIGTSTP', onSuspend);
+  if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', onSuspend);
   try {
     const [code, signal] = (await once(child, 'exit')) as [number, null] | [null, NodeJS.Signals];
     const isShuttingDown = (): boolean => timers.length > 0 && !isKilled && isGroupAlive(child);
@@ -143,7 +143,7 @@ function readProcessGroup(pid: string): number | null {
 
 /** Returns whether the group still has a process that may be signalled. */
 function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
-  if (!HAS_GROUPS || child.pid === undefined) return child.kill(signal === 0 ? 0 : 'SIGKILL');
+  if (!HAS_PROCESS_GROUPS || child.pid === undefined) return child.kill(signal === 0 ? 0 : 'SIGKILL');
   try {
     return process.kill(-child.pid, signal);
   } catch {

@@ -42,13 +42,13 @@ const waitForKeys = (name: string, count: number) => expect.poll(() => countKeys
 
 describe('lock with a command', () => {
   test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {
-    const words = ['a b', '$HOME', '*', '', '--json', '--ttl', '--help', '--', '-V'];
+    const args = ['a b', '$HOME', '*', '', '--json', '--ttl', '--help', '--', '-V'];
     const script = 'printf "[%s]" "$@"; cat; echo "$ETCD_LOCK_KEY $ETCD_LOCK_REV"; exit 42';
-    const run = polder('lock', 'pass', ...LONG_TTL, '--', 'sh', '-c', script, 'sh', ...words);
+    const run = polder('lock', 'pass', ...LONG_TTL, '--', 'sh', '-c', script, 'sh', ...args);
     run.child.stdin.end('input\n');
     expect(await run.closed).toBe(42);
     expect(run.out.split('\n')).toEqual([
-      `${words.map((word) => `[${word}]`).join('')}input`,
+      `${args.map((word) => `[${word}]`).join('')}input`,
       expect.stringMatching(/^pass\/[0-9a-f]+ \d+$/),
       '',
     ]);
@@ -59,8 +59,8 @@ describe('lock with a command', () => {
     [127, 'command not found', ['no-such-program']],
     [126, 'permission denied', [tmpdir()]],
     [137, '', ['sh', '-c', 'kill -9 $$']],
-  ])('exits with %i as a shell does, and releases the lock', async (code, message, words) => {
-    const run = polder('lock', 'codes', ...LONG_TTL, '--', ...words);
+  ])('exits with %i as a shell does, and releases the lock', async (code, message, args) => {
+    const run = polder('lock', 'codes', ...LONG_TTL, '--', ...args);
     expect(await run.closed).toBe(code);
     expect(run.err).toContain(message);
     expect(await countKeys('codes')).toBe(0);
@@ -91,8 +91,8 @@ describe('lock with a command', () => {
     ['SIGINT', 130, WITH_CHILD],
     ['SIGHUP', 129, WITH_CHILD],
     ['SIGTERM', 137, ['--grace-ms', '50', ...IGNORES_SIGNALS]],
-  ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, words) => {
-    const run = polder('lock', 'signal', ...LONG_TTL, ...words);
+  ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, args) => {
+    const run = polder('lock', 'signal', ...LONG_TTL, ...args);
     await run.waitForOutput('started');
     expect(await run.stop(signal)).toBe(code);
     expect(await countKeys('signal')).toBe(0);
@@ -159,11 +159,11 @@ describe.each([
 
   test('waits until the client releases, prints its key, and releases on a signal', async () => {
     const name = `${command}-hold`;
-    const held = await store.lock(name);
+    const lock = await store.lock(name);
     const run = polder(command, name, ...rest, ...LONG_TTL, '--json');
     await waitForKeys(name, 2);
     expect(run.out).toBe('');
-    await held.release();
+    await lock.release();
     await run.waitForOutput('\n');
     expect(JSON.parse(run.out).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
     await expect(store.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
@@ -173,14 +173,14 @@ describe.each([
 
   test('fails and leaves the queue when the wait is interrupted or times out', async () => {
     const name = `${command}-wait`;
-    await using _held = await store.lock(name);
+    await using _lock = await store.lock(name);
     const interrupted = polder(command, name, ...rest, ...LONG_TTL);
     await waitForKeys(name, 2);
     expect(await interrupted.stop('SIGTERM')).toBe(1);
     expect(interrupted.err).toContain('Interrupted while waiting');
-    const late = polder(command, name, ...rest, ...LONG_TTL, '--timeout-ms', '2000');
-    expect(await late.closed).toBe(1);
-    expect(late.err).toContain('Timed out after 2000 ms');
+    const timedOutRun = polder(command, name, ...rest, ...LONG_TTL, '--timeout-ms', '2000');
+    expect(await timedOutRun.closed).toBe(1);
+    expect(timedOutRun.err).toContain('Timed out after 2000 ms');
     expect(await countKeys(name)).toBe(1);
   });
 
@@ -224,23 +224,23 @@ describe.each([
 
 test('lock --timeout-ms 0 tries once', async () => {
   const attempt = () => polder('lock', 'try', '--timeout-ms', '0', 'true').closed;
-  const held = await store.lock('try');
+  const lock = await store.lock('try');
   expect(await attempt()).toBe(1);
-  await held.release();
+  await lock.release();
   expect(await attempt()).toBe(0);
 });
 
 test('elect --listen prints each leader and each new proposal, as etcdctl does', async () => {
   const listeners = [polder('elect', '-l', 'listen'), ...(hasEtcdctl ? [etcdctl('elect', '-l', 'listen')] : [])];
-  const allPrinted = (text: string) => Promise.all(listeners.map((listener) => listener.waitForOutput(text)));
+  const waitForAllToPrint = (text: string) => Promise.all(listeners.map((listener) => listener.waitForOutput(text)));
   const first = polder('elect', 'listen', 'one');
-  await Promise.all([first.waitForOutput('one\n'), allPrinted('one\n')]);
+  await Promise.all([first.waitForOutput('one\n'), waitForAllToPrint('one\n')]);
   await using lease = await store.lease({ ttl: '60s' });
   await store.put('listen/abc', 'two', { lease });
   await first.stop('SIGINT');
-  await allPrinted('two\n');
+  await waitForAllToPrint('two\n');
   await store.put('listen/abc', 'three', { lease });
-  await allPrinted('three\n');
+  await waitForAllToPrint('three\n');
   for (const listener of listeners) {
     expect(await listener.stop('SIGINT')).toBe(0);
     expect(listener.out).toBe(`${first.out}listen/abc\ntwo\nlisten/abc\nthree\n`);
@@ -248,10 +248,10 @@ test('elect --listen prints each leader and each new proposal, as etcdctl does',
 });
 
 test('stops the command when the cluster stays down', async () => {
-  const doomed = await startSingle();
-  const run = startPolder(['lock', 'outage', '--ttl', '2', '--endpoints', doomed.clientUrl ?? '', ...WITH_CHILD]);
+  const onlyMember = await startSingle();
+  const run = startPolder(['lock', 'outage', '--ttl', '2', '--endpoints', onlyMember.clientUrl ?? '', ...WITH_CHILD]);
   await run.waitForOutput('started');
-  await doomed.close();
+  await onlyMember.close();
   expect(await run.closed).toBe(1);
   expect(run.err).toContain('no member renewed it in time');
 });
@@ -262,7 +262,7 @@ test('holder and waiter keep their order when the leader of the cluster is kille
   const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
   const cluster = startPolder(up, { XDG_STATE_HOME: directory });
   await expect.poll(() => cluster.err).toContain('The cluster stays up');
-  const output = async (...args: string[]): Promise<string> => {
+  const runForOutput = async (...args: string[]): Promise<string> => {
     const run = startPolder([...args, ...dataFlags]);
     await run.closed;
     return run.out;
@@ -270,11 +270,13 @@ test('holder and waiter keep their order when the leader of the cluster is kille
   const holder = startPolder(['lock', 'failover', ...dataFlags, '--', 'sh', '-c', 'echo started; read line']);
   await holder.waitForOutput('started');
   const waiter = startPolder(['lock', 'failover', ...dataFlags, 'echo', 'next']);
-  const count = () => output('get', 'failover/', '--prefix', '--count-only');
+  const count = () => runForOutput('get', 'failover/', '--prefix', '--count-only');
   await expect.poll(count).toBe('2\n');
-  const { members } = JSON.parse(await output('status', '--json')) as { members: { name: string; role: string }[] };
-  await output('fail', members.find(({ role }) => role === 'leader')?.name ?? '');
-  expect(await output('status')).toContain('unreachable');
+  const { members } = JSON.parse(await runForOutput('status', '--json')) as {
+    members: { name: string; role: string }[];
+  };
+  await runForOutput('fail', members.find(({ role }) => role === 'leader')?.name ?? '');
+  expect(await runForOutput('status')).toContain('unreachable');
   await expect.poll(count).toBe('2\n');
   expect(waiter.out).toBe('');
   holder.child.stdin.end('\n');

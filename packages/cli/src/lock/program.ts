@@ -36,10 +36,11 @@ function addLock(program: Command, terminal: Terminal, setExit: (code: number) =
     .option('--grace-ms <n>', 'time for the command to exit after a signal', integer(0, MAX_DELAY_MS), 5_000)
     .addHelpText('after', LOCK_HELP)
     .showHelpAfterError(SEPARATOR_ADVICE)
-    .action(async (name: string, words: string[], options: ClusterFlags & LockOptions) => {
+    .action(async (name: string, commandLine: string[], options: ClusterFlags & LockOptions) => {
       checkName(name);
-      if (words[0] === '') throw new CommandError(ExitCode.unknown, 'The command is empty. Name a program to run.');
-      setExit(await lock(locate(options), name, words, options, terminal));
+      if (commandLine[0] === '')
+        throw new CommandError(ExitCode.unknown, 'The command is empty. Name a program to run.');
+      setExit(await lock(locate(options), name, commandLine, options, terminal));
     });
   rejectAmbiguousFlags(command);
   withExitCodes(command, {

@@ -13,14 +13,14 @@ const KEEP_ALIVE_MS = 3_600_000;
 export interface Session {
   readonly store: Store;
   /** Aborted when the process is asked to stop. The reason is the name of the signal: SIGPIPE for a closed stdout. */
-  readonly stop: AbortSignal;
+  readonly stopSignal: AbortSignal;
   /** Aborted when `stopSignal` is aborted or `timeoutMs` has elapsed. */
-  readonly wait: AbortSignal;
+  readonly waitSignal: AbortSignal;
 }
 
 export interface SessionOptions {
   /** What the command waits for, such as `the lock "deploy"`. */
-  readonly awaited: string;
+  readonly waitingFor: string;
   /** The timeout of `waitSignal`, including the time to connect. Default: none. */
   readonly timeoutMs?: number | undefined;
   readonly terminal: Terminal;
@@ -28,8 +28,8 @@ export interface SessionOptions {
 
 /** The process was asked to stop while it was still waiting. */
 export class WaitInterrupted extends CommandError {
-  constructor(awaited: string) {
-    super(ExitCode.failure, `Interrupted while waiting for ${awaited}.`);
+  constructor(waitingFor: string) {
+    super(ExitCode.failure, `Interrupted while waiting for ${waitingFor}.`);
   }
 }
 
@@ -39,11 +39,14 @@ export class WaitInterrupted extends CommandError {
  */
 export async function withSession<T>(
   located: LocatedCluster,
-  { awaited, timeoutMs, terminal }: SessionOptions,
+  { waitingFor, timeoutMs, terminal }: SessionOptions,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
   const stop = new AbortController();
-  const wait = AbortSignal.any([stop.signal, ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)])]);
+  const waitSignal = AbortSignal.any([
+    stop.signal,
+    ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timeoutMs)]),
+  ]);
   const onSignal = (signal: NodeJS.Signals): void => stop.abort(signal);
   const onClosedOutput = (): void => stop.abort('SIGPIPE');
   for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
@@ -52,17 +55,17 @@ export async function withSession<T>(
   const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
   let store: Store | undefined;
   try {
-    store = await connectStore(located, { signal: wait, onConnection: connectionReporter(terminal) });
-    return await body({ store, stop: stop.signal, wait });
+    store = await connectStore(located, { signal: waitSignal, onConnection: connectionReporter(terminal) });
+    return await body({ store, stopSignal: stop.signal, waitSignal });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (stop.signal.aborted) throw new WaitInterrupted(awaited);
+    if (stop.signal.aborted) throw new WaitInterrupted(waitingFor);
     if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(located);
-    if (error.code !== 'Aborted' || !wait.aborted) throw toCommandError(error);
+    if (error.code !== 'Aborted' || !waitSignal.aborted) throw toCommandError(error);
     if (store === undefined) {
       throw new CommandError(ExitCode.noCluster, `No member with a leader answered within ${timeoutMs} ms.`);
     }
-    throw new CommandError(ExitCode.failure, `Timed out after ${timeoutMs} ms while waiting for ${awaited}.`);
+    throw new CommandError(ExitCode.failure, `Timed out after ${timeoutMs} ms while waiting for ${waitingFor}.`);
   } finally {
     await store?.close();
     clearInterval(keepAlive);

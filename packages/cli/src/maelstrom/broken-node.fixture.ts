@@ -54,11 +54,11 @@ const BEHAVIOURS: Readonly<Record<string, Behaviour>> = {
   },
   // Reports a conflict, but keeps the writes of the aborted transaction.
   'keeps-aborted-writes': ({ txn }) => {
-    const done = (txn as [string, unknown, unknown][]).map(([f, key, value]) => {
+    const results = (txn as [string, unknown, unknown][]).map(([f, key, value]) => {
       if (f !== 'r') store.set(key, value);
       return [f, key, f === 'r' ? (store.get(key) ?? null) : value];
     });
-    return ++count % 3 === 0 ? { type: 'error', code: 30, text: 'conflict' } : { type: 'txn_ok', txn: done };
+    return ++count % 3 === 0 ? { type: 'error', code: 30, text: 'conflict' } : { type: 'txn_ok', txn: results };
   },
   'prints-to-stdout': () => {
     process.stdout.write('starting up...\n');

@@ -8,13 +8,13 @@ afterEach(() => void vi.useRealTimers());
 
 /** Creates a client, and a node n1 that the test controls. */
 function setUp(): { client: RpcClient; network: Network; problems: string[]; reply: (body: Body) => void } {
-  const network = new Network({ journal: new Journal(), latencyMs: () => 0, after: () => undefined });
+  const network = new Network({ journal: new Journal(), latencyMs: () => 0, schedule: () => undefined });
   network.attach('n1', () => undefined);
   const problems: string[] = [];
   const onWrongMessage = (node: string, problem: string): void => void problems.push(`${node} ${problem}`);
-  const rpcClient = new RpcClient({ id: 'c1', network, timeoutMs: 1_000, onWrongMessage });
+  const client = new RpcClient({ id: 'c1', network, timeoutMs: 1_000, onWrongMessage });
   return {
-    client: rpcClient,
+    client,
     network,
     problems,
     reply: (body) => network.send({ src: 'n1', dest: 'c1', body }),
@@ -22,8 +22,8 @@ function setUp(): { client: RpcClient; network: Network; problems: string[]; rep
 }
 
 test('matches responses to requests in any order, and ignores a second response', async () => {
-  const { client: rpcClient, reply, problems } = setUp();
-  const [first, second] = [rpcClient.call('n1', { type: 'a' }), rpcClient.call('n1', { type: 'b' })];
+  const { client, reply, problems } = setUp();
+  const [first, second] = [client.call('n1', { type: 'a' }), client.call('n1', { type: 'b' })];
   reply({ type: 'b_ok', in_reply_to: 2 });
   reply({ type: 'a_ok', in_reply_to: 1 });
   reply({ type: 'a_ok', in_reply_to: 1 });
@@ -31,18 +31,18 @@ test('matches responses to requests in any order, and ignores a second response'
 });
 
 test('a timeout is error 0, and a late response is not a failure of the node', async () => {
-  const { client: rpcClient, reply, problems } = setUp();
-  const call = rpcClient.call('n1', { type: 'a' });
-  const failed = expect(call).rejects.toMatchObject({ code: 0, message: 'n1 did not answer a within 1000 ms' });
+  const { client, reply, problems } = setUp();
+  const call = client.call('n1', { type: 'a' });
+  const rejection = expect(call).rejects.toMatchObject({ code: 0, message: 'n1 did not answer a within 1000 ms' });
   vi.advanceTimersByTime(1_000);
-  await failed;
+  await rejection;
   reply({ type: 'a_ok', in_reply_to: 1 });
   expect(problems).toEqual([]);
 });
 
 test('an error keeps its code, and one without a code counts as a crash', async () => {
-  const { client: rpcClient, reply } = setUp();
-  const [first, second] = [rpcClient.call('n1', { type: 'a' }), rpcClient.call('n1', { type: 'a' })];
+  const { client, reply } = setUp();
+  const [first, second] = [client.call('n1', { type: 'a' }), client.call('n1', { type: 'a' })];
   reply({ type: 'error', code: 22, text: 'no', in_reply_to: 1 });
   reply({ type: 'error', in_reply_to: 2 });
   await expect(first).rejects.toMatchObject({ code: 22, message: 'no' });
@@ -58,16 +58,16 @@ test('a response without a request is a failure of the node', () => {
 });
 
 test('rejects a response of the wrong type', async () => {
-  const { client: rpcClient, reply } = setUp();
-  const call = createCall(rpcClient, 'n1')({ type: 'read' });
+  const { client, reply } = setUp();
+  const call = createCall(client, 'n1')({ type: 'read' });
   reply({ type: 'write_ok', in_reply_to: 1 });
   await expect(call).rejects.toThrow('expected the type "read_ok" or "error"');
 });
 
 test('after closing, pending and new requests fail', async () => {
-  const { client: rpcClient } = setUp();
-  const open = rpcClient.call('n1', { type: 'a' });
-  rpcClient.close();
-  await expect(open).rejects.toMatchObject({ code: 0 });
-  await expect(rpcClient.call('n1', { type: 'a' })).rejects.toMatchObject({ code: 0 });
+  const { client } = setUp();
+  const pendingCall = client.call('n1', { type: 'a' });
+  client.close();
+  await expect(pendingCall).rejects.toMatchObject({ code: 0 });
+  await expect(client.call('n1', { type: 'a' })).rejects.toMatchObject({ code: 0 });
 });

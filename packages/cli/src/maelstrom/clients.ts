@@ -6,11 +6,11 @@ import type { Network } from './network.ts';
 import { type Body, isDefinite, type Message } from './protocol.ts';
 import {
   type Call,
+  InvalidReplyError,
   type Invocation,
   type Operation,
   type Session,
   type Workload,
-  WrongReply,
 } from './workloads/workload.ts';
 
 export interface WorkersOptions {
@@ -36,7 +36,7 @@ interface Worker {
 export class Workers {
   readonly #options: WorkersOptions;
   readonly #workers: readonly Worker[];
-  readonly #free: Worker[];
+  readonly #freeWorkers: Worker[];
   readonly #inFlight = new Set<Promise<void>>();
   #wakeOnFree: (() => void) | null = null;
 
@@ -46,16 +46,16 @@ export class Workers {
       const node = options.nodes[index % options.nodes.length] ?? '';
       return { index, node, process: index, ...this.#connect(node) };
     });
-    this.#free = [...this.#workers];
+    this.#freeWorkers = [...this.#workers];
   }
 
   /** Starts the next operation on a free worker. Returns false if all are busy. */
   startNext(): boolean {
-    const [worker] = this.#free.splice(this.#options.stream.nextInt(this.#free.length), 1);
+    const [worker] = this.#freeWorkers.splice(this.#options.stream.nextInt(this.#freeWorkers.length), 1);
     if (worker === undefined) return false;
     const done = this.#perform(worker, this.#options.workload.next(worker.index), false).then(() => {
       this.#inFlight.delete(done);
-      this.#free.push(worker);
+      this.#freeWorkers.push(worker);
       this.#wakeOnFree?.();
     });
     this.#inFlight.add(done);
@@ -63,7 +63,7 @@ export class Workers {
   }
 
   async waitForFreeWorker(): Promise<void> {
-    while (this.#free.length === 0) {
+    while (this.#freeWorkers.length === 0) {
       await new Promise<void>((wake) => {
         this.#wakeOnFree = wake;
       });
@@ -91,7 +91,7 @@ export class Workers {
         session.perform(invocation),
       );
     } catch (error) {
-      if (!(error instanceof WrongReply)) throw error;
+      if (!(error instanceof InvalidReplyError)) throw error;
       this.#options.onWrongReply(node, error.message);
     }
     // After an unknown outcome the operation may still run, so a new process replaces this one.
@@ -114,7 +114,7 @@ export function createCall(client: RpcClient, node: string): Call {
     const reply = await client.call(node, request);
     const expected = `${request.type}_ok`;
     if (reply.type === expected) return reply;
-    throw new WrongReply(
+    throw new InvalidReplyError(
       `answered ${request.type} with ${JSON.stringify(reply)}; expected the type "${expected}" or "error"`,
     );
   };
@@ -207,13 +207,13 @@ function toRpcError(body: Body): RpcError {
 /** Records the operations of all clients in order. */
 export class Recorder {
   readonly #nowMs: () => number;
-  readonly #record: (event: object) => void;
+  readonly #onEvent: (event: object) => void;
   readonly #history: Operation[] = [];
   #position = 0;
 
-  constructor(nowMs: () => number, record: (event: object) => void = () => undefined) {
+  constructor(nowMs: () => number, onEvent: (event: object) => void = () => undefined) {
     this.#nowMs = nowMs;
-    this.#record = record;
+    this.#onEvent = onEvent;
   }
 
   get history(): readonly Operation[] {
@@ -226,8 +226,8 @@ export class Recorder {
     { f, value }: Invocation,
     perform: () => Promise<unknown>,
   ): Promise<Operation> {
-    const invoked = { ...origin, f, value, invokedAt: this.#position++, invokedMs: this.#nowMs() };
-    this.#record({ time: invoked.invokedMs, process: origin.process, type: 'invoke', f, value });
+    const invocation = { ...origin, f, value, invokedAt: this.#position++, invokedMs: this.#nowMs() };
+    this.#onEvent({ time: invocation.invokedMs, process: origin.process, type: 'invoke', f, value });
     let result: unknown = null;
     let error: RpcError | null = null;
     let unexpectedError: Error | null = null;
@@ -239,7 +239,7 @@ export class Recorder {
     }
     const outcome = error === null ? 'ok' : isDefinite(error.code) ? 'fail' : 'info';
     const operation: Operation = {
-      ...invoked,
+      ...invocation,
       outcome,
       result,
       error: error === null ? null : { code: error.code, text: error.message },
@@ -248,13 +248,21 @@ export class Recorder {
     };
     this.#history.push(operation);
     const { completedMs, error: recordedError } = operation;
-    this.#record({ time: completedMs, process: origin.process, type: outcome, f, value, result, error: recordedError });
+    this.#onEvent({
+      time: completedMs,
+      process: origin.process,
+      type: outcome,
+      f,
+      value,
+      result,
+      error: recordedError,
+    });
     if (unexpectedError !== null) throw unexpectedError;
     return operation;
   }
 
   /** Turns the previous round's final reads into ordinary reads, before they are retried. */
-  demoteFinals(): void {
+  demoteFinalReads(): void {
     for (const [index, operation] of this.#history.entries()) {
       if (operation.final) this.#history[index] = { ...operation, final: false };
     }

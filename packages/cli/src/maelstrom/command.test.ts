@@ -52,9 +52,13 @@ test('wrong usage exits with 2, explains the problem and prints no data', async 
 });
 
 test('runs JavaScript and TypeScript with the current Node binary, and other files directly', () => {
-  const [script, typed, binary] = [createFile('a.mjs', 0o644), createFile('a.ts', 0o644), createFile('a', 0o755)];
+  const [script, typeScriptFile, binary] = [
+    createFile('a.mjs', 0o644),
+    createFile('a.ts', 0o644),
+    createFile('a', 0o755),
+  ];
   expect(resolveProgram(script, ['x'])).toEqual({ command: process.execPath, args: [script, 'x'] });
-  const { command, args } = resolveProgram(typed, ['x']);
-  expect([command, args.slice(-2)]).toEqual([process.execPath, [typed, 'x']]);
+  const { command, args } = resolveProgram(typeScriptFile, ['x']);
+  expect([command, args.slice(-2)]).toEqual([process.execPath, [typeScriptFile, 'x']]);
   expect(resolveProgram(binary, ['x'])).toEqual({ command: binary, args: ['x'] });
 });

@@ -141,10 +141,10 @@ function createHooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null
   const startedMs = performance.now();
   return {
     progress: (text) => terminal.progress(text),
-    onMessage: (event, message) => logs?.message({ time: performance.now() - startedMs, event, ...message }),
-    onOperation: (event) => logs?.history(event),
+    onMessage: (event, message) => logs?.appendMessage({ time: performance.now() - startedMs, event, ...message }),
+    onOperation: (event) => logs?.appendHistory(event),
     onStderr: (node, line) => {
-      logs?.stderr(node, line);
+      logs?.appendStderr(node, line);
       if (flags.logStderr) terminal.progress(`${node}: ${line}`);
     },
     interrupt,
@@ -184,8 +184,8 @@ function openLogs(directory: string): LogDirectory {
 
 function numberParser(min: number, max: number, kind: 'integer' | 'decimal' = 'decimal'): (text: string) => number {
   return (text) => {
-    const form = kind === 'integer' ? /^\d{1,16}$/ : /^\d{0,16}(\.\d+)?$/;
-    const value = form.test(text) && text !== '' ? Number(text) : Number.NaN;
+    const pattern = kind === 'integer' ? /^\d{1,16}$/ : /^\d{0,16}(\.\d+)?$/;
+    const value = pattern.test(text) && text !== '' ? Number(text) : Number.NaN;
     if (value >= min && value <= max) return value;
     throw new InvalidArgumentError(
       `It must be ${kind === 'integer' ? 'an integer' : 'a number'} from ${min} to ${max}.`,
@@ -216,15 +216,15 @@ class LogDirectory {
     makeDirectory(join(directory, 'node-logs'));
   }
 
-  history(event: object): void {
+  appendHistory(event: object): void {
     this.#append('history.jsonl', JSON.stringify(event));
   }
 
-  message(event: object): void {
+  appendMessage(event: object): void {
     this.#append('messages.jsonl', JSON.stringify(event));
   }
 
-  stderr(node: string, line: string): void {
+  appendStderr(node: string, line: string): void {
     this.#append(join('node-logs', `${node}.log`), line);
   }
 
@@ -237,8 +237,8 @@ class LogDirectory {
       if (this.#error !== null) throw this.#error;
       writeFileSync(join(this.#directory, 'results.json'), `${JSON.stringify(results, null, 2)}\n`);
     } catch (cause) {
-      const advice = `the logs in ${this.#directory} are incomplete: ${messageOf(cause)}`;
-      throw new CommandError(ExitCode.failure, advice, { cause });
+      const message = `the logs in ${this.#directory} are incomplete: ${messageOf(cause)}`;
+      throw new CommandError(ExitCode.failure, message, { cause });
     }
   }
 

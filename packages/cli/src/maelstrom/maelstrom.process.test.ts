@@ -13,7 +13,7 @@ import type { Report } from './report.ts';
 
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const example = (name: string): string => path(`../../../../examples/maelstrom/${name}.ts`);
-const BROKEN = fileURLToPath(new URL('./broken-node.fixture.ts', import.meta.url));
+const BROKEN_NODE = fileURLToPath(new URL('./broken-node.fixture.ts', import.meta.url));
 const MAX_TIME_FACTOR = 32;
 const PARTITIONS = ['--nemesis', 'partition', '--nemesis-interval', '0.2'];
 
@@ -50,11 +50,11 @@ async function run(workload: string, file: string, flags: string): Promise<Run> 
 /**
  * Repeats a run, doubling its time limit, until the expected event occurs. On a busy machine a short run may miss it.
  */
-async function runUntil(isSeen: (run: Run) => boolean, workload: string, file: string, flags: string): Promise<Run> {
+async function runUntil(isDone: (run: Run) => boolean, workload: string, file: string, flags: string): Promise<Run> {
   let lastRun = await run(workload, file, flags);
-  for (let times = 2; times <= MAX_TIME_FACTOR && !isSeen(lastRun); times *= 2) {
-    const longer = (_: string, seconds: string): string => `--time-limit ${Number(seconds) * times}`;
-    lastRun = await run(workload, file, flags.replace(/--time-limit (\S+)/, longer));
+  for (let factor = 2; factor <= MAX_TIME_FACTOR && !isDone(lastRun); factor *= 2) {
+    const scaleTimeLimit = (_: string, seconds: string): string => `--time-limit ${Number(seconds) * factor}`;
+    lastRun = await run(workload, file, flags.replace(/--time-limit (\S+)/, scaleTimeLimit));
   }
   return lastRun;
 }
@@ -64,10 +64,10 @@ async function expectValid(
   workload: string,
   file: string,
   flags: string,
-  isSeen: (report: Report) => boolean = () => true,
+  hasExpectedEvent: (report: Report) => boolean = () => true,
 ): Promise<Report> {
   const isFinished = ({ report }: Run): boolean =>
-    report.result === 'invalid' || (report.result === 'valid' && isSeen(report));
+    report.result === 'invalid' || (report.result === 'valid' && hasExpectedEvent(report));
   const { code, report } = await runUntil(isFinished, workload, file, flags);
   expect(report.reasons).toEqual([]);
   expect(report.result).toBe('valid');
@@ -77,7 +77,7 @@ async function expectValid(
 
 async function expectCaught(workload: string, bug: string, flags: string, message: string): Promise<Run> {
   const isCaught = ({ report }: Run): boolean => report.result === 'invalid';
-  const lastRun = await runUntil(isCaught, workload, BROKEN, `${flags} -- ${bug}`);
+  const lastRun = await runUntil(isCaught, workload, BROKEN_NODE, `${flags} -- ${bug}`);
   expect(lastRun.reasons).toContain(message);
   expect(lastRun.report.result).toBe('invalid');
   expect(lastRun.code).toBe(1);
@@ -101,8 +101,8 @@ describe.concurrent('the examples solve their challenges', () => {
   test('3a to 3c: broadcast on one node and on five, and through partitions', async () => {
     await expectValid('broadcast', example('broadcast'), '--node-count 1 --time-limit 0.3 --rate 50');
     const flags = `--node-count 5 --time-limit 1.2 --rate 60 ${PARTITIONS.join(' ')}`;
-    const hasLost = ({ messages }: Report): boolean => messages.lostToPartitions > 0;
-    expect(hasLost(await expectValid('broadcast', example('broadcast'), flags, hasLost))).toBe(true);
+    const hasLostMessages = ({ messages }: Report): boolean => messages.lostToPartitions > 0;
+    expect(hasLostMessages(await expectValid('broadcast', example('broadcast'), flags, hasLostMessages))).toBe(true);
   });
 
   test('3d and 3e: broadcast to 25 nodes with few messages', async () => {
@@ -141,7 +141,12 @@ describe.concurrent('detects the bugs of broken nodes', () => {
     expectCaught('echo', 'changes-echo', '--node-count 1 --time-limit 0.5 --rate 100', 'and echoed'));
 
   test('duplicate IDs from two nodes are detected', () =>
-    expectCaught('unique-ids', 'repeats-ids', '--node-count 2 --time-limit 0.3 --rate 200', 'was generated 2 times, by n'));
+    expectCaught(
+      'unique-ids',
+      'repeats-ids',
+      '--node-count 2 --time-limit 0.3 --rate 200',
+      'was generated 2 times, by n',
+    ));
 
   test('a broadcast without retransmission loses messages in a partition', async () => {
     const flags = `--node-count 5 --time-limit 1 --rate 200 --recovery 0.3 ${PARTITIONS.join(' ')}`;
@@ -187,7 +192,7 @@ describe.concurrent('a protocol violation names the node and what was expected',
   test('a hanging node gives an unknown result, and is reported as silent', async () => {
     const flags = '--node-count 1 --time-limit 0.3 --rate 50 --timeout 100 -- hangs';
     const hasTimeouts = ({ report: { errors } }: Run): boolean => (errors['0 timeout'] ?? 0) > 0;
-    const { code, report, reasons } = await runUntil(hasTimeouts, 'echo', BROKEN, flags);
+    const { code, report, reasons } = await runUntil(hasTimeouts, 'echo', BROKEN_NODE, flags);
     expect(code).toBe(2);
     expect(reasons).toMatch(/n1 answered none of its \d+ requests: it hangs/);
     expect(report.operations['echo']?.ok).toBe(0);
@@ -198,7 +203,7 @@ describe.concurrent('a protocol violation names the node and what was expected',
 test('--log-dir keeps history, messages, results and stderr', async () => {
   const directory = temporaryDirectory();
   const flags = `--node-count 1 --time-limit 0.2 --rate 50 --log-dir ${directory} -- tells-pid`;
-  await runUntil(({ code }) => code === 0, 'echo', BROKEN, flags);
+  await runUntil(({ code }) => code === 0, 'echo', BROKEN_NODE, flags);
   const lines = (name: string): string[] => readFileSync(join(directory, name), 'utf8').trim().split('\n');
   expect(lines('history.jsonl')[0]).toContain('"type":"invoke","f":"echo"');
   expect(lines('messages.jsonl').some((line) => line.includes('"event":"receive"'))).toBe(true);
@@ -222,7 +227,7 @@ test('Ctrl-C stops the nodes and prints the results so far', async () => {
   const flags = ['--node-count', '1', '--time-limit', '60', '--rate', '200', '--log-stderr', '--json'];
   const child = spawn(
     process.execPath,
-    [command, 'maelstrom', '-w', 'echo', '--bin', BROKEN, ...flags, '--', 'tells-pid'],
+    [command, 'maelstrom', '-w', 'echo', '--bin', BROKEN_NODE, ...flags, '--', 'tells-pid'],
     { stdio: ['ignore', 'pipe', 'pipe'] },
   );
   const closed = once(child, 'close');

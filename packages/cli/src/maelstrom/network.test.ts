@@ -12,18 +12,22 @@ const message = (src: string, dest: string): Message => ({ src, dest, body: { ty
 function createNetwork(latencyMs: number): {
   network: Network;
   journal: Journal;
-  arrived: string[];
+  deliveries: string[];
   deliverDelayed: () => void;
 } {
   const journal = new Journal();
   const pending: (() => void)[] = [];
-  const arrived: string[] = [];
-  const net = new Network({ journal, latencyMs: () => latencyMs, after: (_delayMs, action) => pending.push(action) });
-  for (const id of ['n1', 'n2', 'c1', 'lin-kv']) net.attach(id, ({ src }) => arrived.push(`${src} to ${id}`));
-  return {
-    network: net,
+  const deliveries: string[] = [];
+  const network = new Network({
     journal,
-    arrived,
+    latencyMs: () => latencyMs,
+    schedule: (_delayMs, action) => pending.push(action),
+  });
+  for (const id of ['n1', 'n2', 'c1', 'lin-kv']) network.attach(id, ({ src }) => deliveries.push(`${src} to ${id}`));
+  return {
+    network,
+    journal,
+    deliveries,
     deliverDelayed: () => {
       for (const action of pending.splice(0)) action();
     },
@@ -31,26 +35,26 @@ function createNetwork(latencyMs: number): {
 }
 
 test('messages between servers have latency, but client messages have none', () => {
-  const { network: net, arrived, deliverDelayed } = createNetwork(100);
-  net.send(message('n1', 'n2'));
-  net.send(message('n1', 'lin-kv'));
-  net.send(message('c1', 'n1'));
-  net.send(message('n1', 'c1'));
-  expect(arrived).toEqual(['c1 to n1', 'n1 to c1']);
+  const { network, deliveries, deliverDelayed } = createNetwork(100);
+  network.send(message('n1', 'n2'));
+  network.send(message('n1', 'lin-kv'));
+  network.send(message('c1', 'n1'));
+  network.send(message('n1', 'c1'));
+  expect(deliveries).toEqual(['c1 to n1', 'n1 to c1']);
   deliverDelayed();
-  expect(arrived.slice(2)).toEqual(['n1 to n2', 'n1 to lin-kv']);
+  expect(deliveries.slice(2)).toEqual(['n1 to n2', 'n1 to lin-kv']);
 });
 
 test('messages between nodes that arrive during a partition are dropped and counted as lost', () => {
-  const { network: net, journal, arrived, deliverDelayed } = createNetwork(100);
-  net.send(message('n1', 'n2'));
-  net.links.cut(linksBetween(['n1'], ['n2']));
+  const { network, journal, deliveries, deliverDelayed } = createNetwork(100);
+  network.send(message('n1', 'n2'));
+  network.links.cut(linksBetween(['n1'], ['n2']));
   deliverDelayed();
-  net.send(message('n2', 'lin-kv'));
-  net.send(message('n2', 'n1'));
-  net.links.heal();
+  network.send(message('n2', 'lin-kv'));
+  network.send(message('n2', 'n1'));
+  network.links.heal();
   deliverDelayed();
-  expect(arrived).toEqual(['n2 to lin-kv', 'n2 to n1']);
+  expect(deliveries).toEqual(['n2 to lin-kv', 'n2 to n1']);
   expect(journal.counts()).toMatchObject({
     servers: { sent: 3, received: 2 },
     clients: { sent: 0 },
@@ -59,22 +63,22 @@ test('messages between nodes that arrive during a partition are dropped and coun
 });
 
 test("a client's request that a node forwards has latency, and does not cross a partition", () => {
-  const { network: net, journal, arrived, deliverDelayed } = createNetwork(100);
-  net.send(message('c1', 'n1'), 'n2');
-  expect(arrived).toEqual([]);
+  const { network, journal, deliveries, deliverDelayed } = createNetwork(100);
+  network.send(message('c1', 'n1'), 'n2');
+  expect(deliveries).toEqual([]);
   deliverDelayed();
-  net.links.cut(linksBetween(['n1'], ['n2']));
-  net.send(message('c1', 'n1'), 'n2');
+  network.links.cut(linksBetween(['n1'], ['n2']));
+  network.send(message('c1', 'n1'), 'n2');
   deliverDelayed();
-  expect(arrived).toEqual(['c1 to n1']);
+  expect(deliveries).toEqual(['c1 to n1']);
   expect(journal.counts()).toMatchObject({ servers: { sent: 2 }, clients: { sent: 0 }, lostToPartitions: 1 });
 });
 
 test('services count as servers, and a message to a client that left is sent but not received', () => {
-  const { network: net, journal } = createNetwork(0);
-  net.detach('c1');
-  net.send(message('n1', 'c1'));
-  net.send(message('n1', 'lin-kv'));
+  const { network, journal } = createNetwork(0);
+  network.detach('c1');
+  network.send(message('n1', 'c1'));
+  network.send(message('n1', 'lin-kv'));
   expect(journal.counts()).toMatchObject({
     all: { sent: 2, received: 1 },
     servers: { sent: 1 },
@@ -104,9 +108,9 @@ describe('topologies', () => {
   });
 
   test('a node has at most four neighbours in a grid, five in tree4, and two in a line', () => {
-    const max = (name: 'grid' | 'tree4' | 'line'): number =>
+    const maxDegree = (name: 'grid' | 'tree4' | 'line'): number =>
       Math.max(...Object.values(topology(name, ids(25))).map((neighbours) => neighbours.length));
-    expect([max('grid'), max('tree4'), max('line')]).toEqual([4, 5, 2]);
+    expect([maxDegree('grid'), maxDegree('tree4'), maxDegree('line')]).toEqual([4, 5, 2]);
     // The last node of a row is not a neighbour of the first node of the next row.
     expect(topology('grid', ids(25))['n5']).toEqual(['n4', 'n10']);
   });

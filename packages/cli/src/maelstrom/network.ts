@@ -9,7 +9,7 @@ export interface NetworkOptions {
   /** Returns a random delay for a message between servers. */
   readonly latencyMs: () => number;
   /** Runs the action after the delay. With a delay of 0 it may run immediately. */
-  readonly after: (delayMs: number, action: () => void) => void;
+  readonly schedule: (delayMs: number, action: () => void) => void;
 }
 
 /**
@@ -46,10 +46,10 @@ export class Network {
   /** `sender` is the node that sends the message. It differs from `src` if the node forwards a client's message. */
   send(message: Message, sender: string = message.src): void {
     if (this.#isClosed) return;
-    this.#options.journal.sent(message, sender);
+    this.#options.journal.recordSent(message, sender);
     const delayMs = involvesClient(sender, message.dest) ? 0 : this.#options.latencyMs();
     if (delayMs <= 0) this.#deliver(message, sender);
-    else this.#options.after(delayMs, () => this.#deliver(message, sender));
+    else this.#options.schedule(delayMs, () => this.#deliver(message, sender));
   }
 
   #deliver(message: Message, sender: string): void {
@@ -61,7 +61,7 @@ export class Network {
     // The client may have timed out and left. Its late response is dropped.
     const receive = this.#receivers.get(message.dest);
     if (receive === undefined) return;
-    this.#options.journal.received(message, sender);
+    this.#options.journal.recordReceived(message, sender);
     receive(message);
   }
 }
@@ -95,12 +95,12 @@ export class Journal {
   }
 
   /** `sender` has the same meaning as in `Network.send`. */
-  sent(message: Message, sender: string): void {
+  recordSent(message: Message, sender: string): void {
     this.#countersFor(message, sender).sent++;
     this.#record('send', message);
   }
 
-  received(message: Message, sender: string): void {
+  recordReceived(message: Message, sender: string): void {
     this.#countersFor(message, sender).received++;
     this.#record('receive', message);
   }

@@ -10,7 +10,7 @@ import { type Message, parseLine } from './protocol.ts';
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
 const MAX_UNREAD_BYTES = 64 * 1024 * 1024;
 const STDERR_TAIL_LINES = 5;
-const SHOWN_CHARACTERS = 200;
+const MAX_SHOWN_CHARACTERS = 200;
 
 export interface NodeProcessOptions {
   readonly id: string;
@@ -36,8 +36,11 @@ export function resolveProgram(file: string, args: readonly string[]): Program {
   if (/\.[cm]?js$/.test(path)) return { command: process.execPath, args: [path, ...args] };
   if (/\.m?ts$/.test(path)) {
     // Node strips types by default since version 22.18.
-    const strip = process.features.typescript === false ? ['--experimental-strip-types'] : [];
-    return { command: process.execPath, args: [...strip, '--disable-warning=ExperimentalWarning', path, ...args] };
+    const stripTypesFlags = process.features.typescript === false ? ['--experimental-strip-types'] : [];
+    return {
+      command: process.execPath,
+      args: [...stripTypesFlags, '--disable-warning=ExperimentalWarning', path, ...args],
+    };
   }
   try {
     accessSync(path, constants.X_OK);
@@ -94,7 +97,7 @@ export class NodeProcess {
   }
 
   /** Kills the node with SIGKILL, as Maelstrom does. */
-  async end(): Promise<void> {
+  async killAndWait(): Promise<void> {
     this.kill();
     await this.#ended;
   }
@@ -153,24 +156,24 @@ export class NodeProcess {
 }
 
 function truncate(line: string): string {
-  return line.length <= SHOWN_CHARACTERS ? line : `${line.slice(0, SHOWN_CHARACTERS)}...`;
+  return line.length <= MAX_SHOWN_CHARACTERS ? line : `${line.slice(0, MAX_SHOWN_CHARACTERS)}...`;
 }
 
 /** Calls `onLine` for each line, with null for a line that is too long. */
 function readLines(stream: NodeJS.ReadableStream | null, onLine: (line: Buffer | null) => void): void {
-  let rest = '';
+  let partialLine = '';
   // Latin-1 keeps each byte as a character, so that a line is decoded only when it is complete.
   stream?.setEncoding('latin1');
   stream?.on('data', (chunk: string) => {
-    const lines = (rest + chunk).split('\n');
-    rest = lines.pop() ?? '';
+    const lines = (partialLine + chunk).split('\n');
+    partialLine = lines.pop() ?? '';
     for (const line of lines) onLine(Buffer.from(line, 'latin1'));
-    if (rest.length > MAX_LINE_BYTES) {
-      rest = '';
+    if (partialLine.length > MAX_LINE_BYTES) {
+      partialLine = '';
       onLine(null);
     }
   });
   stream?.on('end', () => {
-    if (rest !== '') onLine(Buffer.from(rest, 'latin1'));
+    if (partialLine !== '') onLine(Buffer.from(partialLine, 'latin1'));
   });
 }

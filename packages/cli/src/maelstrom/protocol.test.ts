@@ -34,11 +34,11 @@ test('JSON values are equal regardless of the order of their keys', () => {
 
 test('64-bit IDs keep all digits', () => {
   const line = '{"src":"n1","dest":"c1","body":{"type":"generate_ok","id":9007199254740993}}';
-  const [one, other] = [line, line.replace('993}', '992}')].map((each) => {
+  const [first, second] = [line, line.replace('993}', '992}')].map((each) => {
     const parsed = parseLine(each, 'n1');
     return parsed.type === 'message' ? parsed.message : null;
   });
-  expect(JSON.stringify(one)).toBe(line);
-  expect(canonicalJson(one?.body['id'])).toBe('9007199254740993');
-  expect(canonicalJson(other?.body['id'])).toBe('9007199254740992');
+  expect(JSON.stringify(first)).toBe(line);
+  expect(canonicalJson(first?.body['id'])).toBe('9007199254740993');
+  expect(canonicalJson(second?.body['id'])).toBe('9007199254740992');
 });

@@ -36,7 +36,7 @@ function outcome(overrides: Partial<RunOutcome>): RunOutcome {
       servers: { sent: 5, received: 5 },
       lostToPartitions: 0,
     },
-    mainOperations: 2,
+    mainOperationCount: 2,
     faults: [],
     interrupted: false,
     convergedMs: null,
@@ -53,9 +53,12 @@ test('a run with a failed node, a violation or too little availability is invali
   });
   const findings = { result: 'invalid' as const, reasons: ['it changed'], figures: {} };
   expect(buildReport(options, outcome({ findings, interrupted: true }))).toMatchObject({ result: 'invalid' });
-  const half = outcome({ history: history(echo, timeout) });
-  expect(buildReport({ ...options, availability: 0.5 }, half).result).toBe('valid');
-  expect(buildReport({ ...options, availability: 1 }, half)).toMatchObject({ result: 'invalid', availability: 0.5 });
+  const halfTimedOut = outcome({ history: history(echo, timeout) });
+  expect(buildReport({ ...options, availability: 0.5 }, halfTimedOut).result).toBe('valid');
+  expect(buildReport({ ...options, availability: 1 }, halfTimedOut)).toMatchObject({
+    result: 'invalid',
+    availability: 0.5,
+  });
 });
 
 test('an interrupted run, or one without successful operations, is undecided', () => {

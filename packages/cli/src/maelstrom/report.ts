@@ -34,7 +34,7 @@ export interface Report {
 }
 
 export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
-  const { history, messages, mainOperations, findings } = outcome;
+  const { history, messages, mainOperationCount, findings } = outcome;
   const { result, reasons } = decideVerdict(options, outcome);
   const names = [...new Set(history.map(({ f }) => f))];
   return {
@@ -51,7 +51,7 @@ export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
       clients: messages.clients.sent,
       servers: messages.servers.sent,
       lostToPartitions: messages.lostToPartitions,
-      serversPerOperation: mainOperations === 0 ? null : roundToTenths(messages.servers.sent / mainOperations),
+      serversPerOperation: mainOperationCount === 0 ? null : roundToTenths(messages.servers.sent / mainOperationCount),
     },
     convergedMs: outcome.convergedMs === null ? null : roundToTenths(outcome.convergedMs),
     errors: countErrors(history),
@@ -63,18 +63,21 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
   const { findings, history, faults, interrupted } = outcome;
   const violations = faults.map(({ node, problem }) => `${node} ${problem}`);
   if (findings.result === 'invalid') violations.push(...findings.reasons);
-  const available = computeAvailability(history);
-  if (options.availability !== null && available !== null && available < options.availability) {
-    const share = `${roundToTenths(available * 100)} % of the operations succeeded`;
+  const availability = computeAvailability(history);
+  if (options.availability !== null && availability !== null && availability < options.availability) {
+    const share = `${roundToTenths(availability * 100)} % of the operations succeeded`;
     violations.push(`availability is too low: ${share}, ${roundToTenths(options.availability * 100)} % are required`);
   }
   if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...findSilentNodes(history)] };
-  const doubts: string[] = [...findings.reasons];
-  if (interrupted) doubts.push('interrupted before the end');
-  if (!history.some(({ outcome: ended }) => ended === 'ok')) {
-    doubts.push('no operation succeeded: run for longer, or look at what the nodes write to stderr (--log-stderr)');
+  const undecidedReasons: string[] = [...findings.reasons];
+  if (interrupted) undecidedReasons.push('interrupted before the end');
+  if (!history.some(({ outcome: operationOutcome }) => operationOutcome === 'ok')) {
+    undecidedReasons.push(
+      'no operation succeeded: run for longer, or look at what the nodes write to stderr (--log-stderr)',
+    );
   }
-  if (doubts.length > 0) return { result: 'unknown', reasons: [...doubts, ...findSilentNodes(history)] };
+  if (undecidedReasons.length > 0)
+    return { result: 'unknown', reasons: [...undecidedReasons, ...findSilentNodes(history)] };
   return { result: 'valid', reasons: findSilentNodes(history) };
 }
 

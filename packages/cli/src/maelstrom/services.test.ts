@@ -5,7 +5,7 @@ import type { Body } from './protocol.ts';
 import {
   LastWriteWinsKeyValue,
   LinearizableKeyValue,
-  PAST_VERSIONS,
+  MAX_VERSION_LAG,
   SequentialKeyValue,
   type Service,
   TimestampOracle,
@@ -14,13 +14,13 @@ import {
 const read = (key: string): Body => ({ type: 'read', key });
 const write = (key: string, value: unknown): Body => ({ type: 'write', key, value });
 const cas = (key: string, from: unknown, to: unknown): Body => ({ type: 'cas', key, from, to });
-const sequential = (seed: number): Service => new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential));
-const lastWriteWins = (seed: number): Service =>
+const createSeqKv = (seed: number): Service => new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential));
+const createLwwKv = (seed: number): Service =>
   new LastWriteWinsKeyValue(new SeededStream(seed, StreamPurpose.lastWriteWins));
 
 describe.each([
   ['lin-kv', () => new LinearizableKeyValue()],
-  ['seq-kv', () => sequential(1)],
+  ['seq-kv', () => createSeqKv(1)],
 ])('%s', (_name, create) => {
   test('supports read, write and cas, with error 20 for a missing key and 22 for a mismatch', () => {
     const service = create();
@@ -57,9 +57,9 @@ function isSequential(exchanges: readonly Exchange[]): boolean {
       const service = new LinearizableKeyValue();
       for (const { request } of prefix) service.handle('', request);
       const { type, ...rest } = service.handle('', next.request);
-      const agrees =
+      const isSameReply =
         type === next.reply.type && rest['value'] === next.reply['value'] && rest['code'] === next.reply['code'];
-      return agrees && search(positions.with(client, (positions[client] ?? 0) + 1), [...prefix, next]);
+      return isSameReply && search(positions.with(client, (positions[client] ?? 0) + 1), [...prefix, next]);
     });
   };
   return search([0, 0, 0], []);
@@ -75,7 +75,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
   test('is sequentially consistent', () => {
     fc.assert(
       fc.property(fc.nat(), fc.array(fc.tuple(fc.nat(2), requests), { maxLength: 7 }), (seed, script) => {
-        const service = sequential(seed);
+        const service = createSeqKv(seed);
         const exchanges = script.map(([client, request]) => ({
           client,
           request,
@@ -88,22 +88,22 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
   });
 
   test('a client may read stale values, but its reads are monotonic', () => {
-    const service = sequential(3);
-    let [stale, seen] = [0, 0];
+    const service = createSeqKv(3);
+    let [staleReads, lastValue] = [0, 0];
     for (let value = 1; value <= 200; value++) {
       service.handle('n1', write('x', value));
       const reply = service.handle('n2', read('x'));
       const readValue = reply.type === 'error' ? 0 : Number(reply['value']);
-      expect(readValue).toBeGreaterThanOrEqual(seen);
-      expect(readValue).toBeGreaterThanOrEqual(value - PAST_VERSIONS);
-      if (readValue < value) stale++;
-      seen = readValue;
+      expect(readValue).toBeGreaterThanOrEqual(lastValue);
+      expect(readValue).toBeGreaterThanOrEqual(value - MAX_VERSION_LAG);
+      if (readValue < value) staleReads++;
+      lastValue = readValue;
     }
-    expect(stale).toBeGreaterThan(100);
+    expect(staleReads).toBeGreaterThan(100);
   });
 
   test('after changing a key, a client sees all earlier changes', () => {
-    const service = sequential(4);
+    const service = createSeqKv(4);
     for (let value = 1; value <= 50; value++) {
       service.handle('n1', write('x', value));
       service.handle('n2', write('fence', value));
@@ -112,17 +112,20 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
   });
 
   test('an old value is visible until its replacement, regardless of writes to other keys', () => {
-    const service = sequential(6);
+    const service = createSeqKv(6);
     service.handle('n1', write('x', 1));
-    for (let value = 0; value < 3 * PAST_VERSIONS; value++) service.handle('n1', write('y', value));
+    for (let value = 0; value < 3 * MAX_VERSION_LAG; value++) service.handle('n1', write('y', value));
     service.handle('n1', write('x', 2));
-    const fresh = Array.from({ length: 100 }, (_, client) => service.handle(`fresh ${client}`, read('x'))['value']);
-    expect(new Set(fresh)).toEqual(new Set([1, 2]));
+    const firstReads = Array.from(
+      { length: 100 },
+      (_, client) => service.handle(`fresh ${client}`, read('x'))['value'],
+    );
+    expect(new Set(firstReads)).toEqual(new Set([1, 2]));
   });
 
   test('the same seed and requests give the same responses', () => {
     const responses = (seed: number): Body[] => {
-      const service = sequential(seed);
+      const service = createSeqKv(seed);
       return Array.from({ length: 60 }, (_, i) => service.handle(`n${i % 3}`, i % 3 === 0 ? write('x', i) : read('x')));
     };
     expect(responses(9)).toEqual(responses(9));
@@ -131,12 +134,12 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
 });
 
 test('lww-kv may lose acknowledged writes, and converges', () => {
-  const service = lastWriteWins(5);
-  const responses = Array.from({ length: 200 }, (_, value) => {
+  const service = createLwwKv(5);
+  const sawOwnWrite = Array.from({ length: 200 }, (_, value) => {
     service.handle('n1', write('x', value));
     return service.handle('n1', read('x'))['value'] === value;
   });
-  expect(responses).toContain(false);
+  expect(sawOwnWrite).toContain(false);
   const convergedValues = (): unknown[] => {
     for (let i = 0; i < 300; i++) service.handle('n1', read('x'));
     return [...new Set(Array.from({ length: 50 }, () => service.handle('n1', read('x'))['value']))];

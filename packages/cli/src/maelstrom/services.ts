@@ -23,7 +23,7 @@ export function createServices(seed: number): ReadonlyMap<string, Service> {
 /** The value of a key, or undefined if the key does not exist. */
 export type Cell = { readonly value: unknown } | undefined;
 
-export interface Step {
+export interface ApplyResult {
   readonly cell: Cell;
   readonly reply: Body;
 }
@@ -32,7 +32,7 @@ export interface Step {
  * Applies a request to its key: `read`, `write` or `cas`. A `cas` fails with error 20 if the key does not exist, unless
  * `create_if_not_exists` is set, and with error 22 if the value differs. Values are compared as JSON.
  */
-export function applyToKey(cell: Cell, request: Body): Step {
+export function applyToKey(cell: Cell, request: Body): ApplyResult {
   switch (request.type) {
     case 'read':
       return cell === undefined ? reject(cell, 20, 'the key does not exist') : accept(cell, 'read_ok', cell);
@@ -63,7 +63,7 @@ export function canonicalKey(request: Body): string | null {
   return request['key'] === undefined ? null : canonicalJson(request['key']);
 }
 
-export const NO_KEY: Body = errorBody(12, 'the request names no key');
+export const MISSING_KEY_ERROR: Body = errorBody(12, 'the request names no key');
 
 /** lin-kv: a linearizable store. Every request uses the current state. */
 export class LinearizableKeyValue implements Service {
@@ -71,25 +71,25 @@ export class LinearizableKeyValue implements Service {
 
   handle(_client: string, request: Body): Body {
     const key = canonicalKey(request);
-    if (key === null) return NO_KEY;
+    if (key === null) return MISSING_KEY_ERROR;
     const { cell, reply } = applyToKey(this.#cells.get(key), request);
     this.#cells.set(key, cell);
     return reply;
   }
 }
 
-function accept(cell: Cell, type: string, fields: object = {}): Step {
+function accept(cell: Cell, type: string, fields: object = {}): ApplyResult {
   return { cell, reply: { type, ...fields } };
 }
 
-function reject(cell: Cell, code: number, text: string): Step {
+function reject(cell: Cell, code: number, text: string): ApplyResult {
   return { cell, reply: errorBody(code, text) };
 }
 
 // ── seq-kv ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** How many versions a client may lag behind, as in Maelstrom. */
-export const PAST_VERSIONS = 32;
+export const MAX_VERSION_LAG = 32;
 
 interface Version {
   readonly version: number;
@@ -113,8 +113,8 @@ export class SequentialKeyValue implements Service {
 
   handle(client: string, request: Body): Body {
     const key = canonicalKey(request);
-    if (key === null) return NO_KEY;
-    const oldestVersion = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latestVersion - PAST_VERSIONS);
+    if (key === null) return MISSING_KEY_ERROR;
+    const oldestVersion = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latestVersion - MAX_VERSION_LAG);
     const version = oldestVersion + this.#stream.nextInt(this.#latestVersion - oldestVersion + 1);
     const pastCell = this.#readAt(key, version);
     const pastResult = applyToKey(pastCell, request);
@@ -139,7 +139,8 @@ export class SequentialKeyValue implements Service {
     versions.push({ version: this.#latestVersion, cell });
     // Keeps the newest version that is outside the window, because a read at the start of the window may still return
     // it.
-    while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latestVersion - PAST_VERSIONS) versions.shift();
+    while ((versions[1]?.version ?? Number.POSITIVE_INFINITY) <= this.#latestVersion - MAX_VERSION_LAG)
+      versions.shift();
     this.#versions.set(key, versions);
   }
 }
@@ -172,7 +173,7 @@ export class LastWriteWinsKeyValue implements Service {
 
   handle(_client: string, request: Body): Body {
     const key = canonicalKey(request);
-    if (key === null) return NO_KEY;
+    if (key === null) return MISSING_KEY_ERROR;
     merge(this.#stream.pick(this.#replicas), this.#stream.pick(this.#replicas));
     const replica = this.#stream.pick(this.#replicas);
     const before = replica.cells.get(key)?.cell;

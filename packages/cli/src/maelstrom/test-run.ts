@@ -27,9 +27,9 @@ import {
   type Call,
   type ConsistencyModel,
   type Findings,
+  InvalidReplyError,
   type Operation,
   type Workload,
-  WrongReply,
 } from './workloads/workload.ts';
 
 export interface RunOptions {
@@ -73,7 +73,7 @@ export interface RunOutcome {
   readonly history: readonly Operation[];
   readonly messages: JournalCounts;
   /** The number of operations before the final reads, used to compute messages per operation. */
-  readonly mainOperations: number;
+  readonly mainOperationCount: number;
   readonly faults: readonly NodeFault[];
   readonly interrupted: boolean;
   /** How long it took until the final reads were correct. null if they never were, or if there are none. */
@@ -99,7 +99,7 @@ export class TestRun {
   readonly #stopController = new AbortController();
   readonly #startedMs = performance.now();
   #clientCount = 0;
-  #mainOperations = 0;
+  #mainOperationCount = 0;
   #convergedMs: number | null = null;
 
   constructor(options: RunOptions, hooks: RunHooks) {
@@ -111,7 +111,7 @@ export class TestRun {
     this.#network = new Network({
       journal: this.#journal,
       latencyMs: () => sampleLatencyMs(options.latency, latencies),
-      after: (delayMs, action) => void setTimeout(action, delayMs).unref(),
+      schedule: (delayMs, action) => void setTimeout(action, delayMs).unref(),
     });
     this.#recorder = new Recorder(() => this.#nowMs(), hooks.onOperation);
     const stream = new SeededStream(options.seed, StreamPurpose.operations);
@@ -133,7 +133,7 @@ export class TestRun {
       return this.#buildOutcome();
     } finally {
       this.#network.close();
-      await Promise.all([...this.#nodes.values()].map((node) => node.end()));
+      await Promise.all([...this.#nodes.values()].map((node) => node.killAndWait()));
       process.off('exit', killNodes);
     }
   }
@@ -159,7 +159,7 @@ export class TestRun {
     void stopped.then(() => workers.close());
     await this.#runMainPhase(workers);
     await workers.waitUntilIdle();
-    this.#mainOperations = this.#recorder.history.length;
+    this.#mainOperationCount = this.#recorder.history.length;
     if (this.#workload.final !== undefined) await this.#runFinalPhase(workers, this.#workload.final);
     workers.close();
   }
@@ -185,7 +185,7 @@ export class TestRun {
         return await call(request);
       } catch (error) {
         if (error instanceof RpcError) this.#failNode(id, `is not ready: ${describeError(error)}`);
-        if (error instanceof WrongReply) this.#failNode(id, error.message);
+        if (error instanceof InvalidReplyError) this.#failNode(id, error.message);
         throw error;
       }
     };
@@ -196,7 +196,7 @@ export class TestRun {
     const { signal } = this.#stopController;
     const pacingStream = new SeededStream(seed, StreamPurpose.pace);
     const endMs = this.#nowMs() + timeLimitMs;
-    const partitions = this.#runNemesis();
+    const nemesisDone = this.#runNemesis();
     let dueMs = this.#nowMs();
     while (!signal.aborted) {
       // As in Maelstrom, the delay between operations is uniform between 0 and twice the mean.
@@ -207,7 +207,7 @@ export class TestRun {
       if (signal.aborted || this.#nowMs() >= endMs) break;
       workers.startNext();
     }
-    await partitions;
+    await nemesisDone;
   }
 
   async #runNemesis(): Promise<void> {
@@ -229,7 +229,7 @@ export class TestRun {
     const startedMs = this.#nowMs();
     const { signal } = this.#stopController;
     while (!signal.aborted) {
-      this.#recorder.demoteFinals();
+      this.#recorder.demoteFinalReads();
       await workers.runOnAll(final);
       if (signal.aborted) return;
       if (this.#workload.check(this.#recorder.history).result === 'valid') {
@@ -302,7 +302,7 @@ export class TestRun {
       findings: this.#workload.check(this.#recorder.history),
       history: this.#recorder.history,
       messages: this.#journal.counts(),
-      mainOperations: this.#mainOperations,
+      mainOperationCount: this.#mainOperationCount,
       faults: this.#faults,
       interrupted: this.#hooks.interrupt.aborted,
       convergedMs: this.#convergedMs,

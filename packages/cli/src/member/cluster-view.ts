@@ -22,7 +22,7 @@ export interface ClusterView {
   readonly commit: number;
 }
 
-export async function viewCluster(located: LocatedCluster): Promise<ClusterView> {
+export async function fetchClusterView(located: LocatedCluster): Promise<ClusterView> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
   const memberStatuses = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
   const bestStatus = memberStatuses.toSorted(

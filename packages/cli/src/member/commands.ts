@@ -7,13 +7,13 @@ import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { type ClusterView, findMember, viewCluster } from './cluster-view.ts';
+import { type ClusterView, fetchClusterView, findMember } from './cluster-view.ts';
 import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
-import { MembershipRejection, performMembership } from './membership-call.ts';
+import { MembershipRejection, sendMembershipRequest } from './membership-call.ts';
 
-const STEP_TIMEOUT_MS = 5_000;
+const ATTEMPT_TIMEOUT_MS = 5_000;
 /** The minimum timeout of an attempt. A shorter one would likely expire, which leaves its outcome unknown. */
-const MIN_STEP_MS = 1_000;
+const MIN_ATTEMPT_MS = 1_000;
 const CALL_TIMEOUT_MS = 10_000;
 const STOP_TIMEOUT_MS = 10_000;
 
@@ -39,7 +39,7 @@ export async function addMember(
 
 export async function promoteMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const located = locate(options);
-  const member = findMember(await viewCluster(located), name);
+  const member = findMember(await fetchClusterView(located), name);
   if (!member.isLearner) throw new CommandError(ExitCode.failure, `${name} is already a voter.`);
   await promote(located, member, options, terminal);
   await printMember(name, options, terminal);
@@ -51,7 +51,7 @@ function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs
 
 export async function removeMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const located = locate(options);
-  const view = await viewCluster(located);
+  const view = await fetchClusterView(located);
   const hasLocalProcess = located.local?.file.members.some((entry) => entry.name === name) === true;
   if (hasLocalProcess && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
@@ -79,7 +79,7 @@ export async function replaceMember(
     throw new CommandError(ExitCode.unknown, `${advice}, or its cluster with "polder up --auto-replace".`);
   }
   const located = locate(options);
-  const view = await viewCluster(located);
+  const view = await fetchClusterView(located);
   const oldMember = view.members.find((member) => member.name === oldName);
   const isDone = oldMember === undefined && view.members.some((member) => member.name === name && !member.isLearner);
   if (!isDone) {
@@ -104,9 +104,9 @@ export async function updateMember(
   terminal: Terminal,
 ): Promise<void> {
   const located = locate(options);
-  const { id } = findMember(await viewCluster(located), name);
+  const { id } = findMember(await fetchClusterView(located), name);
   const request = { type: 'readdress', member: id, ...parseAddress(parseEndpoint(options.peerUrl)) } as const;
-  await performMembership(located, request, CALL_TIMEOUT_MS);
+  await sendMembershipRequest(located, request, CALL_TIMEOUT_MS);
   await printMember(name, options, terminal);
 }
 
@@ -116,9 +116,9 @@ export async function transferLeadership(
   terminal: Terminal,
 ): Promise<void> {
   const located = locate(options);
-  const view = await viewCluster(located);
+  const view = await fetchClusterView(located);
   const to = name === undefined ? 0 : findMember(view, name).id;
-  const id = await performMembership(located, { type: 'transfer', to }, options.timeoutMs);
+  const id = await sendMembershipRequest(located, { type: 'transfer', to }, options.timeoutMs);
   const leader = view.members.find((member) => member.id === id)?.name ?? String(id);
   if (name !== undefined && leader !== name) {
     throw new CommandError(ExitCode.failure, `${leader} became leader instead of ${name}. Run the command again.`);
@@ -139,28 +139,28 @@ async function changeWhenReady(
   const deadlineMs = performance.now() + timeoutMs;
   const remainingMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
   const request = { type: 'change', changes, waits: learner !== undefined } as const;
-  const stepMs = learner === undefined ? CALL_TIMEOUT_MS : STEP_TIMEOUT_MS;
+  const attemptMs = learner === undefined ? CALL_TIMEOUT_MS : ATTEMPT_TIMEOUT_MS;
   let mayBeApplied = false;
   for (;;) {
     try {
-      await performMembership(located, request, Math.min(stepMs, remainingMs()));
+      await sendMembershipRequest(located, request, Math.min(attemptMs, remainingMs()));
       return;
     } catch (error) {
       // A learner may catch up just before an attempt times out. Retrying is safe, because the change names members by ID.
       const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
       mayBeApplied ||= isOutcomeUnknown;
-      if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_STEP_MS) continue;
-      if (mayBeApplied && !isOutcomeUnknown && isApplied(changes, await viewCluster(located))) return;
+      if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_ATTEMPT_MS) continue;
+      if (mayBeApplied && !isOutcomeUnknown && isApplied(changes, await fetchClusterView(located))) return;
       const code = error instanceof MembershipRejection ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
-        const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
+        const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), fetchClusterView(located)]);
         const progress = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
-        if (remainingMs() < MIN_STEP_MS) {
+        if (remainingMs() < MIN_ATTEMPT_MS) {
           const text = `${learner.name} is still a learner and ${progress}. Run the command again to continue.`;
           throw new CommandError(ExitCode.failure, text);
         }
         terminal.progress(`${learner.name} ${progress}.`);
-      } else if (code !== 'ChangeUnderWay' || remainingMs() < MIN_STEP_MS) throw error;
+      } else if (code !== 'ChangeUnderWay' || remainingMs() < MIN_ATTEMPT_MS) throw error;
     }
   }
 }
@@ -214,7 +214,7 @@ function printNotStarted(
 }
 
 async function printMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const { id, isLearner, peerUrl, clientUrl } = findMember(await viewCluster(locate(options)), name);
+  const { id, isLearner, peerUrl, clientUrl } = findMember(await fetchClusterView(locate(options)), name);
   const role = isLearner ? 'learner' : 'voter';
   terminal.data(
     options.json === true

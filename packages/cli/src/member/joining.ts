@@ -6,8 +6,8 @@ import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { type ClusterView, viewCluster } from './cluster-view.ts';
-import { performMembership } from './membership-call.ts';
+import { type ClusterView, fetchClusterView } from './cluster-view.ts';
+import { sendMembershipRequest } from './membership-call.ts';
 
 const POLL_MS = 50;
 const START_TIMEOUT_MS = 60_000;
@@ -31,7 +31,7 @@ export async function joinAsLearner(
   terminal: Terminal,
 ): Promise<ConfiguredMember> {
   const located = locate(options);
-  const view = await viewCluster(located);
+  const view = await fetchClusterView(located);
   const memberName = name ?? (options.peerUrl === undefined ? `m${view.nextMember}` : undefined);
   const existing = view.members.find((member) => member.name === memberName);
   if (existing !== undefined) {
@@ -44,8 +44,8 @@ export async function joinAsLearner(
       : parseAddress(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
   const request = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
-  const id = await performMembership(located, request, CALL_TIMEOUT_MS);
-  const learner = (await viewCluster(locate(options))).members.find((member) => member.id === id);
+  const id = await sendMembershipRequest(located, request, CALL_TIMEOUT_MS);
+  const learner = (await fetchClusterView(locate(options))).members.find((member) => member.id === id);
   if (learner === undefined)
     throw new CommandError(
       ExitCode.unknown,

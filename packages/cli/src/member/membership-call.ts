@@ -20,7 +20,7 @@ export class MembershipRejection extends CommandError {
  * Sends the request to the leader first. Fails over to another member only if the request was definitely not applied.
  * Throws a `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
  */
-export async function performMembership(
+export async function sendMembershipRequest(
   located: LocatedCluster,
   request: MembershipRequest,
   timeoutMs: number,

@@ -5,7 +5,7 @@ import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { type KvOptions, memberList } from '../commands/kv.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
-import { visibleTerminal } from '../visible-text.ts';
+import { withEscaping } from '../visible-text.ts';
 import {
   addMember,
   type MemberOptions,
@@ -24,7 +24,7 @@ const RESUME_HELP = '\nIf this command is interrupted, run it again: it continue
 
 export function addMembers(program: Command, rawTerminal: Terminal): void {
   // Escapes control characters in the output, because member names and addresses come from the cluster.
-  const terminal = visibleTerminal(rawTerminal);
+  const terminal = withEscaping(rawTerminal);
   const member = program.command('member').description('list, add, remove and replace members');
   withExitCodes(memberCommand(member, 'list', 5_000), { 1: 'failed', 2: 'wrong usage' })
     .description('list the members with their IDs and addresses')

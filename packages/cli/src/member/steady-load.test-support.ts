@@ -7,7 +7,7 @@ import { clientFor } from '../cluster/clients.ts';
 import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
 
 const CLIENTS = 4;
-const THINK_MS = 15;
+const THINK_TIME_MS = 15;
 const OPERATION_TIMEOUT_MS = 2_000;
 const ACTIVE_KEYS = 3;
 /** Clients switch to new keys after this many operations, which keeps histories short. */
@@ -57,7 +57,7 @@ export class SteadyLoad {
       const outcome = await (clientIndex === 0
         ? this.#writeOnce(client, member)
         : this.#accessRegister(client, member));
-      await sleep(THINK_MS);
+      await sleep(THINK_TIME_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
       member.close();
       member = clientFor([this.#memberUrl(++index)]);

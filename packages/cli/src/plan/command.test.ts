@@ -59,9 +59,9 @@ test('--svg draws all levels, without external resources', async () => {
   const svg = join(directory, 'plan.svg');
   const { progress } = await polder('plan', file, '--requests', '200', '--svg', svg);
   expect(progress).toContain(`Wrote ${svg}`);
-  const picture = readFileSync(svg, 'utf8');
-  for (const level of ['weak', 'eventual', 'causal', 'strong']) expect(picture).toContain(`<title>${level}: median `);
-  expect(picture).not.toMatch(/NaN|undefined|href/);
+  const chart = readFileSync(svg, 'utf8');
+  for (const level of ['weak', 'eventual', 'causal', 'strong']) expect(chart).toContain(`<title>${level}: median `);
+  expect(chart).not.toMatch(/NaN|undefined|href/);
 });
 
 test('--example prints a valid plan', async () => {

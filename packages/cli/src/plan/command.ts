@@ -12,8 +12,8 @@ import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { EXAMPLE } from './example.ts';
 import { compareWithPbs } from './pbs-comparison.ts';
+import { drawPlanChart } from './plan-chart.ts';
 import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
-import { drawPlanChart } from './plan-picture.ts';
 import { formatPlan } from './plan-text.ts';
 
 interface PlanFlags {
@@ -55,8 +55,8 @@ export function addPlan(program: Command, terminal: Terminal): void {
         writeFileSync(flags.svg, drawPlanChart(report));
         terminal.progress(`Wrote ${flags.svg}.`);
       }
-      const { seen, ...closedForm } = comparison;
-      const pbs = { ...closedForm, seen: report.probedUs.map((us) => seen(us)) };
+      const { visibleFraction, ...closedForm } = comparison;
+      const pbs = { ...closedForm, seen: report.probedUs.map((us) => visibleFraction(us)) };
       terminal.data(flags.json ? JSON.stringify({ ...report, pbs }) : formatPlan(spec, report, comparison));
     });
   withExitCodes(command, { 0: 'done', 1: 'interrupted', 2: 'invalid plan, or wrong usage' });

@@ -28,7 +28,7 @@ function formatValue(value: unknown): string {
 /** Characters that are rejected in names, because names are printed in tables and charts. */
 const UNPRINTABLE = /\p{Cc}|\p{Bidi_Control}|\p{Surrogate}/u;
 
-export class Fields {
+export class FieldReader {
   readonly path: string;
   readonly #values: ReadonlyMap<string, unknown>;
 
@@ -73,8 +73,8 @@ export class Fields {
   }
 
   /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */
-  object(name: string, knownNames: readonly string[]): Fields {
-    return new Fields(this.has(name) ? this.get(name) : {}, this.pathOf(name), knownNames);
+  object(name: string, knownNames: readonly string[]): FieldReader {
+    return new FieldReader(this.has(name) ? this.get(name) : {}, this.pathOf(name), knownNames);
   }
 
   #join(path: string, name: string): string {

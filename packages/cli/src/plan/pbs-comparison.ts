@@ -3,16 +3,16 @@
  * delays, in which a request waits for one member (R = W = 1) or for a majority.
  */
 import {
+  getMemberRegions,
   type Latency,
   type PlanSpec,
-  placesOf,
   type WarsReplica,
   WarsTrials,
   withinVersions,
 } from '@polder/core/simulation';
 
 /** The number of trials per pair of regions. `MAX_TOTAL_TRIALS` caps the sum over all pairs. */
-const TRIALS = 10_000;
+const TRIALS_PER_PAIR = 10_000;
 const MAX_TOTAL_TRIALS = 200_000;
 /** The report shows the probability that a read returns one of the last 1, 2 and 3 versions. */
 const VERSIONS = [1, 2, 3];
@@ -34,11 +34,11 @@ export interface PbsComparison {
    */
   readonly strongWrites: readonly PbsLatency[];
   /** The fraction of writes that are visible to reads after `us`, for R = W = 1, weighted by each region's load. */
-  readonly seen: (us: number) => number;
+  readonly visibleFraction: (us: number) => number;
 }
 
 export function compareWithPbs(spec: PlanSpec): PbsComparison {
-  const memberRegions = placesOf(spec);
+  const memberRegions = getMemberRegions(spec);
   const n = memberRegions.length;
   const majority = Math.floor(n / 2) + 1;
   const servingMembers = spec.regions.map((_, region) => nearestMember(spec, memberRegions, region));
@@ -65,7 +65,8 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
       p50Us: trials.readUs(majority, 0.5) + trials.writeUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99) + trials.writeUs(majority, 0.99),
     })),
-    seen: (us) => pairs.reduce((sum, { weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
+    visibleFraction: (us) =>
+      pairs.reduce((sum, { weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
   };
 }
 
@@ -74,7 +75,7 @@ function runTrials(
   memberRegions: readonly number[],
   writer: number,
   reader: number,
-  stream: number,
+  seedOffset: number,
 ): WarsTrials {
   const disk: Latency = { type: 'uniform', minUs: 2 * spec.disk.minLatencyUs, maxUs: 2 * spec.disk.maxLatencyUs };
   const linkLatency = (from: number, to: number): Latency[] => {
@@ -92,8 +93,8 @@ function runTrials(
       s: [...linkLatency(replica, reader), spec.client],
     };
   });
-  const trials = Math.min(TRIALS, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
-  return new WarsTrials({ replicas, trials, seed: spec.seed + stream });
+  const trials = Math.min(TRIALS_PER_PAIR, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
+  return new WarsTrials({ replicas, trials, seed: spec.seed + seedOffset });
 }
 
 /**

@@ -81,7 +81,11 @@ test.each<[string, unknown, string]>([
     'regions must have unique names, but a appears twice',
   ],
   ['a region without a name', { regions: [{}] }, 'regions[0].name must be a string of 1 to 100 printable characters'],
-  ['no member', { regions: [{ name: 'ireland', members: 0 }] }, 'regions must have from 1 to 31 members in total, not 0'],
+  [
+    'no member',
+    { regions: [{ name: 'ireland', members: 0 }] },
+    'regions must have from 1 to 31 members in total, not 0',
+  ],
   ['a plan without load', { regions: [{ name: 'ireland', load: 0 }] }, 'regions must include one with a load above 0'],
   [
     'an unknown region and no round trips',

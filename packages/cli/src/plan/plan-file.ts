@@ -11,7 +11,7 @@ import {
   type Region,
 } from '@polder/core/simulation';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
-import { Fields, parseList, parseNumber, planError } from './field-reader.ts';
+import { FieldReader, parseList, parseNumber, planError } from './field-reader.ts';
 import { oneWayLatency, parseLatency, toUs } from './plan-latency.ts';
 
 const FRACTION = { min: 0, max: 1 };
@@ -58,12 +58,12 @@ export function readPlan(text: string, path: string): PlanSpec {
 export function checkDuration({ requests, requestsPerSecond }: PlanSpec): void {
   const seconds = Math.round(requests / requestsPerSecond);
   if (seconds <= MAX_SIMULATED_SECONDS) return;
-  const max = `at most ${MAX_SIMULATED_SECONDS} simulated seconds, not ${seconds}`;
-  throw planError('requests', `divided by perSecond must be ${max}; use fewer requests, or more per second`);
+  const expectation = `at most ${MAX_SIMULATED_SECONDS} simulated seconds, not ${seconds}`;
+  throw planError('requests', `divided by perSecond must be ${expectation}; use fewer requests, or more per second`);
 }
 
 export function parsePlan(parsed: unknown): PlanSpec {
-  const fields = new Fields(parsed, '', FIELDS);
+  const fields = new FieldReader(parsed, '', FIELDS);
   const regions = parseRegions(fields);
   const levels = fields.object('levels', ['reads', 'writes']);
   const keys = fields.object('keys', ['count', 'skew']);
@@ -89,15 +89,15 @@ export function parsePlan(parsed: unknown): PlanSpec {
     keySkewThousandths: Math.round(keys.number('skew', { min: 0, max: 3 }, 0) * 1_000),
     roamingPerMillion: perMillion(fields.number('roaming', FRACTION, 0)),
     timeoutUs: toUs(fields.number('timeoutMs', { min: 1, max: 600_000 }, 5_000)),
-    faults: parseFaults(fields.object('faults', FAULTS)),
+    faults: parseFaults(fields.object('faults', FAULT_FIELDS)),
     probes: fields.integer('probes', { min: 0, max: 100_000 }, DEFAULTS.probes),
   };
 }
 
-function parseRegions(fields: Fields): PlanRegion[] {
+function parseRegions(fields: FieldReader): PlanRegion[] {
   const regions = parseList(fields.get('regions'), 'regions', { min: 1, max: MAX_REGIONS }).map(
     (value, i): PlanRegion => {
-      const region = new Fields(value, `regions[${i}]`, ['name', 'members', 'load', 'sessions']);
+      const region = new FieldReader(value, `regions[${i}]`, ['name', 'members', 'load', 'sessions']);
       return {
         name: region.text('name'),
         members: region.integer('members', { min: 0, max: MAX_MEMBERS }, 1),
@@ -120,21 +120,21 @@ function parseRegions(fields: Fields): PlanRegion[] {
  * Builds the latency matrix: round trips come from the plan, or else from built-in data for these regions. The plan's
  * `links` override single entries.
  */
-function parseLatencies(fields: Fields, regions: readonly PlanRegion[]): Latency[][] {
+function parseLatencies(fields: FieldReader, regions: readonly PlanRegion[]): Latency[][] {
   const jitter = fields.number('jitter', FRACTION, 0.1);
   const roundTrips = fields.has('roundTripMs')
     ? parseMatrix(fields.get('roundTripMs'), regions.length)
     : buildKnownMatrix(regions);
-  const between = roundTrips.map((row) => row.map((ms) => oneWayLatency(ms, jitter)));
+  const latencies = roundTrips.map((row) => row.map((ms) => oneWayLatency(ms, jitter)));
   const links = fields.has('links') ? parseList(fields.get('links'), 'links', { min: 0, max: MAX_REGIONS ** 2 }) : [];
   for (const [i, value] of links.entries()) {
-    const link = new Fields(value, `links[${i}]`, ['from', 'to', 'oneWay', 'bothWays']);
+    const link = new FieldReader(value, `links[${i}]`, ['from', 'to', 'oneWay', 'bothWays']);
     const [from, to] = [parseRegionIndex(link, 'from', regions), parseRegionIndex(link, 'to', regions)];
     const latency = parseLatency(link.get('oneWay'), link.pathOf('oneWay'));
-    (between[from] as Latency[])[to] = latency;
-    if (link.get('bothWays') !== false) (between[to] as Latency[])[from] = latency;
+    (latencies[from] as Latency[])[to] = latency;
+    if (link.get('bothWays') !== false) (latencies[to] as Latency[])[from] = latency;
   }
-  return between;
+  return latencies;
 }
 
 function parseMatrix(value: unknown, size: number): number[][] {
@@ -165,7 +165,7 @@ function buildKnownMatrix(regions: readonly PlanRegion[]): number[][] {
   return names.map((from: Region) => names.map((to) => knownRoundTripMs(from, to)));
 }
 
-function parseRegionIndex(link: Fields, field: string, regions: readonly PlanRegion[]): number {
+function parseRegionIndex(link: FieldReader, field: string, regions: readonly PlanRegion[]): number {
   const name = link.text(field);
   const index = regions.findIndex((region) => region.name === name);
   if (index >= 0) return index;
@@ -176,7 +176,7 @@ function parseRegionIndex(link: Fields, field: string, regions: readonly PlanReg
 }
 
 /** A durable write is an append and a sync. Each takes half of the time. */
-function parseDisk(fields: Fields): PlanSpec['disk'] {
+function parseDisk(fields: FieldReader): PlanSpec['disk'] {
   const value = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
   const [min = 0, max = 0] = parseList(value, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
     parseNumber(ms, 'diskWriteMs', MILLISECONDS),
@@ -186,10 +186,10 @@ function parseDisk(fields: Fields): PlanSpec['disk'] {
 }
 
 /** Reads the share of each level. If no level is given, all requests use the default level, eventual. */
-function parseWeights(fields: Fields): LevelWeights {
-  const value = LEVELS.some((level) => fields.has(level));
+function parseWeights(fields: FieldReader): LevelWeights {
+  const hasAnyLevel = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>
-    fields.number(level, { min: 0, max: 1_000_000 }, !value && level === 'eventual' ? 1 : 0);
+    fields.number(level, { min: 0, max: 1_000_000 }, !hasAnyLevel && level === 'eventual' ? 1 : 0);
   const weights = {
     weak: weight('weak'),
     eventual: weight('eventual'),
@@ -200,9 +200,9 @@ function parseWeights(fields: Fields): LevelWeights {
   throw planError(fields.path, `must have a share above 0 for one of ${LEVELS.join(', ')}`);
 }
 
-const FAULTS = ['memberDown', 'outageSeconds', 'regionsCut', 'cutSeconds', 'loss', 'stall', 'stallMs'];
+const FAULT_FIELDS = ['memberDown', 'outageSeconds', 'regionsCut', 'cutSeconds', 'loss', 'stall', 'stallMs'];
 
-function parseFaults(fields: Fields): PlanFaults {
+function parseFaults(fields: FieldReader): PlanFaults {
   const seconds = { min: 0.001, max: 86_400 };
   const probability = { min: 0, max: 0.9 };
   return {

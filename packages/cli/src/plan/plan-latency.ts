@@ -1,6 +1,6 @@
 /** Parses the latency of a link, converting the file's milliseconds to the simulator's microseconds. */
 import type { Latency, MixturePart } from '@polder/core/simulation';
-import { type Bounds, Fields, parseList, parseNumber, planError } from './field-reader.ts';
+import { type Bounds, FieldReader, parseList, parseNumber, planError } from './field-reader.ts';
 
 const MS_BOUNDS: Bounds = { min: 0, max: 60_000 };
 const MAX_SAMPLES = 100_000;
@@ -9,7 +9,7 @@ const KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture']
 /** Reads a latency: a number for a constant one, or an object for a distribution. */
 export function parseLatency(value: unknown, path: string): Latency {
   if (typeof value === 'number') return constantLatency(parseNumber(value, path, MS_BOUNDS));
-  const fields = new Fields(value, path, KINDS);
+  const fields = new FieldReader(value, path, KINDS);
   const presentKinds = KINDS.filter((kind) => fields.has(kind));
   const [kind] = presentKinds;
   if (kind === undefined || presentKinds.length > 1) {
@@ -26,14 +26,14 @@ function parseDistribution(kind: (typeof KINDS)[number], value: unknown, path: s
       return { type: 'uniform', minUs: min, maxUs: max };
     }
     case 'exponentialMs': {
-      const fields = new Fields(withMinAlias(value, path), path, ['min', 'mean']);
+      const fields = new FieldReader(withMinAlias(value, path), path, ['min', 'mean']);
       const minUs = fields.has('min') ? parseMsAsUs(fields.get('min'), fields.pathOf('min')) : 0;
       const meanUs = parseMsAsUs(fields.get('mean'), fields.pathOf('mean')) - minUs;
       if (meanUs < 0) throw planError(fields.pathOf('mean'), 'must not be below "min"');
       return { type: 'exponential', minUs, meanUs };
     }
     case 'paretoMs': {
-      const fields = new Fields(withMinAlias(value, path), path, ['min', 'alpha']);
+      const fields = new FieldReader(withMinAlias(value, path), path, ['min', 'alpha']);
       const alpha = parseNumber(fields.get('alpha'), fields.pathOf('alpha'), { min: 0.5, max: 1_000 });
       return {
         type: 'pareto',
@@ -63,7 +63,7 @@ function withMinAlias(value: unknown, path: string): unknown {
 
 function parseMixture(value: unknown, path: string): Latency {
   const parts = parseList(value, path, { min: 1, max: 10 }).map((part, i): MixturePart => {
-    const fields = new Fields(part, `${path}[${i}]`, ['share', 'oneWay']);
+    const fields = new FieldReader(part, `${path}[${i}]`, ['share', 'oneWay']);
     const share = parseNumber(fields.get('share'), fields.pathOf('share'), { min: 0, max: 1 });
     return {
       perMillion: Math.round(share * 1_000_000),

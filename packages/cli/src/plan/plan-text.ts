@@ -3,11 +3,11 @@
  * Staleness).
  */
 import {
-  LANDMARKS_US,
   type PlannedRequests,
   type PlannedVisibility,
   type PlanReport,
   type PlanSpec,
+  STRONG_PROBE_DELAYS_US,
 } from '@polder/core/simulation';
 import { formatCount, pluralize } from '../simulate/duration.ts';
 import { formatTable } from '../terminal.ts';
@@ -78,30 +78,42 @@ function formatVersions({ requests }: PlanReport, comparison: PbsComparison): st
 }
 
 function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsComparison): string {
-  const steps = LANDMARKS_US.map((us) => probedUs.indexOf(us));
+  const steps = STRONG_PROBE_DELAYS_US.map((us) => probedUs.indexOf(us));
   const rows = visibility
     .filter(({ writer, probes }) => writer === null && probes > 0)
     .map((each) => [
       each.written,
       each.read,
       String(each.probes),
-      ...steps.map((step) => formatShare(each.seen[step])),
-      formatSeenBy(each, probedUs, 0.99),
+      ...steps.map((step) => formatOptionalPercent(each.seen[step])),
+      formatTimeToVisibility(each, probedUs, 0.99),
     ]);
-  const pbsRow = ['PBS', 'R = W = 1', '', ...LANDMARKS_US.map((us) => formatShare(comparison.seen(us))), ''];
-  const headers = LANDMARKS_US.map((us) => (us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`));
+  const pbsRow = [
+    'PBS',
+    'R = W = 1',
+    '',
+    ...STRONG_PROBE_DELAYS_US.map((us) => formatOptionalPercent(comparison.visibleFraction(us))),
+    '',
+  ];
+  const headers = STRONG_PROBE_DELAYS_US.map((us) =>
+    us === 0 ? 'AT ONCE' : us === 1_000_000 ? '1 S' : `${us / 1_000} MS`,
+  );
   return formatTable(['WRITTEN', 'READ', 'TRIED', ...headers, '99 % BY'], [...rows, pbsRow]);
 }
 
 /** Returns the smallest probed delay beyond which at least `fraction` of reads see a write. */
-export function seenByUs({ seen }: PlannedVisibility, probedUs: readonly number[], fraction: number): number | null {
+export function timeToVisibilityUs(
+  { seen }: PlannedVisibility,
+  probedUs: readonly number[],
+  fraction: number,
+): number | null {
   const lastMissedStep = seen.findLastIndex((share) => share !== null && share < fraction);
   const next = seen.findIndex((share, step) => step > lastMissedStep && share !== null);
   return probedUs[next] ?? null;
 }
 
-function formatSeenBy(visibility: PlannedVisibility, probedUs: readonly number[], fraction: number): string {
-  const us = seenByUs(visibility, probedUs, fraction);
+function formatTimeToVisibility(visibility: PlannedVisibility, probedUs: readonly number[], fraction: number): string {
+  const us = timeToVisibilityUs(visibility, probedUs, fraction);
   return us === null ? 'later' : us === 0 ? 'at once' : `${formatMilliseconds(us)} ms`;
 }
 
@@ -130,7 +142,7 @@ export function formatMilliseconds(us: number): string {
   return ms >= 100 ? ms.toFixed(0) : ms >= 10 ? ms.toFixed(1) : ms.toFixed(2);
 }
 
-function formatShare(fraction: number | null | undefined): string {
+function formatOptionalPercent(fraction: number | null | undefined): string {
   return fraction == null ? '–' : formatPercent(fraction);
 }
 

@@ -18,7 +18,7 @@ afterAll(async () => {
 
 function startQueuesCommand(...flags: string[]) {
   let data = (_text: string): void => undefined;
-  const printed = new Promise<string>((resolve) => {
+  const firstPrint = new Promise<string>((resolve) => {
     data = resolve;
   });
   const terminal = {
@@ -28,7 +28,7 @@ function startQueuesCommand(...flags: string[]) {
     style: (_style: unknown, text: string) => text,
   };
   const exitCode = runProgram(['queues', '--endpoints', member.clientUrl ?? '', ...flags], terminal);
-  return { exitCode, printed: Promise.race([printed, exitCode.then(String)]) };
+  return { exitCode, firstOutput: Promise.race([firstPrint, exitCode.then(String)]) };
 }
 
 async function postPause(address: string): Promise<number> {
@@ -37,8 +37,8 @@ async function postPause(address: string): Promise<number> {
 }
 
 test('serves the queues under a prefix at a secret loopback URL, until Ctrl-C', async () => {
-  const { printed, exitCode } = startQueuesCommand('--prefix', 'shop/');
-  const address = await printed;
+  const { firstOutput, exitCode } = startQueuesCommand('--prefix', 'shop/');
+  const address = await firstOutput;
   expect(address).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[\da-f-]{36}\/$/);
   expect(await (await fetch(`${address}?queue=mail`)).text()).toContain('a letter');
   for (const wrongUrl of [new URL('/', address).href, `${address.slice(0, -2)}x/`]) {
@@ -50,18 +50,18 @@ test('serves the queues under a prefix at a secret loopback URL, until Ctrl-C', 
 });
 
 test('rejects changes with --read-only', async () => {
-  const { printed, exitCode } = startQueuesCommand('--prefix', 'shop/', '--read-only');
-  expect([(await fetch(await printed)).status, await postPause(await printed)]).toEqual([200, 403]);
+  const { firstOutput, exitCode } = startQueuesCommand('--prefix', 'shop/', '--read-only');
+  expect([(await fetch(await firstOutput)).status, await postPause(await firstOutput)]).toEqual([200, 403]);
   process.emit('SIGINT');
   await exitCode;
 });
 
 test('prints the counts of all queues, or of the named ones, with --metrics', async () => {
   const allQueues = startQueuesCommand('--prefix', 'shop/', '--metrics');
-  expect([await allQueues.printed, await allQueues.exitCode]).toEqual([
+  expect([await allQueues.firstOutput, await allQueues.exitCode]).toEqual([
     expect.stringContaining('waiting_jobs{queue="mail"} 1'),
     0,
   ]);
-  const namedOutput = await startQueuesCommand('--prefix', 'shop/', '--metrics', 'video').printed;
+  const namedOutput = await startQueuesCommand('--prefix', 'shop/', '--metrics', 'video').firstOutput;
   expect([namedOutput.includes('"video"} 0'), namedOutput.includes('mail')]).toEqual([true, false]);
 });

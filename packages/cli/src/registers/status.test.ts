@@ -1,6 +1,6 @@
 import type { RegistersStatus } from '@polder/server';
 import { expect, test } from 'vitest';
-import { formatRegistersTable, withDivergence } from './status.ts';
+import { formatRegistersTable, withLag } from './status.ts';
 
 function createStatus(vector: Record<string, number>): RegistersStatus {
   const counts = {
@@ -19,7 +19,7 @@ function createStatus(vector: Record<string, number>): RegistersStatus {
 }
 
 test('counts how many writes each member is behind the others', () => {
-  const rows = withDivergence([
+  const rows = withLag([
     { name: 'm1', status: createStatus({ '1#7': 5, '2#8': 1 }) },
     { name: 'm2', status: createStatus({ '2#8': 4 }) },
     { name: 'm3', status: null },

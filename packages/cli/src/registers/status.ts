@@ -16,10 +16,10 @@ export async function collectRegisters(members: LocatedCluster['members']): Prom
   const statuses = await Promise.all(
     members.map(async ({ name, url }) => ({ name, status: await fetchRegisters(url) })),
   );
-  return withDivergence(statuses);
+  return withLag(statuses);
 }
 
-export function withDivergence(rows: readonly Omit<RegistersRow, 'behind'>[]): RegistersRow[] {
+export function withLag(rows: readonly Omit<RegistersRow, 'behind'>[]): RegistersRow[] {
   const maxCounts = new Map<string, number>();
   for (const { status } of rows) {
     for (const [origin, count] of Object.entries(status?.vector ?? {})) {

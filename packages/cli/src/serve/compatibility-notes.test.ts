@@ -1,7 +1,7 @@
 /** Checks that the notes from which docs/ETCD.md is generated cover every flag of `polder serve`. */
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { FLAGS, namesIn } from '../../../../test/etcd/notes.ts';
+import { FLAGS, listNames } from '../../../../test/etcd/notes.ts';
 import { addServe } from './program.ts';
 
 const program = new Command();
@@ -9,13 +9,13 @@ addServe(program, { data() {}, bytes() {}, progress() {}, style: (_, line) => li
 const flags = (program.commands[0]?.options ?? []).map(({ long }) => long?.replace('--', '') ?? '');
 
 test('every flag of Polder has one line in test/etcd/notes.ts', () => {
-  const documentedFlags = namesIn(FLAGS);
+  const documentedFlags = listNames(FLAGS);
   expect(flags.length).toBeGreaterThan(20);
   expect(flags.filter((name) => !documentedFlags.includes(name))).toEqual([]);
   expect(documentedFlags.filter((name, index) => documentedFlags.indexOf(name) !== index)).toEqual([]);
 });
 
 test('flags that the notes list as absent do not exist', () => {
-  const absentFlags = namesIn(FLAGS.filter(([, verdict]) => verdict === 'absent'));
+  const absentFlags = listNames(FLAGS.filter(([, verdict]) => verdict === 'absent'));
   expect(absentFlags.filter((name) => flags.includes(name))).toEqual([]);
 });

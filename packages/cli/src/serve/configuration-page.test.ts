@@ -131,8 +131,8 @@ const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDef
 const { options } = addMemberFlags(new Command());
 const attributeName = (field: string): string => (field === 'dataDirectory' ? 'data' : field);
 const findOption = (field: string) => options.find((option) => option.attributeName() === attributeName(field));
-const DEFAULT = / \(default: (.*)\)$/;
-const documentedDefault = (option?: Option): string | undefined => DEFAULT.exec(option?.description ?? '')?.[1];
+const DEFAULT_SUFFIX = / \(default: (.*)\)$/;
+const documentedDefault = (option?: Option): string | undefined => DEFAULT_SUFFIX.exec(option?.description ?? '')?.[1];
 const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section));
 
 /** Returns etcd's equivalent flags, from the notes of docs/ETCD.md. */
@@ -151,7 +151,7 @@ function etcdEquivalent(field: string, flag = field): string {
 function buildRow(field: string, note: Note): string[] {
   const option = findOption(field);
   const forms = option === undefined ? [field] : [option.long, `POLDER_${variableName(attributeName(field))}`, field];
-  const help = (option?.description ?? '').replace(DEFAULT, '').replace(/--[\w-]+/g, '`$&`');
+  const help = (option?.description ?? '').replace(DEFAULT_SUFFIX, '').replace(/--[\w-]+/g, '`$&`');
   const choices = field === 'logLevel' ? `: \`${option?.argChoices?.join('`, `')}\`` : '';
   return [
     forms.map((form) => `\`${form}\``).join('<br>'),

@@ -31,7 +31,7 @@ export function addServe(program: Command, terminal: Terminal): void {
 }
 
 /** etcd's name for `--watch-progress-notify-interval` before 3.6. */
-const EARLIER_PROGRESS_FLAG = new Option('--experimental-watch-progress-notify-interval <duration>').hideHelp();
+const LEGACY_PROGRESS_FLAG = new Option('--experimental-watch-progress-notify-interval <duration>').hideHelp();
 
 /** Adds the flags that configure a member, for "serve" and for other commands that start one. */
 export function addMemberFlags(command: Command): Command {
@@ -104,7 +104,7 @@ function addClientFlags(command: Command): Command {
       '--watch-progress-notify-interval <duration>',
       'how often idle watches report progress to clients that ask for it (default: 10m)',
     )
-    .addOption(EARLIER_PROGRESS_FLAG)
+    .addOption(LEGACY_PROGRESS_FLAG)
     .option(
       '--auth-token <kind>',
       'tokens for clients that log in: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m (default: simple)',

@@ -71,8 +71,8 @@ test('origins are a comma-separated string, as on the command line, or an array'
 
 test('rejects a field of the wrong type, and names it', () => {
   // The member itself checks these fields.
-  const others = ['registers', 'autoCompactionRetention'];
-  for (const field of FIELDS.filter((each) => !others.includes(each))) {
+  const skippedFields = ['registers', 'autoCompactionRetention'];
+  for (const field of FIELDS.filter((each) => !skippedFields.includes(each))) {
     const invalidFields = { ...VALID_CONFIG, [field]: { strange: true } };
     expect(() => fromFile(invalidFields), field).toThrow(field);
   }

@@ -30,11 +30,11 @@ export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks:
 async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeHooks): Promise<void> {
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
   const environment = { ...hooks.environment, signal: stop.signal };
-  let member = await systemd.whenStarted(startOrAbort(config, environment));
+  let member = await systemd.notifyWhenReady(startOrAbort(config, environment));
   collectGarbageOnceStarted();
   for (let currentConfig = config; member !== null; member = await startOrAbort(currentConfig, environment)) {
     hooks.onStarted?.(member);
-    const outcome = await Promise.race([stop.asked, member.stopped]);
+    const outcome = await Promise.race([stop.whenRequested, member.stopped]);
     if (outcome === 'asked') {
       await systemd.notifyStopping();
       await member.close();

@@ -8,30 +8,30 @@ export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', '
 /** The type of a setting. `parse` converts a value, and returns undefined if it is invalid. */
 interface SettingType {
   readonly expected: string;
-  readonly read: (value: unknown) => unknown;
+  readonly parse: (value: unknown) => unknown;
 }
 
 const STRING: SettingType = {
   expected: 'a string',
-  read: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
+  parse: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
 };
 const PATH: SettingType = { ...STRING, expected: 'the path of a file' };
-const BOOLEAN: SettingType = { expected: 'true or false', read: (value) => BOOLEAN_VALUES.get(value) };
+const BOOLEAN: SettingType = { expected: 'true or false', parse: (value) => BOOLEAN_VALUES.get(value) };
 const BOOLEAN_VALUES = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
 for (const value of [false, 'false', '0']) BOOLEAN_VALUES.set(value, false);
 /** Accepts any value, because the member validates it. */
-const ANYTHING: SettingType = { expected: 'anything', read: (value) => value };
+const ANYTHING: SettingType = { expected: 'anything', parse: (value) => value };
 
 const MEMBERS: SettingType = {
   expected: 'name=id@peerHost:peerPort/clientHost:clientPort,... or an array of objects with these fields',
-  read: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
+  parse: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
 };
 
 /** A comma-separated string, or an array of strings. The member itself validates each item. */
 function listOf(description: string): SettingType {
   return {
     expected: `${description}, separated by commas, or an array of them`,
-    read: (value) => (typeof value === 'string' ? value.split(',') : Array.isArray(value) ? value : undefined),
+    parse: (value) => (typeof value === 'string' ? value.split(',') : Array.isArray(value) ? value : undefined),
   };
 }
 
@@ -81,14 +81,14 @@ export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELD
 /** Returns undefined if the value was not given. Throws if it is invalid. */
 export function readSetting(setting: Setting, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
-  const { expected, read }: SettingType = SETTINGS[setting];
-  const parsed = read(value);
+  const { expected, parse }: SettingType = SETTINGS[setting];
+  const parsed = parse(value);
   if (parsed === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${expected}.`);
   return parsed;
 }
 
 function oneOf(choices: readonly string[]): SettingType {
-  return { expected: `one of ${choices.join(', ')}`, read: (value) => choices.find((word) => word === value) };
+  return { expected: `one of ${choices.join(', ')}`, parse: (value) => choices.find((word) => word === value) };
 }
 
 /** Accepts numbers, and numeric strings from flags and the environment. */
@@ -96,7 +96,7 @@ function integer(minimum: number, expected: string): SettingType {
   const toNumber = (value: unknown): unknown =>
     typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : value;
   const isValid = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= minimum;
-  return { expected, read: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
+  return { expected, parse: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
 }
 
 function timing(): SettingType {
@@ -106,6 +106,6 @@ function timing(): SettingType {
     Object.entries(value ?? {}).every(([name, us]) => names.includes(name) && Number.isSafeInteger(us) && us >= 0);
   return {
     expected: `an object with these fields, in microseconds: ${names.join(', ')}`,
-    read: (value) => (isValid(value) ? value : undefined),
+    parse: (value) => (isValid(value) ? value : undefined),
   };
 }

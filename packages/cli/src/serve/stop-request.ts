@@ -11,13 +11,13 @@ const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 /** Fires on SIGTERM and SIGINT, and optionally when stdin ends, which means that the parent process has ended. */
 export class StopRequest {
   readonly #controller = new AbortController();
-  readonly asked: Promise<'asked'> = once(this.#controller.signal, 'abort').then(() => 'asked');
-  readonly #name: string;
+  readonly whenRequested: Promise<'asked'> = once(this.#controller.signal, 'abort').then(() => 'asked');
+  readonly #memberName: string;
   #deadline: NodeJS.Timeout | undefined;
   #isReleased = false;
 
-  constructor(name: string, stopWithStdin: boolean) {
-    this.#name = name;
+  constructor(memberName: string, stopWithStdin: boolean) {
+    this.#memberName = memberName;
     for (const signal of SIGNALS) process.once(signal, this.#onRequest);
     if (stopWithStdin) process.stdin.once('end', this.#onRequest).once('error', this.#onRequest).resume();
   }
@@ -35,7 +35,7 @@ export class StopRequest {
   /** Kills this process when disk I/O hangs. `process.exit` would hang too, because it joins libuv's blocked thread. */
   killProcess(): never {
     const problem = 'did not release its files in time (CloseTimeout), so the process kills itself';
-    process.stderr.write(`error: ${this.#name} ${problem}. No acknowledged write is lost. Check the disk.\n`);
+    process.stderr.write(`error: ${this.#memberName} ${problem}. No acknowledged write is lost. Check the disk.\n`);
     process.kill(process.pid, 'SIGKILL');
     // The first process of a container is immune to its own SIGKILL.
     return process.abort();

@@ -25,7 +25,7 @@ class FakeSystemd {
   }
 
   /** Returns the notifications received since the last call. */
-  heard(): string[] {
+  takeNotifications(): string[] {
     const receive = this.#library.func('long recv(int, void *, size_t, int)');
     const messages: string[] = [];
     for (const buffer = Buffer.alloc(4_096); ; ) {
@@ -59,44 +59,44 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     vi.stubEnv('NOTIFY_SOCKET', address());
     const flags = { name: 'm1', data: join(directory, 'data'), members: 'm1=1@127.0.0.1:1/127.0.0.1:2' };
     await expect(serve(resolveServeConfig({ ...flags, data: '/dev/null' }, {}), false)).rejects.toThrow('not start');
-    expect(fakeSystemd.heard()).toEqual([]);
+    expect(fakeSystemd.takeNotifications()).toEqual([]);
     const config = { ...resolveServeConfig(flags, {}), members: [{ name: 'm1', id: 1 }], logLevel: 'silent' };
     let startupNotifications: string[] = [];
     const onStarted = (): void => {
-      startupNotifications = fakeSystemd.heard();
+      startupNotifications = fakeSystemd.takeNotifications();
       process.emit('SIGTERM');
     };
     await serve(config, false, { onStarted });
     expect(startupNotifications).toEqual(['READY=1']);
-    expect(fakeSystemd.heard()).toEqual(['STOPPING=1']);
+    expect(fakeSystemd.takeNotifications()).toEqual(['STOPPING=1']);
   });
 
   test('systemd is asked to extend the timeout while a member starts slowly', async () => {
     vi.useFakeTimers();
-    let start = (): void => undefined;
-    const started = new Systemd(address()).whenStarted(new Promise<void>((resolve) => (start = resolve)));
+    let finishStartup = (): void => undefined;
+    const started = new Systemd(address()).notifyWhenReady(new Promise<void>((resolve) => (finishStartup = resolve)));
     await vi.advanceTimersByTimeAsync(25_000);
     const received: string[] = [];
     await vi.waitFor(() => {
-      received.push(...fakeSystemd.heard());
+      received.push(...fakeSystemd.takeNotifications());
       expect(received).toEqual(['EXTEND_TIMEOUT_USEC=60000000', 'EXTEND_TIMEOUT_USEC=60000000']);
     });
-    start();
+    finishStartup();
     await started;
-    expect(fakeSystemd.heard()).toEqual(['READY=1']);
+    expect(fakeSystemd.takeNotifications()).toEqual(['READY=1']);
   });
 
   test('systemd can be notified at an abstract socket address', async () => {
     const abstractListener = new FakeSystemd(`\0polder-${process.pid}`);
     await new Systemd(`@polder-${process.pid}`).notifyStopping();
-    expect(abstractListener.heard()).toEqual(['STOPPING=1']);
+    expect(abstractListener.takeNotifications()).toEqual(['STOPPING=1']);
     abstractListener.close();
   });
 
   test('a failed notification causes a warning', async () => {
     const warnings: string[] = [];
     const systemd = new Systemd(`${address()}-nobody`, (message) => warnings.push(message));
-    expect(await systemd.whenStarted(Promise.resolve(1))).toBe(1);
+    expect(await systemd.notifyWhenReady(Promise.resolve(1))).toBe(1);
     expect(warnings).toEqual([expect.stringMatching(/READY=1 .*notify-nobody\): ENOENT\. .*Type=exec/)]);
   });
 });

@@ -9,7 +9,7 @@ import { messageOf } from '../exit-code.ts';
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
 /** MSG_DONTWAIT and MSG_NOSIGNAL. */
-const FLAGS = 0x40 | 0x4000;
+const SEND_FLAGS = 0x40 | 0x4000;
 const EXTEND_EVERY_MS = 10_000;
 /** Generous, because replaying a large log may block the member's timers. */
 const EXTEND_BY_US = 60_000_000;
@@ -25,7 +25,7 @@ export class Systemd {
   }
 
   /** Sends READY=1 once `startup` has resolved, and extends the unit's start timeout until then. */
-  async whenStarted<Started>(startup: Promise<Started>): Promise<Started> {
+  async notifyWhenReady<T>(startup: Promise<T>): Promise<T> {
     const timer = setInterval(() => void this.#notify(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_US}`), EXTEND_EVERY_MS);
     try {
       const result = await startup;
@@ -65,8 +65,8 @@ async function send(address: string, state: string): Promise<void> {
   const socketAddress = Buffer.concat([family, Buffer.from(address.replace(/^@/, '\0'))]);
   const socket = open(AF_UNIX, SOCK_DGRAM, 0);
   if (socket < 0) throw new Error(getSystemErrorName(-errno()));
-  const sent = Number(sendTo(socket, message, message.length, FLAGS, socketAddress, socketAddress.length));
+  const sentBytes = Number(sendTo(socket, message, message.length, SEND_FLAGS, socketAddress, socketAddress.length));
   const code = errno();
   close(socket);
-  if (sent < 0) throw new Error(getSystemErrorName(-code));
+  if (sentBytes < 0) throw new Error(getSystemErrorName(-code));
 }

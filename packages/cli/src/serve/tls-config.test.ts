@@ -1,6 +1,6 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { configPath, writeFounderConfig } from '../up/member-config.ts';
+import { configPath, writeStartupConfig } from '../up/member-config.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
 const MEMBER = { name: 'm1', data: 'x', members: 'm1=1@h:1/h:2' };
@@ -50,7 +50,7 @@ test('"polder up" adds certificates to member configs, and removes them when sta
   const write = (member: Record<string, string> | null) => {
     const certificates = member === null ? null : { member, client: { cacert: '', cert: '', key: '' } };
     const settings = { breakable: false, logLevel: 'info', certificates };
-    writeFounderConfig(directory, { cluster: 'c', members: [entry] }, entry, settings);
+    writeStartupConfig(directory, { cluster: 'c', members: [entry] }, entry, settings);
   };
   write({ certFile: 'c', keyFile: 'k' });
   expect(read().clientTls).toEqual({ certFile: 'c', keyFile: 'k' });

@@ -85,7 +85,7 @@ function withRestrictions<Files extends object>(
   readSetting: SettingReader,
   files: Files | null,
   fields: Readonly<Record<string, TlsField>>,
-  certificate: TlsField,
+  certField: TlsField,
 ): (Files & { readonly cipherSuites?: readonly string[] }) | null {
   const rules = Object.entries(fields).flatMap(([name, field]) => {
     const value = readSetting(field);
@@ -96,7 +96,7 @@ function withRestrictions<Files extends object>(
     return [[name, value]];
   });
   if (files === null) {
-    if (rules.length > 0) throw missingSettingError(certificate, 'restricting certificate names requires TLS');
+    if (rules.length > 0) throw missingSettingError(certField, 'restricting certificate names requires TLS');
     return null;
   }
   const suites = readSetting('cipherSuites');

@@ -65,7 +65,9 @@ test('rejects an export that is not a scenario, and lists those that are', async
     'mine.mjs',
     'export default 1; export const one = { spec: 1, run: 1, record: 1, replay: 1, shrink: 1 };',
   );
-  await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow('use --export with one of: one');
+  await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow(
+    'use --export with one of: one',
+  );
   const throwingModule = writeFile('broken.mjs', 'throw new Error("out of order")');
   await expect(loadScenario({ type: 'file', path: throwingModule, exported: 'default' })).rejects.toThrow(
     'out of order',

@@ -17,10 +17,10 @@ export class ProgressLine {
   readonly #timer: NodeJS.Timeout;
 
   /** Calls `getText` for each update, and prints nothing if the result is ''. */
-  constructor(terminal: Terminal, text: (isTty: boolean) => string, screen: Screen = process.stderr) {
+  constructor(terminal: Terminal, getText: (isTty: boolean) => string, screen: Screen = process.stderr) {
     this.#terminal = terminal;
     this.#screen = screen;
-    this.#getText = text;
+    this.#getText = getText;
     this.#timer = setInterval(() => this.#show(), screen.isTTY === true ? REWRITE_EVERY_MS : LINE_EVERY_MS);
     this.#timer.unref();
   }

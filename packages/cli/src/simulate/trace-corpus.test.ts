@@ -1,21 +1,23 @@
 /** Replays traces of bugs that were fixed, so that they stay fixed; see test/traces/README.md. */
 import { parseTrace } from '@polder/core/simulation';
-import { text, walk } from '@polder/test-support/tree';
+import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 import { BUILT_INS, loadScenario } from './scenarios.ts';
 
 const FOLDER = 'test/traces/';
-const traces = walk().filter((path) => path.startsWith(FOLDER) && path.endsWith('.trace.json'));
+const traces = listRepositoryPaths().filter((path) => path.startsWith(FOLDER) && path.endsWith('.trace.json'));
 
 describe('the trace corpus', () => {
   test('has traces, unless its README says that there are none yet', () => {
-    const readmeSaysEmpty = text(`${FOLDER}README.md`).includes('There is none yet');
-    expect(readmeSaysEmpty, 'the README must say "There is none yet" only if there are no traces').toBe(traces.length === 0);
+    const readmeSaysEmpty = readRepoFile(`${FOLDER}README.md`).includes('There is none yet');
+    expect(readmeSaysEmpty, 'the README must say "There is none yet" only if there are no traces').toBe(
+      traces.length === 0,
+    );
   });
 
   for (const path of traces) {
     test(`${path} no longer violates any invariant`, async () => {
-      const trace = parseTrace(text(path));
+      const trace = parseTrace(readRepoFile(path));
       expect(trace.violation, 'a corpus trace must record the invariant that it once violated').not.toBeNull();
       const name = BUILT_INS.find((builtIn) => builtIn === trace.scenario);
       if (name === undefined) throw new Error(`no built-in scenario is called ${trace.scenario}`);

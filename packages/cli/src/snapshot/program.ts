@@ -7,7 +7,7 @@ import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
 import { formatSummary, inspectSnapshot } from './inspect.ts';
-import { type RestoreCommand, restoreSnapshot } from './restore.ts';
+import { type RestoreFlags, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';
 
 export function addSnapshot(program: Command, terminal: Terminal): void {
@@ -63,5 +63,5 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
       '\nRestore all members from the same file, with the same --bump-revision. Only the data is restored, not the membership,\n' +
         'sessions or requests in progress. The new cluster rejects members of the old one.',
     )
-    .action((file: string, options: RestoreCommand) => restoreSnapshot(file, options, terminal));
+    .action((file: string, options: RestoreFlags) => restoreSnapshot(file, options, terminal));
 }

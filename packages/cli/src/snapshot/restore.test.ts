@@ -14,7 +14,7 @@ test('a new disk counts as an empty directory, although ext4 has created lost+fo
   const restore = () =>
     restoreSnapshot(file, { data, name: 'm1', cluster: 'new', consensus: 'raft', bumpRevision: 0 }, silentTerminal);
   // The file is read only after the directory was accepted.
-  await expect(restore()).rejects.toThrow('This is not a backup of Polder.');
+  await expect(restore()).rejects.toThrow('This is not a Polder backup.');
   writeFileSync(join(data, 'other'), '');
   await expect(restore()).rejects.toThrow(`${data} is not empty (other).`);
 });

@@ -9,7 +9,7 @@ import type { Terminal } from '../terminal.ts';
 import { newPlan, type Plan } from '../up/plan.ts';
 import { inspectSnapshot } from './inspect.ts';
 
-export interface RestoreCommand {
+export interface RestoreFlags {
   readonly data: string;
   readonly members?: number;
   readonly basePort?: number;
@@ -22,7 +22,7 @@ export interface RestoreCommand {
 const DEFAULT_MEMBER_COUNT = 3;
 
 /** Verifies the whole backup before creating anything. On failure, deletes whatever was created. */
-export async function restoreSnapshot(file: string, options: RestoreCommand, terminal: Terminal): Promise<void> {
+export async function restoreSnapshot(file: string, options: RestoreFlags, terminal: Terminal): Promise<void> {
   const directory = resolve(options.data);
   const { name, cluster, consensus, bumpRevision, members = DEFAULT_MEMBER_COUNT } = options;
   if ((name === undefined) !== (cluster === undefined)) {
@@ -37,17 +37,19 @@ export async function restoreSnapshot(file: string, options: RestoreCommand, ter
       'Use either --members, for a cluster on this machine, or --name, for a single member.',
     );
   }
-  const existed = await expectEmpty(directory);
+  const directoryExisted = await expectEmpty(directory);
   const { revision, keys } = await inspectSnapshot(file);
   const description = `${keys} keys at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
     const member = { file, dataDirectory: directory, cluster, member: name, consensus, bumpRevision };
-    await restoreOrCleanUp(directory, existed, () => restoreMember(member));
+    await restoreOrCleanUp(directory, directoryExisted, () => restoreMember(member));
     terminal.progress(`Restored ${description} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
     return;
   }
   const plan = await newPlan(members, options.basePort);
-  await restoreOrCleanUp(directory, existed, () => restoreAll(directory, plan, { file, consensus, bumpRevision }));
+  await restoreOrCleanUp(directory, directoryExisted, () =>
+    restoreAll(directory, plan, { file, consensus, bumpRevision }),
+  );
   const flag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
     `Restored ${description} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellWord(options.data)}${flag}`,
@@ -67,11 +69,15 @@ async function restoreAll(
   writeClusterFile(directory, { version: CLUSTER_FILE_VERSION, breakable: false, pid: 0, control, ...plan });
 }
 
-async function restoreOrCleanUp(directory: string, existed: boolean, restore: () => Promise<void>): Promise<void> {
+async function restoreOrCleanUp(
+  directory: string,
+  directoryExisted: boolean,
+  restore: () => Promise<void>,
+): Promise<void> {
   try {
     await restore();
   } catch (error) {
-    const leftoverNote = await removeRestored(directory, existed).then(
+    const leftoverNote = await removeRestored(directory, directoryExisted).then(
       () => '',
       () => ` Incomplete data is still in ${directory}.`,
     );
@@ -86,8 +92,8 @@ async function restoreOrCleanUp(directory: string, existed: boolean, restore: ()
 }
 
 /** Deletes the restored files. Keeps a directory that existed before, because a disk may be mounted there. */
-async function removeRestored(directory: string, existed: boolean): Promise<void> {
-  const paths = existed ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
+async function removeRestored(directory: string, directoryExisted: boolean): Promise<void> {
+  const paths = directoryExisted ? (await listFiles(directory)).map((name) => join(directory, name)) : [directory];
   for (const path of paths) await rm(path, { recursive: true, force: true });
 }
 

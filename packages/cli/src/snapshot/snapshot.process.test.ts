@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 const execFileAsync = promisify(execFile);
-const KEYS = 40;
+const WRITE_COUNT = 40;
 /** Large enough that the backup spans several chunks and the store flushes several times. */
 const VALUE = 'v'.repeat(20_000);
 
@@ -67,7 +67,7 @@ async function fill(): Promise<void> {
   const status = JSON.parse(await polder('status', '--json')) as { members: { clientUrl: string }[] };
   const client = new Etcd3({ hosts: status.members.map(({ clientUrl }) => clientUrl) });
   try {
-    for (let i = 0; i < KEYS; i++) await client.put(`key ${i % 30}`).value(`${i} ${i % 4 === 0 ? VALUE : ''}`);
+    for (let i = 0; i < WRITE_COUNT; i++) await client.put(`key ${i % 30}`).value(`${i} ${i % 4 === 0 ? VALUE : ''}`);
     await client.delete().key('key 3');
   } finally {
     client.close();
@@ -89,7 +89,7 @@ describe('polder snapshot', () => {
     const valuesBefore = await polder('get', 'key', '--prefix');
     await polder('snapshot', 'save', pathTo('backup'));
     const summary = JSON.parse(await polder('snapshot', 'status', pathTo('backup'), '--json'));
-    expect(summary).toMatchObject({ revision: KEYS + 2, keys: 29, compactRevision: 0 });
+    expect(summary).toMatchObject({ revision: WRITE_COUNT + 2, keys: 29, compactRevision: 0 });
     expect(summary.fileBytes).toBe((await readFile(pathTo('backup'))).length);
     expect(await polder('snapshot', 'status', pathTo('backup'))).toContain('valid');
     expect((await readdir(directory)).filter((name) => name.endsWith('.part'))).toEqual([]);

@@ -92,7 +92,7 @@ export class ByzantineSteps {
    */
   async #corruptTwo(): Promise<ClusterFault[]> {
     const primary = await this.#findPrimary();
-    const accomplice = this.cluster.members.find((second) => !isSameHalf(second, primary));
+    const accomplice = this.cluster.members.find((member) => !hasSameIdParity(member, primary));
     return this.#corrupt(primary, accomplice as ClusterMember);
   }
 
@@ -103,12 +103,12 @@ export class ByzantineSteps {
       for (const fault of await this.#corruptTwo()) await this.cluster.apply(fault);
       const [primary] = this.#byzantine as [ClusterMember];
       const [writer, reader] = [true, false].map((isSame) =>
-        this.#listHonest().find((member) => isSameHalf(member, primary) === isSame),
+        this.#listHonest().find((member) => hasSameIdParity(member, primary) === isSame),
       ) as [ClusterMember, ClusterMember];
-      const written = await this.#clients.write(writer, TIMEOUT_MS);
-      if (written !== null)
+      const acknowledgedWrite = await this.#clients.write(writer, TIMEOUT_MS);
+      if (acknowledgedWrite !== null)
         await this.#clients.withClient(reader, (client, connection) =>
-          client.read(connection, written.key, TIMEOUT_MS),
+          client.read(connection, acknowledgedWrite.key, TIMEOUT_MS),
         );
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
@@ -143,7 +143,7 @@ export class ByzantineSteps {
   }
 }
 
-function isSameHalf(first: ClusterMember, second: ClusterMember): boolean {
+function hasSameIdParity(first: ClusterMember, second: ClusterMember): boolean {
   return first.id % 2 === second.id % 2;
 }
 

@@ -23,7 +23,8 @@ export class ExternalMember implements ClusterMember {
 
   async apply(fault: MemberFault): Promise<string | null> {
     const isKill = fault.type === 'crash' && !fault.power;
-    if (this.#local === null || !(isKill || fault.type === 'restart')) return `this fault requires a member started by "polder chaos"`;
+    if (this.#local === null || !(isKill || fault.type === 'restart'))
+      return `this fault requires a member started by "polder chaos"`;
     await sendControlRequest(this.#local, isKill ? 'fail' : 'recover', this.name);
     return null;
   }

@@ -23,9 +23,9 @@ test('shows each level on both sides of a partition, and convergence after it he
   const registerSteps = new RegisterSteps('tour/register');
   await registerSteps.writeInitialValue(urls[0] ?? '');
   network.cut('m1');
-  const [headerLine = '', ...rows] = (await registerSteps.duringPartition(createSide(0, 1), createSide(1, 2))).split(
-    '\n',
-  );
+  const [headerLine = '', ...rows] = (
+    await registerSteps.testDuringPartition(createSide(0, 1), createSide(1, 2))
+  ).split('\n');
   expect(headerLine).toMatch(/m1, on the side of 1 of 3 +m2, on the side of 2 of 3/);
   for (const level of ['weak', 'eventual', 'causal']) {
     expect(rows.find((row) => row.startsWith(level))).toMatch(
@@ -36,14 +36,14 @@ test('shows each level on both sides of a partition, and convergence after it he
   expect(rows.at(-1)).toMatch(/^strong, else eventual +written at eventual in \d+ ms by 1, and read +written in/);
   const healedMs = performance.now();
   network.heal('m1');
-  expect(await registerSteps.afterPartition(urls, healedMs)).toMatch(
+  expect(await registerSteps.waitForConvergence(urls, healedMs)).toMatch(
     /^after \d+ ms all 3 hold "strong, else eventual at m1"/,
   );
 });
 
 test('fails if a strong write succeeds without a majority', async () => {
   const registerSteps = new RegisterSteps('tour/uncut');
-  await expect(registerSteps.duringPartition(createSide(0, 1), createSide(1, 2))).rejects.toThrow(
+  await expect(registerSteps.testDuringPartition(createSide(0, 1), createSide(1, 2))).rejects.toThrow(
     /without a majority|was written/,
   );
 });

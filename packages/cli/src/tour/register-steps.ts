@@ -45,20 +45,20 @@ export class RegisterSteps {
    * store needs all members.
    */
   async writeInitialValue(url: string): Promise<void> {
-    let refusal = '';
+    let lastErrorCode = '';
     const isWritten = async (): Promise<boolean> => {
       const reply = await this.#request(url, 'write', { level: 'strong', value: 'before' });
-      if (reply.type === 'refused') refusal = reply.refusal.code;
+      if (reply.type === 'refused') lastErrorCode = reply.refusal.code;
       return reply.type === 'answered';
     };
-    await expectEventually(isWritten, () => `no strong write has succeeded: ${refusal}`);
+    await expectEventually(isWritten, () => `no strong write has succeeded: ${lastErrorCode}`);
   }
 
   /**
    * Returns a table with a row for each level and a column for each side. Throws if a side violates the guarantee of a
    * level.
    */
-  async duringPartition(smaller: Side, larger: Side): Promise<string> {
+  async testDuringPartition(smaller: Side, larger: Side): Promise<string> {
     const sides = await Promise.all([this.#testSide(smaller, false), this.#testSide(larger, true)]);
     const total = smaller.size + larger.size;
     const headers = [
@@ -73,7 +73,7 @@ export class RegisterSteps {
   }
 
   /** Waits until all members return the same value at level eventual, and strong reads agree. */
-  afterPartition(urls: readonly string[], healedMs: number): Promise<string> {
+  waitForConvergence(urls: readonly string[], healedMs: number): Promise<string> {
     let values: (string | null)[] = [];
     const checkAgreement = async (): Promise<string | null> => {
       values = await Promise.all(urls.map((url) => this.#read(url, 'eventual')));

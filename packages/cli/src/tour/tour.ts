@@ -210,20 +210,20 @@ export class Tour {
     const { memberName } = await this.#clients.writeUntilAcknowledged(majority);
     const gap = formatElapsed(cutMs);
     if ((await attempt) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
-    const cutOff = minority.map(({ name }) => name).join('+');
-    return `${cutOff} acknowledged no write; ${memberName} of the majority acknowledged one after ${gap}`;
+    const minorityNames = minority.map(({ name }) => name).join('+');
+    return `${minorityNames} acknowledged no write; ${memberName} of the majority acknowledged one after ${gap}`;
   }
 
   async #expectLevelGuarantees(): Promise<string> {
     const { minority, majority } = this.#partition;
-    const table = await this.#registers.duringPartition(toSide(minority), toSide(majority));
+    const table = await this.#registers.testDuringPartition(toSide(minority), toSide(majority));
     return `strong needs a majority, weaker levels stay available; the caller chooses\n${table}`;
   }
 
   /** Waits until all members have the same commit index, revision, and keys of this tour. */
   async #expectConvergence(healedMs: number): Promise<string> {
     const { members } = this.#cluster;
-    this.#registerConvergence = this.#registers.afterPartition(
+    this.#registerConvergence = this.#registers.waitForConvergence(
       members.map(({ url }) => url),
       healedMs,
     );

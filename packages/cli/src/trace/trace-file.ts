@@ -92,10 +92,10 @@ export function findEvent(log: EventLog, name: string): EventId {
 }
 
 export function formatClockProblem(path: string, problem: ClockProblem): string {
-  const { line, process, reason, found: match, expected, absent } = problem;
+  const { line, process, reason, found, expected, absent } = problem;
   const advice =
     absent === null
       ? `  should be     ${expected}`
       : `If each process has a log of its own, give the directory of the logs, or ${JOIN_ADVICE}`;
-  return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${match}`, advice].join('\n');
+  return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${found}`, advice].join('\n');
 }

@@ -33,7 +33,7 @@ export function configPath(directory: string, name: string): string {
  * the initial member list and the `join` flag keep their original values. Returns a function that restores the previous
  * file, if there was one.
  */
-export function writeFounderConfig(
+export function writeStartupConfig(
   directory: string,
   { cluster, members }: Pick<ClusterFile, 'cluster' | 'members'>,
   member: MemberEntry,

@@ -6,7 +6,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import { LOG_LEVELS, readSetting } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
-import { type UpCommand, up } from './up.ts';
+import { type UpFlags, up } from './up.ts';
 
 export function addUp(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program
@@ -36,7 +36,7 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
     .option('--tour', 'run the tour when the members are ready; requires --breakable', false)
     .option('--exit', 'stop after the tour; exit code 0 if it passed, otherwise 1', false)
     .addOption(new Option('--log-level <level>', "level of the members' logs").choices(LOG_LEVELS).default('info'))
-    .action(async (options: UpCommand) => {
+    .action(async (options: UpFlags) => {
       if (options.tour && !options.breakable) throw new CommandError(ExitCode.unknown, '--tour requires --breakable.');
       setExit(await up(withEnvironment(options, process.env), terminal));
     });
@@ -44,7 +44,7 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
 }
 
 /** Fills in the options that `polder serve` also reads from environment variables. */
-function withEnvironment(options: UpCommand, environment: NodeJS.ProcessEnv): UpCommand {
+function withEnvironment(options: UpFlags, environment: NodeJS.ProcessEnv): UpFlags {
   const readVariable = (name: string): string | undefined => (environment[name] === '' ? undefined : environment[name]);
   const data = options.data ?? readVariable('POLDER_DATA');
   const autoReplace = readSetting('autoReplace', options.autoReplace ?? readVariable('POLDER_AUTO_REPLACE'));

@@ -15,7 +15,7 @@ import {
   writeClusterFile,
   writePointer,
 } from '../cluster/cluster-file.ts';
-import { type ControlRequest, ControlServer, isControlled, type MemberAction } from '../cluster/control.ts';
+import { type ControlRequest, ControlServer, isSupervisorRunning, type MemberAction } from '../cluster/control.ts';
 import { useCredentials } from '../cluster/credentials.ts';
 import { faultInjectionOffMessage, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
@@ -24,7 +24,7 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
 import { areFree, checkFree, findFreePorts, isListening } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
-import { configPath, writeFounderConfig, writeJoinerConfig } from './member-config.ts';
+import { configPath, writeJoinerConfig, writeStartupConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
 import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
@@ -86,7 +86,7 @@ export class Supervisor {
     this.#clusterName = plan.cluster;
     this.#options = { ...options, ...credentials };
     this.#control = new ControlServer(this.#token, (request, member) => this.#onControl(request, member));
-    this.#restoreConfigs = plan.members.map((entry) => writeFounderConfig(directory, plan, entry, this.#options));
+    this.#restoreConfigs = plan.members.map((entry) => writeStartupConfig(directory, plan, entry, this.#options));
     this.#members = plan.members.map((entry) => ({ entry, process: this.#newProcess(entry.name) }));
   }
 
@@ -140,7 +140,7 @@ export class Supervisor {
         const text = `Member ${exitedMember.name} failed to start. Last lines of its log (${exitedMember.logPath}):\n${lines}`;
         const command = `${polderCommand()} up --data ${shellWord(this.directory)} --auto-replace`;
         const canAutoReplaceHelp = this.#options.autoReplace !== true && this.#members.length > 2;
-        throw this.#rejectSettings(
+        throw this.#rollBackSettings(
           canAutoReplaceHelp ? `${text}\nIf its data is damaged or lost, run: ${command}` : text,
         );
       }
@@ -177,14 +177,16 @@ export class Supervisor {
     const failed = rows.find(({ status }) => status?.state === 'failed');
     if (failed === undefined) return rows.every(({ status }) => status?.state !== 'opening');
     const reason = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;
-    throw this.#rejectSettings(`${reason}\nThe previous prefixes are restored. Start again without the prefix flags.`);
+    throw this.#rollBackSettings(
+      `${reason}\nThe previous prefixes are restored. Start again without the prefix flags.`,
+    );
   }
 
   /**
    * Restores the previous configuration, so that later starts do not inherit the protocol or buckets that made this
    * start fail. Returns the error to throw.
    */
-  #rejectSettings(text: string): CommandError {
+  #rollBackSettings(text: string): CommandError {
     for (const restore of this.#restoreConfigs) restore();
     return new CommandError(ExitCode.failure, text);
   }
@@ -320,7 +322,7 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
       throw new CommandError(ExitCode.failure, text);
     }
     const command = `${polderCommand()} up --data ${shellWord(directory)}`;
-    if (await isControlled(existing)) {
+    if (await isSupervisorRunning(existing)) {
       const text = `This cluster is already running: "${command}" was started in another terminal.`;
       throw new CommandError(ExitCode.failure, text);
     }

@@ -97,13 +97,13 @@ describe('restarting a cluster', () => {
       startPolder(['up', '--base-port=0', ...dataFlags, ...flags], { XDG_STATE_HOME: directory });
     const firstRun = up('--members=1', ...firstFlags);
     await firstRun.waitForOutput('m1');
-    return { dataFlags, up, first: firstRun };
+    return { dataFlags, up, firstRun };
   }
 
   test.each(['--consensus=paxos', '--consensus=pbft', '--siblings-prefix=carts/'])(
     'a restart with %s fails, and the next start without that flag still has the data',
     async (flag) => {
-      const { dataFlags, up, first: firstRun } = await newCluster();
+      const { dataFlags, up, firstRun } = await newCluster();
       await polder('write', 'carts/a', 'milk', '--level=strong', ...dataFlags);
       await firstRun.stop('SIGTERM');
       expect(await up(flag).closed).toBe(1);
@@ -113,7 +113,7 @@ describe('restarting a cluster', () => {
   );
 
   test('a restart from a moved directory serves its data, and does not recreate the old directory', async () => {
-    const { dataFlags, up, first: firstRun } = await newCluster();
+    const { dataFlags, up, firstRun } = await newCluster();
     await polder('put', 'key', 'value', ...dataFlags);
     await firstRun.stop('SIGTERM');
     const [, data = ''] = dataFlags;
@@ -124,7 +124,7 @@ describe('restarting a cluster', () => {
   });
 
   test('a restart with a new --strong-prefix right after SIGKILL keeps the earlier --siblings-prefix', async () => {
-    const { dataFlags, up, first: firstRun } = await newCluster('--siblings-prefix=carts/');
+    const { dataFlags, up, firstRun } = await newCluster('--siblings-prefix=carts/');
     await polder('write', 'carts/a', 'milk', '--siblings', ...dataFlags);
     await firstRun.stop('SIGKILL');
     await up('--strong-prefix=locks/').waitForOutput('m1');

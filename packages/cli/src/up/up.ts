@@ -7,7 +7,7 @@ import {
   readPointer,
   usesDefaultPorts,
 } from '../cluster/cluster-file.ts';
-import { isControlled } from '../cluster/control.ts';
+import { isSupervisorRunning } from '../cluster/control.ts';
 import { startCommand } from '../cluster/local-cluster.ts';
 import { ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
@@ -16,23 +16,23 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatMs, formatTable, type Terminal } from '../terminal.ts';
 import { Supervisor, type UpOptions } from './supervisor.ts';
 
-export interface UpCommand extends UpOptions {
+export interface UpFlags extends UpOptions {
   readonly tour: boolean;
   readonly exit: boolean;
 }
 
 /** Starts the cluster, runs the tour if requested, waits for a signal, and stops every member. */
-export async function up(options: UpCommand, terminal: Terminal): Promise<ExitCode> {
+export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode> {
   const startedMs = performance.now();
-  const interrupted = stopSignal();
-  const earlier = findDefaultCluster();
+  const interrupted = waitForStopSignal();
+  const previousCluster = findDefaultCluster();
   const supervisor = await Supervisor.start(withEventLogs(options));
   let page: PageServer | null = null;
   const work = async (): Promise<ExitCode | 'stay'> => {
     await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;
     page = await openPage(supervisor.directory);
-    return run(supervisor, options, terminal, { readyMs, earlier, page });
+    return run(supervisor, options, terminal, { readyMs, earlier: previousCluster, page });
   };
   try {
     const done = work();
@@ -78,7 +78,7 @@ function findDefaultCluster(): DefaultCluster | null {
 }
 
 /** Makes the path absolute, because members may run in another directory. */
-function withEventLogs(options: UpCommand): UpCommand {
+function withEventLogs(options: UpFlags): UpFlags {
   if (options.eventLog === undefined) return options;
   const eventLog = resolve(options.eventLog);
   makeDirectory(eventLog);
@@ -87,16 +87,18 @@ function withEventLogs(options: UpCommand): UpCommand {
 
 async function run(
   supervisor: Supervisor,
-  options: UpCommand,
+  options: UpFlags,
   terminal: Terminal,
   { readyMs, earlier, page }: { readyMs: number; earlier: DefaultCluster | null; page: PageServer | null },
 ): Promise<ExitCode | 'stay'> {
   const { file, directory } = supervisor;
-  const ready = file.members.length === 1 ? '1 member is ready' : `${file.members.length} members are ready`;
-  terminal.progress(`${ready} (${formatMs(readyMs)}). To reuse this data later: ${startCommand(supervisor)}`);
-  if (earlier !== null && (await isControlled(earlier.file))) {
-    const { directory: other } = earlier;
-    terminal.progress(`Commands now use this cluster. For the earlier one, add --data ${shellWord(other)}.`);
+  const readyText = file.members.length === 1 ? '1 member is ready' : `${file.members.length} members are ready`;
+  terminal.progress(`${readyText} (${formatMs(readyMs)}). To reuse this data later: ${startCommand(supervisor)}`);
+  if (earlier !== null && (await isSupervisorRunning(earlier.file))) {
+    const { directory: previousDirectory } = earlier;
+    terminal.progress(
+      `Commands now use this cluster. For the earlier one, add --data ${shellWord(previousDirectory)}.`,
+    );
   }
   if (options.basePort === undefined && !usesDefaultPorts(file)) {
     terminal.progress(
@@ -129,15 +131,15 @@ async function run(
   }
   if (options.exit) return passed ? ExitCode.ok : ExitCode.failure;
   const endpoints = file.members.map((member) => clientUrl(file, member).replace('http://', '')).join(',');
-  const shown = Object.entries(file.tls ?? {}).map(([name, path]) => ` ${shellWord(`--${name}=${path}`)}`);
+  const tlsFlags = Object.entries(file.tls ?? {}).map(([name, path]) => ` ${shellWord(`--${name}=${path}`)}`);
   terminal.progress('\nThe cluster stays up until Ctrl-C. In another terminal, try:');
   const polder = polderCommand();
   terminal.progress(`  ${polder} put hello world && ${polder} get hello && ${polder} status`);
-  terminal.progress(`  etcdctl --endpoints=${endpoints}${shown.join('')} get hello`);
+  terminal.progress(`  etcdctl --endpoints=${endpoints}${tlsFlags.join('')} get hello`);
   return 'stay';
 }
 
-function stopSignal(): Promise<ExitCode> {
+function waitForStopSignal(): Promise<ExitCode> {
   return new Promise((resolve) => {
     process.once('SIGINT', () => resolve(ExitCode.ok));
     process.once('SIGTERM', () => resolve(ExitCode.ok));

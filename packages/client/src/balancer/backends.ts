@@ -81,13 +81,13 @@ export class Backends {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
     const failure = Promise.withResolvers<never>();
-    const alarm = this.#platform.schedule(FIRST_LIST_TIMEOUT_MS, () => failure.reject(noListError()));
+    const timer = this.#platform.schedule(FIRST_LIST_TIMEOUT_MS, () => failure.reject(noListError()));
     const onAbort = (): void => failure.reject(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
     try {
       await Promise.race([this.#firstList.promise, failure.promise]);
     } finally {
-      alarm.cancel();
+      timer.cancel();
       signal?.removeEventListener('abort', onAbort);
     }
   }
@@ -151,9 +151,5 @@ function isAsyncIterable(source: BackendSource): source is AsyncIterable<Readonl
 }
 
 function noListError(): ClientError {
-  return new ClientError(
-    'NoAnswer',
-    'notApplied',
-    'No list of services arrived within 5 s, so the call was not sent.',
-  );
+  return new ClientError('NoAnswer', 'notApplied', 'No list of services arrived within 5 s, so the call was not sent.');
 }

@@ -41,8 +41,8 @@ export class BalancedCall {
   readonly #url: URL;
   /** The scheme of the caller's URL, or null if the caller gave only a path. */
   readonly #protocol: string | null;
-  readonly #idempotent: boolean;
-  readonly #tried = new Set<string>();
+  readonly #isIdempotent: boolean;
+  readonly #triedAddresses = new Set<string>();
 
   constructor(backends: Backends, options: FetchOptions, input: string | URL | Request, init: BalancedInit) {
     if (typeof input !== 'string' && !(input instanceof URL) && !(input instanceof Request)) {
@@ -55,7 +55,7 @@ export class BalancedCall {
     const url = input instanceof Request ? input.url : String(input);
     this.#protocol = URL.parse(url)?.protocol ?? null;
     this.#url = new URL(url, 'http://backend');
-    this.#idempotent = init.idempotent ?? SAFE_METHODS.has(this.#arguments.method.toUpperCase());
+    this.#isIdempotent = init.idempotent ?? SAFE_METHODS.has(this.#arguments.method.toUpperCase());
   }
 
   async run(): Promise<Response> {
@@ -67,7 +67,7 @@ export class BalancedCall {
       runtime,
       budget,
       maxRetries: isReplayable ? MAX_RETRIES : 0,
-      idempotent: this.#idempotent,
+      idempotent: this.#isIdempotent,
       on: (outcome) => this.#isRetryable(outcome),
       // One backend's Retry-After header does not apply to the next backend.
       retryAfter: () => undefined,
@@ -81,26 +81,27 @@ export class BalancedCall {
 
   /** Interrupted requests need no check here, because the retry policy retries them only if they are idempotent. */
   #isRetryable(outcome: Outcome<unknown>): boolean {
-    if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#tried.has(address))) return false;
+    if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#triedAddresses.has(address)))
+      return false;
     // A status such as 503 does not prove that nothing happened. It may come from a proxy that lost the connection, or from
     // a handler that stopped half-way.
-    return this.#idempotent || !outcome.ok || NOT_PROCESSED_STATUSES.has((outcome.value as Response).status);
+    return this.#isIdempotent || !outcome.ok || NOT_PROCESSED_STATUSES.has((outcome.value as Response).status);
   }
 
   async #attempt(signal: AbortSignal): Promise<Response> {
-    const picked = this.#backends.pick((address) => !this.#tried.has(address));
-    if (picked === null) throw noBackendError(this.#tried.size > 0);
-    this.#tried.add(picked.address);
+    const backend = this.#backends.pick((address) => !this.#triedAddresses.has(address));
+    if (backend === null) throw noBackendError(this.#triedAddresses.size > 0);
+    this.#triedAddresses.add(backend.address);
     const headerTimeout = this.#startTimeout();
     try {
       const response = await this.#send(
-        picked.address,
+        backend.address,
         headerTimeout === null ? signal : AbortSignal.any([signal, headerTimeout.signal]),
       );
-      picked.end(isTransient({ ok: true, value: response }) ? 'failed' : 'succeeded');
+      backend.end(isTransient({ ok: true, value: response }) ? 'failed' : 'succeeded');
       return response;
     } catch (error) {
-      picked.end(!signal.aborted && isTransient({ ok: false, error }) ? 'failed' : 'ignored');
+      backend.end(!signal.aborted && isTransient({ ok: false, error }) ? 'failed' : 'ignored');
       throw error;
     } finally {
       headerTimeout?.alarm.cancel();

@@ -45,7 +45,8 @@ async function closedAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-const status = (code: number) => (_: IncomingMessage, response: ServerResponse) => void response.writeHead(code).end();
+const respondWithStatus = (code: number) => (_: IncomingMessage, response: ServerResponse) =>
+  void response.writeHead(code).end();
 const dropConnection = (request: IncomingMessage) => void request.socket.destroy();
 const allRequests = (backends: readonly Backend[]) => backends.flatMap(({ requests }) => requests);
 
@@ -70,13 +71,13 @@ describe('fetch', () => {
       response.end(`${request.headers['x-mine']} ${body}`),
     );
     const api = balancer([address]);
-    const removal = new Request('http://api/', { method: 'DELETE', headers: { 'x-mine': '7' } });
-    expect(await (await api.fetch('/a', removal)).text()).toBe('7 ');
+    const deleteRequest = new Request('http://api/', { method: 'DELETE', headers: { 'x-mine': '7' } });
+    expect(await (await api.fetch('/a', deleteRequest)).text()).toBe('7 ');
     const [headers, body] = [{ 'x-mine': '8' }, Buffer.from('old')];
-    const sent = api.fetch('/b', { method: 'PUT', headers, body });
+    const pendingResponse = api.fetch('/b', { method: 'PUT', headers, body });
     headers['x-mine'] = '9';
     body.write('new');
-    expect(await (await sent).text()).toBe('8 old');
+    expect(await (await pendingResponse).text()).toBe('8 old');
     const aborted = new Request('http://api/c', { signal: AbortSignal.abort() });
     expect((await api.fetch(aborted, { signal: null })).ok).toBe(true);
     expect(requests).toEqual(['DELETE /a', 'PUT /b', 'GET /c']);
@@ -105,9 +106,9 @@ describe('fetch', () => {
 
   test('retries a failed GET once on each other backend', async () => {
     const backends = await Promise.all([
-      startBackend(status(503)),
+      startBackend(respondWithStatus(503)),
       startBackend(dropConnection),
-      startBackend(status(500)),
+      startBackend(respondWithStatus(500)),
     ]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/').catch(() => {});
@@ -121,7 +122,7 @@ describe('fetch', () => {
   });
 
   test.each([
-    ['a response that leaves the outcome unknown', status(503)],
+    ['a response that leaves the outcome unknown', respondWithStatus(503)],
     ['a lost connection', dropConnection],
   ])('does not retry a POST after %s, unless the caller allows it', async (_, respond) => {
     const backends = await Promise.all([startBackend(respond), startBackend(respond), startBackend(respond)]);
@@ -133,7 +134,7 @@ describe('fetch', () => {
   });
 
   test.each([
-    ['was rejected', async () => (await startBackend(status(429))).address],
+    ['was rejected', async () => (await startBackend(respondWithStatus(429))).address],
     ['was never sent', closedAddress],
   ])('retries a POST that %s', async (_, startBadBackend) => {
     const good = await startBackend();
@@ -145,7 +146,7 @@ describe('fetch', () => {
   });
 
   test('never retries a request whose body is a stream', async () => {
-    const backends = await Promise.all([startBackend(status(429)), startBackend(status(429))]);
+    const backends = await Promise.all([startBackend(respondWithStatus(429)), startBackend(respondWithStatus(429))]);
     const api = balancer(backends.map(({ address }) => address));
     const init = { method: 'POST', body: new Blob(['x']).stream(), duplex: 'half', idempotent: true } as const;
     expect((await api.fetch('/', init)).status).toBe(429);
@@ -157,13 +158,13 @@ describe('fetch', () => {
       if (request.url === '/body') response.write('begin');
     });
     const api = balancer([address]);
-    const waiting = new AbortController();
-    const call = api.fetch('/', { signal: waiting.signal });
-    waiting.abort(new Error('enough'));
+    const headersController = new AbortController();
+    const call = api.fetch('/', { signal: headersController.signal });
+    headersController.abort(new Error('enough'));
     await expect(call).rejects.toThrow('enough');
-    const reading = new AbortController();
-    const response = await api.fetch('/body', { signal: reading.signal });
-    reading.abort(new Error('enough'));
+    const bodyController = new AbortController();
+    const response = await api.fetch('/body', { signal: bodyController.signal });
+    bodyController.abort(new Error('enough'));
     await expect(response.text()).rejects.toThrow();
     expect(api.status()).toMatchObject([{ calls: 0, isEjected: false }]);
   });

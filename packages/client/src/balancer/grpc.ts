@@ -6,7 +6,7 @@
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
 import { misused, wrongArgument } from '../support/error.ts';
-import { checkOptions, is } from '../support/options.ts';
+import { checkOptions, requireType } from '../support/options.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 import type { CallResult, Picked } from './picker.ts';
 
@@ -45,7 +45,7 @@ export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}):
   if (typeof backends?.pick !== 'function')
     throw wrongArgument('The first argument of grpcTarget', backends, 'a balancer', 'grpcTarget(balancer(addresses))');
   checkOptions('grpcTarget', options, [], {
-    authority: is('string'),
+    authority: requireType('string'),
     idempotent: (value, name) => {
       if (!Array.isArray(value)) throw wrongArgument(name, value, 'an array', "idempotent: ['package.Service/Method']");
     },
@@ -249,15 +249,15 @@ class BackendsPolicy implements experimental.LoadBalancer {
   /** Tells the channel whether it can send calls, and how to choose a connection. */
   #updateChannelState(): void {
     const states = new Set<State>();
-    const ready = new Map<string, Connection>();
+    const readyConnections = new Map<string, Connection>();
     for (const [address, connection] of this.#connections) {
       const state = connection.getConnectivityState();
       states.add(state);
-      if (state === State.READY) ready.set(address, connection);
+      if (state === State.READY) readyConnections.set(address, connection);
       if (state === State.IDLE) connection.exitIdle();
     }
-    if (ready.size > 0 && this.#backends !== null) {
-      this.#channel.updateState(State.READY, new ReadyPicker(this.#backends, ready), null);
+    if (readyConnections.size > 0 && this.#backends !== null) {
+      this.#channel.updateState(State.READY, new ReadyPicker(this.#backends, readyConnections), null);
     } else if (states.has(State.CONNECTING) || states.has(State.IDLE)) {
       this.#channel.updateState(State.CONNECTING, new experimental.QueuePicker(this), null);
     } else {
@@ -269,20 +269,20 @@ class BackendsPolicy implements experimental.LoadBalancer {
 
 class ReadyPicker implements experimental.Picker {
   readonly #backends: Backends;
-  readonly #ready: ReadonlyMap<string, Connection>;
+  readonly #readyConnections: ReadonlyMap<string, Connection>;
 
-  constructor(backends: Backends, ready: ReadonlyMap<string, Connection>) {
+  constructor(backends: Backends, readyConnections: ReadonlyMap<string, Connection>) {
     this.#backends = backends;
-    this.#ready = ready;
+    this.#readyConnections = readyConnections;
   }
 
   pick(call: experimental.PickArgs): experimental.PickResult {
     const attempts = attemptsByCall.get(call.extraPickInfo);
-    const isReady = (address: string): boolean => this.#ready.has(address);
+    const isReady = (address: string): boolean => this.#readyConnections.has(address);
     const isUntried = (address: string): boolean => isReady(address) && attempts?.triedAddresses.has(address) !== true;
     // If all backends were tried, reuse one. This lets a call reach the only backend again after it restarts.
     const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
-    const connection = this.#ready.get(picked?.address ?? '');
+    const connection = this.#readyConnections.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);
     attempts?.begin(picked);
     return {

@@ -2,8 +2,8 @@
 
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
 import type { Duration } from '../store/types.ts';
-import { timeLimit } from '../support/duration.ts';
-import { checkOptions, is } from '../support/options.ts';
+import { toTimeoutMs } from '../support/duration.ts';
+import { checkOptions, requireType } from '../support/options.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
 import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
 
@@ -32,14 +32,14 @@ export class Balancer extends Backends implements Disposable {
 
   constructor(source: BackendSource, options: BalancerOptions = {}) {
     const resolved = checkOptions('balancer', options, ['timeout', 'onInvalid'], {
-      address: is('function'),
-      fetch: is('function'),
-      budget: is('object'),
-      runtime: is('object'),
+      address: requireType('function'),
+      fetch: requireType('function'),
+      budget: requireType('object'),
+      runtime: requireType('object'),
     });
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
     super(source, resolved, runtime.platform);
-    const timeoutMs = timeout === undefined ? null : timeLimit(timeout, 'timeout');
+    const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
     this.fetch = async (input, init) =>
       new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init ?? {}).run();

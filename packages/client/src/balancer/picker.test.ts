@@ -9,11 +9,11 @@ afterEach(({ task }) => {
 
 const addresses = (count: number) => Array.from({ length: count }, (_, index) => `b${index}`);
 
-function setUp(count: number): { platform: VirtualPlatform; choice: Picker } {
+function setUp(count: number): { platform: VirtualPlatform; picker: Picker } {
   const platform = new VirtualPlatform(seed);
-  const choice = new Picker(platform);
-  choice.set(addresses(count));
-  return { platform, choice };
+  const picker = new Picker(platform);
+  picker.set(addresses(count));
+  return { platform, picker };
 }
 
 interface Behaviour {
@@ -23,14 +23,14 @@ interface Behaviour {
 
 /** Makes a call every `everyMs`, and returns how many each backend got. */
 function simulateCalls(
-  { platform, choice }: ReturnType<typeof setUp>,
+  { platform, picker }: ReturnType<typeof setUp>,
   calls: number,
   everyMs: number,
   behaviour: (address: string) => Behaviour,
 ): Map<string, number> {
   const counts = new Map<string, number>();
   for (let call = 0; call < calls; call++) {
-    const picked = choice.pick() as Picked;
+    const picked = picker.pick() as Picked;
     counts.set(picked.address, (counts.get(picked.address) ?? 0) + 1);
     const { tookMs, fails = false } = behaviour(picked.address);
     platform.schedule(tookMs * (0.5 + platform.random()), () => picked.end(fails ? 'failed' : 'succeeded'));
@@ -40,12 +40,12 @@ function simulateCalls(
 }
 
 /** Makes `times` calls to one backend fail. */
-function fail(choice: Picker, address: string, times = 5): void {
-  for (let time = 0; time < times; time++) choice.pick((each) => each === address)?.end('failed');
+function fail(picker: Picker, address: string, times = 5): void {
+  for (let time = 0; time < times; time++) picker.pick((each) => each === address)?.end('failed');
 }
 
-const ejectedAddresses = (choice: Picker) =>
-  choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
+const ejectedAddresses = (picker: Picker) =>
+  picker.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
 
 test('calls spread evenly over equal backends', () => {
   const counts = simulateCalls(setUp(10), 10_000, 1, () => ({ tookMs: 20 }));
@@ -85,46 +85,46 @@ test('a backend that was slow is tried again, and gets its share once it is fast
 test('slow start gives a new backend a tenth of its share at first, and its full share later', () => {
   const service = setUp(10);
   simulateCalls(service, 1_000, 1, () => ({ tookMs: 10 }));
-  service.choice.set(addresses(11));
-  const first = simulateCalls(service, 2_000, 1, () => ({ tookMs: 10 }));
-  expect(first.get('b10') ?? 0).toBeLessThan(100);
+  service.picker.set(addresses(11));
+  const earlyCounts = simulateCalls(service, 2_000, 1, () => ({ tookMs: 10 }));
+  expect(earlyCounts.get('b10') ?? 0).toBeLessThan(100);
   simulateCalls(service, 30_000, 1, () => ({ tookMs: 10 }));
-  const later = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
-  expect(later.get('b10') ?? 0).toBeGreaterThan(600);
+  const laterCounts = simulateCalls(service, 10_000, 1, () => ({ tookMs: 10 }));
+  expect(laterCounts.get('b10') ?? 0).toBeGreaterThan(600);
 });
 
 test('five consecutive failures eject a backend, and a single one ejects it again after reinstatement', () => {
-  const { platform, choice } = setUp(9);
-  for (const address of addresses(9)) choice.pick((each) => each === address)?.end('succeeded');
-  fail(choice, 'b1', 4);
-  expect(ejectedAddresses(choice)).toEqual([]);
-  fail(choice, 'b1', 1);
-  expect(ejectedAddresses(choice)).toEqual(['b1']);
-  for (let call = 0; call < 100; call++) expect(choice.pick()?.address).not.toBe('b1');
+  const { platform, picker } = setUp(9);
+  for (const address of addresses(9)) picker.pick((each) => each === address)?.end('succeeded');
+  fail(picker, 'b1', 4);
+  expect(ejectedAddresses(picker)).toEqual([]);
+  fail(picker, 'b1', 1);
+  expect(ejectedAddresses(picker)).toEqual(['b1']);
+  for (let call = 0; call < 100; call++) expect(picker.pick()?.address).not.toBe('b1');
   platform.advanceSynchronously(12_000);
-  expect(ejectedAddresses(choice)).toEqual([]);
-  fail(choice, 'b1', 1);
+  expect(ejectedAddresses(picker)).toEqual([]);
+  fail(picker, 'b1', 1);
   platform.advanceSynchronously(19_000);
-  expect(ejectedAddresses(choice)).toEqual(['b1']);
+  expect(ejectedAddresses(picker)).toEqual(['b1']);
 });
 
 test('at most a third of the backends are ejected at any time', () => {
-  const { platform, choice } = setUp(30);
+  const { platform, picker } = setUp(30);
   const randomBelow = (limit: number) => Math.floor(platform.random() * limit);
   const inFlight: Picked[] = [];
   let maxEjected = 0;
   for (let step = 0; step < 20_000; step++) {
-    if (randomBelow(500) === 0) choice.set(addresses(1 + randomBelow(30)));
-    const picked = choice.pick();
+    if (randomBelow(500) === 0) picker.set(addresses(1 + randomBelow(30)));
+    const picked = picker.pick();
     if (picked !== null) inFlight.push(picked);
     // Calls to the first half of the backends usually fail, and the rest succeed, so that the failing backends count as
     // outliers.
-    const ended = inFlight.splice(randomBelow(inFlight.length), 1)[0];
-    ended?.end(Number(ended.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
+    const finishedCall = inFlight.splice(randomBelow(inFlight.length), 1)[0];
+    finishedCall?.end(Number(finishedCall.address.slice(1)) < 15 && randomBelow(10) > 0 ? 'failed' : 'succeeded');
     platform.advanceSynchronously(randomBelow(20));
-    maxEjected = Math.max(maxEjected, ejectedAddresses(choice).length);
-    const status = choice.status();
-    expect(ejectedAddresses(choice).length).toBeLessThanOrEqual(Math.floor(status.length / 3));
+    maxEjected = Math.max(maxEjected, ejectedAddresses(picker).length);
+    const status = picker.status();
+    expect(ejectedAddresses(picker).length).toBeLessThanOrEqual(Math.floor(status.length / 3));
   }
   expect(maxEjected).toBeGreaterThan(0);
 });
@@ -132,22 +132,22 @@ test('at most a third of the backends are ejected at any time', () => {
 test('if all backends fail, none is an outlier', () => {
   const service = setUp(9);
   simulateCalls(service, 1_000, 1, () => ({ tookMs: 1, fails: true }));
-  expect(ejectedAddresses(service.choice)).toEqual([]);
+  expect(ejectedAddresses(service.picker)).toEqual([]);
 });
 
 test('a request that the caller aborted does not affect the statistics of its backend', () => {
-  const { choice } = setUp(9);
-  for (let call = 0; call < 20; call++) choice.pick((each) => each === 'b1')?.end('ignored');
-  expect(ejectedAddresses(choice)).toEqual([]);
-  expect(choice.status().every(({ calls }) => calls === 0)).toBe(true);
+  const { picker } = setUp(9);
+  for (let call = 0; call < 20; call++) picker.pick((each) => each === 'b1')?.end('ignored');
+  expect(ejectedAddresses(picker)).toEqual([]);
+  expect(picker.status().every(({ calls }) => calls === 0)).toBe(true);
 });
 
 test('ejected backends are the last resort', () => {
-  const { choice } = setUp(3);
+  const { picker } = setUp(3);
   for (const address of addresses(3))
-    for (let call = 0; call < 9; call++) choice.pick((each) => each === address)?.end('succeeded');
-  fail(choice, 'b0');
-  expect(ejectedAddresses(choice)).toEqual(['b0']);
-  expect(choice.pick((address) => address === 'b0')?.address).toBe('b0');
-  expect(choice.pick(() => false)).toBeNull();
+    for (let call = 0; call < 9; call++) picker.pick((each) => each === address)?.end('succeeded');
+  fail(picker, 'b0');
+  expect(ejectedAddresses(picker)).toEqual(['b0']);
+  expect(picker.pick((address) => address === 'b0')?.address).toBe('b0');
+  expect(picker.pick(() => false)).toBeNull();
 });

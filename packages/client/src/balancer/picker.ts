@@ -38,11 +38,11 @@ const INITIAL_LATENCY_MS = 10;
  */
 const FAILURE_FACTOR = 10;
 /** Consecutive failures after which a backend is ejected as an outlier. */
-const EJECT_AFTER = 5;
+const FAILURES_TO_EJECT = 5;
 /** Many clients eject a backend at the same moment. The jitter keeps them from all returning to it together. */
 const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jitter: [1, 1.2] };
 /** At most one backend in three is ejected at a time. */
-const EJECTED_ONE_IN = 3;
+const BACKENDS_PER_EJECTION = 3;
 /** If more than this share of all calls fails, the backends have a common problem, and ejecting some would not help. */
 const COMMON_FAILURE_SHARE = 0.5;
 /** A new backend's weight ramps up from a tenth to its full value over this time. */
@@ -59,13 +59,13 @@ const PREFERENCE_RATIO = 0.75;
 class DecayingAverage {
   #sum = 0;
   #weight = 0;
-  #atMs = 0;
+  #updatedAtMs = 0;
 
   add(now: number, value: number): void {
     const decay = this.#decayFactor(now);
     this.#sum = this.#sum * decay + value;
     this.#weight = this.#weight * decay + 1;
-    this.#atMs = now;
+    this.#updatedAtMs = now;
   }
 
   /** Returns the average. `prior` counts as one recent sample, so the average decays toward it as the samples age. */
@@ -75,7 +75,7 @@ class DecayingAverage {
   }
 
   #decayFactor(now: number): number {
-    return Math.exp((this.#atMs - now) / DECAY_MS);
+    return Math.exp((this.#updatedAtMs - now) / DECAY_MS);
   }
 }
 
@@ -85,21 +85,21 @@ class Backend {
   calls = 0;
   /** Sum of the times at which the calls in progress started. */
   startTimesSumMs = 0;
-  failures = 0;
+  consecutiveFailures = 0;
   ejections = 0;
   ejectedAtMs = -Infinity;
   ejectedUntilMs = -Infinity;
   /** When this backend's slow start began. */
-  joinedMs: number;
+  slowStartAtMs: number;
 
-  constructor(address: string, joinedMs: number) {
+  constructor(address: string, slowStartAtMs: number) {
     this.address = address;
-    this.joinedMs = joinedMs;
+    this.slowStartAtMs = slowStartAtMs;
   }
 
   /** Returns the backend's weight during slow start, relative to an established backend. */
   weight(now: number): number {
-    const rampProgress = Math.min(1, Math.max(0, (now - this.joinedMs) / SLOW_START_MS));
+    const rampProgress = Math.min(1, Math.max(0, (now - this.slowStartAtMs) / SLOW_START_MS));
     return INITIAL_WEIGHT + (1 - INITIAL_WEIGHT) * rampProgress;
   }
 
@@ -135,10 +135,10 @@ export class Picker {
   set(addresses: Iterable<string>): void {
     const now = this.#platform.now();
     const existing = new Map(this.#backends.map((backend) => [backend.address, backend]));
-    const joinedMs = existing.size === 0 ? -Infinity : now;
+    const slowStartAtMs = existing.size === 0 ? -Infinity : now;
     this.#backends = Array.from(
       new Set(addresses),
-      (address) => existing.get(address) ?? new Backend(address, joinedMs),
+      (address) => existing.get(address) ?? new Backend(address, slowStartAtMs),
     );
     // The limit on ejections also applies after the list has shrunk.
     const ejected = this.#ejectedBackends(now).sort((left, right) => left.ejectedAtMs - right.ejectedAtMs);
@@ -211,25 +211,31 @@ export class Picker {
     this.#overallLatency.add(now, tookMs);
     this.#failureRate.add(now, 0);
     backend.latency.add(now, tookMs);
-    backend.failures = 0;
+    backend.consecutiveFailures = 0;
     backend.ejections = 0;
   }
 
   #onFailure(backend: Backend, now: number, tookMs: number): void {
     backend.latency.add(now, Math.max(tookMs, this.#averageLatencyMs(now) * FAILURE_FACTOR));
-    backend.failures++;
-    const isCommon = this.#failureRate.valueAt(now, 0) > COMMON_FAILURE_SHARE;
+    backend.consecutiveFailures++;
+    const isWidespread = this.#failureRate.valueAt(now, 0) > COMMON_FAILURE_SHARE;
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;
-    if (isCommon || isEjected || backend.failures < EJECT_AFTER || !this.#backends.includes(backend)) return;
+    if (
+      isWidespread ||
+      isEjected ||
+      backend.consecutiveFailures < FAILURES_TO_EJECT ||
+      !this.#backends.includes(backend)
+    )
+      return;
     if (this.#ejectedBackends(now).length < this.#maxEjected()) this.#eject(backend, now);
   }
 
   #eject(backend: Backend, now: number): void {
-    const forMs = backoffDelayMs(EJECTION_BACKOFF, backend.ejections, this.#platform.random());
+    const durationMs = backoffDelayMs(EJECTION_BACKOFF, backend.ejections, this.#platform.random());
     backend.ejections++;
     backend.ejectedAtMs = now;
-    reinstateAt(backend, now + forMs);
+    reinstateAt(backend, now + durationMs);
   }
 
   #ejectedBackends(now: number): Backend[] {
@@ -237,7 +243,7 @@ export class Picker {
   }
 
   #maxEjected(): number {
-    return Math.floor(this.#backends.length / EJECTED_ONE_IN);
+    return Math.floor(this.#backends.length / BACKENDS_PER_EJECTION);
   }
 
   #averageLatencyMs(now: number): number {
@@ -248,6 +254,6 @@ export class Picker {
 /** Reinstates the backend at `atMs`, in slow start and on probation: a single failure ejects it again. */
 function reinstateAt(backend: Backend, atMs: number): void {
   backend.ejectedUntilMs = atMs;
-  backend.joinedMs = atMs;
-  backend.failures = EJECT_AFTER - 1;
+  backend.slowStartAtMs = atMs;
+  backend.consecutiveFailures = FAILURES_TO_EJECT - 1;
 }

@@ -25,7 +25,7 @@ afterAll(async () => {
 });
 
 it('reads, writes and deletes strings and bytes', async () => {
-  const bytes = Uint8Array.from({ length: 300 }, (_, at) => at % 256);
+  const bytes = Uint8Array.from({ length: 300 }, (_, index) => index % 256);
   const { revision } = await store.put('a/bytes', bytes);
   await store.put('a/text', 'größer');
   const found = await store.get('a/bytes');
@@ -66,13 +66,13 @@ it('keeps the results of value() and follow() up to date', async () => {
 });
 
 it('fails over if a member does not respond, and reports why if none does', async () => {
-  const dead = `http://127.0.0.1:${await freePort()}`;
-  await using other = await connect([dead, url]);
+  const deadUrl = `http://127.0.0.1:${await freePort()}`;
+  await using other = await connect([deadUrl, url]);
   expect((await other.get('page/limit')).entry?.text).toBe('7');
-  const failure = await failureOf(connect([dead], { timeout: '1s' }));
+  const failure = await failureOf(connect([deadUrl], { timeout: '1s' }));
   expect(failure).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
   expect(failure.message).toContain(
-    `${dead}: no response from ${dead}: perhaps it is down, or does not allow this page`,
+    `${deadUrl}: no response from ${deadUrl}: perhaps it is down, or does not allow this page`,
   );
 });
 
@@ -100,11 +100,13 @@ it('rejects features that a web page cannot use, and invalid connection options'
   expect(() => (store as unknown as { lock(name: string): void }).lock('a')).toThrow('"lock" is not available');
   expect(await failureOf(connect([url], { tls: {} } as never))).toMatchObject(misuseError);
   expect(await failureOf(connect(['10.0.0.1:2379']))).toMatchObject(misuseError);
-  const ended = new AbortController();
-  const watches = Array.from({ length: 6 }, () => store.watch('w', { signal: ended.signal })[Symbol.asyncIterator]());
+  const controller = new AbortController();
+  const watches = Array.from({ length: 6 }, () =>
+    store.watch('w', { signal: controller.signal })[Symbol.asyncIterator](),
+  );
   const next = watches.map((watch) => watch.next());
   expect(await failureOf(next[5] as Promise<unknown>)).toMatchObject(misuseError);
-  ended.abort();
+  controller.abort();
   await Promise.all(next.slice(0, 5));
 });
 

@@ -36,7 +36,7 @@ export async function connect(urls: readonly string[], options: WebConnectOption
 }
 
 class BrowserTransport extends RemoteTransport {
-  #watches = 0;
+  #watchCount = 0;
 
   constructor(gateways: Gateways) {
     super({ clock, messages: jsonMessages, members: gateways, streams: gateways });
@@ -52,14 +52,14 @@ class BrowserTransport extends RemoteTransport {
   }
 
   async *#limitWatches(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
-    if (this.#watches >= MAX_WATCHES) {
+    if (this.#watchCount >= MAX_WATCHES) {
       throw misused(`A page can have at most ${MAX_WATCHES} watches. Use one watch on a span of several keys.`);
     }
-    this.#watches++;
+    this.#watchCount++;
     try {
       yield* changes;
     } finally {
-      this.#watches--;
+      this.#watchCount--;
     }
   }
 }

@@ -11,12 +11,12 @@ test('cancelling a stream that was just opened on a lost connection raises no er
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 60_000);
   const [session] = await connected;
-  const lost = new Promise<void>((resolve) => client.onClosed(() => resolve()));
+  const connectionClosed = new Promise<void>((resolve) => client.onClosed(() => resolve()));
   session.destroy();
-  await lost;
-  const cancelled = new AbortController();
-  const next = client.stream('/a.B/C', new Uint8Array(0), { signal: cancelled.signal }).next();
-  cancelled.abort();
+  await connectionClosed;
+  const controller = new AbortController();
+  const next = client.stream('/a.B/C', new Uint8Array(0), { signal: controller.signal }).next();
+  controller.abort();
   expect(await next).toEqual({ done: true, value: undefined });
   // An unhandled error event would fire now, and fail the run.
   await turn();

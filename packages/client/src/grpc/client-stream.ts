@@ -33,8 +33,8 @@ export async function* streamCall(
   // Node may report a lost connection after the loop below has ended. Without a listener, that error would crash the
   // process.
   stream.on('error', () => undefined);
-  const end = (): void => stream.close(constants.NGHTTP2_CANCEL);
-  signal?.addEventListener('abort', end, { once: true });
+  const cancel = (): void => stream.close(constants.NGHTTP2_CANCEL);
+  signal?.addEventListener('abort', cancel, { once: true });
   const frames = new FrameReader(MAX_RESPONSE_BYTES);
   const release = keepAlive.hold();
   try {
@@ -48,8 +48,8 @@ export async function* streamCall(
     checkStatus(status, cause);
   } finally {
     release();
-    signal?.removeEventListener('abort', end);
-    end();
+    signal?.removeEventListener('abort', cancel);
+    cancel();
   }
   if (!isAborted(signal)) checkStatus(status);
 }

@@ -12,11 +12,11 @@ import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './sta
 
 /** Number of event-loop iterations needed to read a short response. */
 const READ_TICKS = 3;
-const CLOSED = 'the connection was closed';
+const CLOSED_MESSAGE = 'the connection was closed';
 /** The GOAWAY debug data with which servers close a connection that has sent too many pings. */
 const TOO_MANY_PINGS = 'too_many_pings';
 /** The method whose responses may be large. */
-const RANGE = '/etcdserverpb.KV/Range';
+const RANGE_METHOD = '/etcdserverpb.KV/Range';
 /** HTTP/2 flow-control windows, per stream and per connection. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
@@ -104,7 +104,7 @@ export class GrpcClient {
         session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
         resolve(new GrpcClient(session, authority));
       });
-      session.once('close', () => fail(new ClosedByServer(CLOSED)));
+      session.once('close', () => fail(new ClosedByServer(CLOSED_MESSAGE)));
     });
   }
 
@@ -194,7 +194,7 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
-    const reader = new AnswerReader(method === RANGE);
+    const reader = new AnswerReader(method === RANGE_METHOD);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
     const settle = (outcome: Uint8Array | GrpcError): void => {
@@ -229,8 +229,7 @@ export class GrpcClient {
       try {
         reader.push(chunk);
       } catch (cause) {
-        // Report INTERNAL. The reader's own status code would suggest that the request was rejected, although it was
-        // executed.
+        // Report INTERNAL, because the reader's status code would wrongly suggest that the request was not executed.
         cancel(new GrpcError(GrpcCode.internal, 'the response is malformed or too large', { cause }));
       }
       tickBytes += chunk.length;
@@ -270,8 +269,8 @@ function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined
   if (/ERR_HTTP2/.test(Object(cause).code)) return 'it does not speak gRPC: perhaps it is another server';
   if (!(cause instanceof ClosedByServer)) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
-  if (tls === undefined) return `${CLOSED}: perhaps it expects TLS (https://)`;
-  return hasCertificate ? `${CLOSED}: ${MAY_DISTRUST}` : CLOSED;
+  if (tls === undefined) return `${CLOSED_MESSAGE}: perhaps it expects TLS (https://)`;
+  return hasCertificate ? `${CLOSED_MESSAGE}: ${MAY_DISTRUST}` : CLOSED_MESSAGE;
 }
 
 function dial(host: string, port: number, tls: ClientCredentials | undefined): Socket {
@@ -282,7 +281,9 @@ function dial(host: string, port: number, tls: ClientCredentials | undefined): S
 }
 
 function refusedStreamError(): GrpcError {
-  return new GrpcError(GrpcCode.unavailable, 'the server is closing and did not process the request', { neverSent: true });
+  return new GrpcError(GrpcCode.unavailable, 'the server is closing and did not process the request', {
+    neverSent: true,
+  });
 }
 
 function toResponseOrError(status: IncomingHttpHeaders | null, response: Uint8Array | null): Uint8Array | GrpcError {

@@ -9,8 +9,8 @@ export const DETAILS_TRAILER = 'grpc-status-details-bin';
 const TYPE_URL_PREFIX = 'type.googleapis.com/';
 
 export function encodeDetails({ code, message, details }: GrpcError): string {
-  const any = details.map(({ type, value }) => ({ typeUrl: `${TYPE_URL_PREFIX}${type}`, value }));
-  return Buffer.from(Status.encode({ code, message, details: any }).finish()).toString('base64');
+  const packedDetails = details.map(({ type, value }) => ({ typeUrl: `${TYPE_URL_PREFIX}${type}`, value }));
+  return Buffer.from(Status.encode({ code, message, details: packedDetails }).finish()).toString('base64');
 }
 
 /** Returns an empty list if the trailer is malformed. The error's code and message are not affected. */

@@ -87,10 +87,10 @@ it('a pair with a wrong length has the same outcome as in a response that arrive
 
 it('decodes the pairs before the last chunk has arrived', () => {
   const message = RangeResponse.encode({ header: undefined, kvs: PAIRS, more: false, count: 100n }).finish();
-  const early = reassemble(message, [message.length - 200]) as Uint8Array;
-  const late = reassemble(message, [message.length - 200], false) as Uint8Array;
+  const decodedIncrementally = reassemble(message, [message.length - 200]) as Uint8Array;
+  const decodedAtEnd = reassemble(message, [message.length - 200], false) as Uint8Array;
   // Overwriting the start of the message affects only pairs that were not decoded yet.
-  for (const reassembled of [early, late]) reassembled.fill(0, 0, 50);
-  expect(decodeRangeResponse(early).kvs).toHaveLength(100);
-  expect(tryDecode(() => decodeRangeResponse(late))).not.toMatchObject({ kvs: { length: 100 } });
+  for (const reassembled of [decodedIncrementally, decodedAtEnd]) reassembled.fill(0, 0, 50);
+  expect(decodeRangeResponse(decodedIncrementally).kvs).toHaveLength(100);
+  expect(tryDecode(() => decodeRangeResponse(decodedAtEnd))).not.toMatchObject({ kvs: { length: 100 } });
 });

@@ -7,7 +7,7 @@ import { GrpcClient } from './client.ts';
 import { frameMessage } from './frame.ts';
 import { GrpcCode } from './status.ts';
 
-const NONE = new Uint8Array(0);
+const NO_BYTES = new Uint8Array(0);
 const LIMITS = { timeoutMs: 60_000 };
 
 let server: Http2Server;
@@ -33,7 +33,7 @@ function respondWith(body: Uint8Array, trailers: Record<string, string>): void {
 
 test('an HTTP error is reported with its status, and the call may have had an effect', async () => {
   respond = (stream) => stream.respond({ ':status': 502 }, { endStream: true });
-  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({
+  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({
     code: GrpcCode.unavailable,
     message: expect.stringContaining('502'),
     neverSent: false,
@@ -45,30 +45,33 @@ test.each([
   ['has an unknown flag', Uint8Array.of(2, 0, 0, 0, 1, 7)],
   ['announces 4 GiB', Uint8Array.of(0, 255, 255, 255, 255)],
   ['is cut short', Uint8Array.of(0, 0, 0, 0, 2, 7)],
-  ['is missing', NONE],
+  ['is missing', NO_BYTES],
 ])('a response that %s fails with INTERNAL, so that the call does not look rejected', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });
-  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.internal, neverSent: false });
+  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({
+    code: GrpcCode.internal,
+    neverSent: false,
+  });
 });
 
 test('a response whose trailers have no status is not a success', async () => {
-  respondWith(frameMessage(NONE), { other: 'trailer' });
-  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.unknown });
+  respondWith(frameMessage(NO_BYTES), { other: 'trailer' });
+  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({ code: GrpcCode.unknown });
 });
 
 test('malformed details and escapes do not hide the status', async () => {
-  respondWith(NONE, { 'grpc-status': '5', 'grpc-message': '100%', 'grpc-status-details-bin': '/////w' });
-  await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: 5, message: '100%', details: [] });
+  respondWith(NO_BYTES, { 'grpc-status': '5', 'grpc-message': '100%', 'grpc-status-details-bin': '/////w' });
+  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({ code: 5, message: '100%', details: [] });
 });
 
 test('a stream reports a status that arrives in the headers', async () => {
   const headers = { ':status': 200, 'grpc-status': '7', 'grpc-message': 'not%20yours' };
   respond = (stream) => stream.respond(headers, { endStream: true });
-  await expect(client.stream('/a/b', NONE).next()).rejects.toMatchObject({ code: 7, message: 'not yours' });
+  await expect(client.stream('/a/b', NO_BYTES).next()).rejects.toMatchObject({ code: 7, message: 'not yours' });
 });
 
 test('calls that are aborted beforehand are never sent', async () => {
   const signal = AbortSignal.abort();
-  await expect(client.call('/a/b', NONE, { ...LIMITS, signal })).rejects.toMatchObject({ neverSent: true });
-  expect(await client.stream('/a/b', NONE, { signal }).next()).toMatchObject({ done: true });
+  await expect(client.call('/a/b', NO_BYTES, { ...LIMITS, signal })).rejects.toMatchObject({ neverSent: true });
+  expect(await client.stream('/a/b', NO_BYTES, { signal }).next()).toMatchObject({ done: true });
 });

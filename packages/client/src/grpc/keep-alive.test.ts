@@ -16,7 +16,7 @@ const TIMING = { everyMs: 20, withinMs: 10 };
 
 let server: Http2Server;
 let client: ClientHttp2Session;
-let accepted: Socket;
+let serverSocket: Socket;
 let pings: number;
 let onPing: () => void;
 
@@ -25,7 +25,7 @@ beforeEach(async () => {
   onPing = () => undefined;
   server = createServer();
   server.on('connection', (socket: Socket) => {
-    accepted = socket;
+    serverSocket = socket;
   });
   server.on('session', (session) =>
     session.on('ping', () => {
@@ -40,7 +40,7 @@ beforeEach(async () => {
 
 afterEach(() => {
   client.destroy();
-  accepted.destroy();
+  serverSocket.destroy();
   server.close();
 });
 
@@ -54,31 +54,31 @@ function waitForPings(count: number): Promise<void> {
 
 test('a connection stays open while the peer responds, and is pinged only while calls are in flight', async () => {
   const keepAlive = new KeepAlive(client, TIMING);
-  const [first, second] = [keepAlive.hold(), keepAlive.hold()];
-  first();
-  first();
+  const [releaseFirst, releaseSecond] = [keepAlive.hold(), keepAlive.hold()];
+  releaseFirst();
+  releaseFirst();
   await waitForPings(5);
   expect(client.destroyed).toBe(false);
-  second();
-  const before = pings;
+  releaseSecond();
+  const pingsBefore = pings;
   // Waits for five ping intervals, in which the first KeepAlive must send no ping.
   const other = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
   other.hold();
-  await waitForPings(before + 1);
-  expect(pings).toBe(before + 1);
+  await waitForPings(pingsBefore + 1);
+  expect(pings).toBe(pingsBefore + 1);
 });
 
 test('a connection is closed if the peer stops responding, and calls in flight fail with the reason', async () => {
   const call = client.request({ ':path': '/' });
-  const failed = new Promise((resolve) => call.once('close', resolve));
+  const callClosed = new Promise((resolve) => call.once('close', resolve));
   const errors: unknown[] = [];
   call.on('error', (error) => errors.push(error));
   client.on('error', () => undefined);
   new KeepAlive(client, TIMING).hold();
   await waitForPings(1);
   // A paused process reads nothing, but its kernel keeps the connection open.
-  (accepted as unknown as { _handle: { readStop(): void } })._handle.readStop();
-  await failed;
+  (serverSocket as unknown as { _handle: { readStop(): void } })._handle.readStop();
+  await callClosed;
   expect(errors).toMatchObject([{ code: 14, message: expect.stringContaining('has been unresponsive') }]);
 });
 
@@ -98,8 +98,11 @@ test('a client pings a server half as often after each connection that had too m
     }
     await Promise.all(closed);
   }
-  const later = 'now pinging every 24 s';
-  expect(reasons).toEqual([expect.stringContaining('every 12 s'), ...[0, 1].map(() => expect.stringContaining(later))]);
+  const secondReason = 'now pinging every 24 s';
+  expect(reasons).toEqual([
+    expect.stringContaining('every 12 s'),
+    ...[0, 1].map(() => expect.stringContaining(secondReason)),
+  ]);
   expect(clientTiming(`127.0.0.1:${port}`).everyMs).toBe(24_000);
   expect(clientTiming('127.0.0.1:1').everyMs, 'other servers').toBe(6_000);
 });

@@ -21,10 +21,10 @@ test('a large response is read in parts, between which the event loop runs other
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 10_000);
   /** Bytes that were read in each iteration of the event loop. */
   const bytesPerTick = [0];
-  const read = AnswerReader.prototype.push;
+  const originalPush = AnswerReader.prototype.push;
   const push = vi.spyOn(AnswerReader.prototype, 'push').mockImplementation(function (this: AnswerReader, chunk) {
     bytesPerTick.push((bytesPerTick.pop() ?? 0) + chunk.length);
-    read.call(this, chunk);
+    originalPush.call(this, chunk);
   });
   let isDone = false;
   const startTick = (): void => {

@@ -11,8 +11,8 @@ const SMALL_BIGINTS = Array.from({ length: 128 }, (_, value) => BigInt(value));
 /** Seven varint bytes hold 49 bits, which always fit in a safe integer. */
 const SAFE_SCALE = 2 ** 49;
 
-let latest = 0;
-let latestBigint = 0n;
+let cachedNumber = 0;
+let cachedBigint = 0n;
 
 /** Reads a pair of `length` bytes. Falls back to the generated decoder for unusual pairs. */
 export function readPair(reader: BinaryReader, length: number): KeyValue {
@@ -76,10 +76,10 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
 }
 
 function toCachedBigint(number: number): bigint {
-  if (number === latest) return latestBigint;
+  if (number === cachedNumber) return cachedBigint;
   const small = SMALL_BIGINTS[number];
   if (small !== undefined) return small;
-  latest = number;
-  latestBigint = BigInt(number);
-  return latestBigint;
+  cachedNumber = number;
+  cachedBigint = BigInt(number);
+  return cachedBigint;
 }

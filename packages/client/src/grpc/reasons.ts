@@ -20,7 +20,10 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
     'its certificate is from a CA that is not trusted here: specify that CA’s certificate (--cacert, or the trusted CA file)',
   ],
   [/^INVALID_PURPOSE$/, 'its certificate is not valid for this purpose: it needs the usages "server" and "client"'],
-  [/WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/, 'it does not speak TLS: enable TLS on both sides or on neither'],
+  [
+    /WRONG_VERSION_NUMBER|HTTP_REQUEST|PACKET_LENGTH_TOO_LONG/,
+    'it does not speak TLS: enable TLS on both sides or on neither',
+  ],
   [/DID_NOT_RETURN_A_CERTIFICATE/, 'it shows no certificate, but one from the trusted CA is required'],
   [/ALERT_(CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE)/, ASKS_FOR_CERTIFICATE],
   [/ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_\w+)/, 'it does not trust the certificate that it was shown'],

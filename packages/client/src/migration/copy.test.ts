@@ -10,23 +10,23 @@ import { type CopyOptions, copy } from './copy.ts';
 const seed = Number(process.env['SEED'] ?? 1);
 
 let clock: VirtualClock;
-let [from, to]: VirtualServer[] = [];
+let [sourceServer, targetServer]: VirtualServer[] = [];
 let source: BasicStore;
 let target: BasicStore;
 
 const connectTo = (
   server: VirtualServer | undefined,
-  change?: (client: ReturnType<VirtualServer['connect']>) => void,
+  configure?: (client: ReturnType<VirtualServer['connect']>) => void,
 ) => {
   const client = (server as VirtualServer).connect();
-  change?.(client);
+  configure?.(client);
   return embeddedStore(client, { clock });
 };
 
 beforeEach(() => {
   clock = new VirtualClock(seed);
-  [from, to] = [new VirtualServer(clock), new VirtualServer(clock)];
-  [source, target] = [connectTo(from), connectTo(to)];
+  [sourceServer, targetServer] = [new VirtualServer(clock), new VirtualServer(clock)];
+  [source, target] = [connectTo(sourceServer), connectTo(targetServer)];
 });
 afterEach(({ task }) => {
   clock.stop();
@@ -39,9 +39,9 @@ const run = (options?: CopyOptions) => copy(source, target, options, clock);
 /** Returns all entries without a lease, as `key=value` in hexadecimal. */
 async function contents(store: BasicStore): Promise<string[]> {
   const { entries } = await store.range({ from: new Uint8Array(0) });
-  const text = ({ keyBytes, bytes }: Entry): string =>
+  const toHex = ({ keyBytes, bytes }: Entry): string =>
     [keyBytes, bytes].map((each) => Buffer.from(each).toString('hex')).join('=');
-  return entries.filter(({ lease }) => lease === 0n).map(text);
+  return entries.filter(({ lease }) => lease === 0n).map(toHex);
 }
 
 const putBytes = (key: Uint8Array, value: Uint8Array): Step => ({
@@ -56,16 +56,16 @@ test('copies binary keys and values, raises the revision, and leaves nothing beh
   const all = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   for (const byte of all)
     await source.txn([], [putBytes(Uint8Array.of(byte), all), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
-  const copied = await run();
-  expect(copied).toMatchObject({
+  const result = await run();
+  expect(result).toMatchObject({
     keys: 512,
     leased: 0,
     isQuiet: true,
     digest: expect.stringMatching(/^[0-9a-f]{64}$/),
   });
   expect(await contents(target)).toEqual(await contents(source));
-  expect(copied.targetRevision).toBeGreaterThan((await source.get('a')).revision);
-  expect((await target.get('a')).revision).toBe(copied.targetRevision);
+  expect(result.targetRevision).toBeGreaterThan((await source.get('a')).revision);
+  expect((await target.get('a')).revision).toBe(result.targetRevision);
 });
 
 test('skips leased keys in the source, and preserves leased keys in the target', async () => {
@@ -88,7 +88,7 @@ test('rejects a non-empty target unless `replace` is set', async () => {
 });
 
 test('rejects a copy of a cluster into itself', async () => {
-  expect(await failureOf(copy(source, connectTo(from), {}, clock))).toMatchObject({
+  expect(await failureOf(copy(source, connectTo(sourceServer), {}, clock))).toMatchObject({
     message: expect.stringContaining('same cluster'),
   });
   expect(await contents(source)).toEqual([]);
@@ -116,12 +116,12 @@ test('an interrupted copy resumes where it stopped', async () => {
 });
 
 test('follows writes, deletions and leases until the cutover, despite compactions and lost responses', async () => {
-  const faults = (client: ReturnType<VirtualServer['connect']>): void => {
+  const injectFaults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
     client.chooseFault = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[randomInt(60)] ?? 'none';
   };
-  [source, target] = [connectTo(from, faults), connectTo(to, faults)];
-  const writer = connectTo(from);
+  [source, target] = [connectTo(sourceServer, injectFaults), connectTo(targetServer, injectFaults)];
+  const writer = connectTo(sourceServer);
   const lease = await writer.lease({ ttl: '1h' });
   const write = async (): Promise<void> => {
     const key = `key-${randomInt(300)}`;
@@ -141,13 +141,13 @@ test('follows writes, deletions and leases until the cutover, despite compaction
   for (let index = 0; index < 3_000; index++) {
     await write();
     await clock.sleep(randomInt(10));
-    if (randomInt(300) === 0) from?.execute({ type: 'compact', revision: from.revision });
+    if (randomInt(300) === 0) sourceServer?.execute({ type: 'compact', revision: sourceServer.revision });
   }
   until.abort();
   const { targetRevision, sourceRevision, isQuiet } = await copying;
   // A write whose response was lost may still be applied.
   await clock.sleep(10_000);
-  expect(await contents(connectTo(to))).toEqual(await contents(connectTo(from)));
+  expect(await contents(connectTo(targetServer))).toEqual(await contents(connectTo(sourceServer)));
   expect(targetRevision).toBeGreaterThan(sourceRevision);
   expect(isQuiet).toBe(true);
 });

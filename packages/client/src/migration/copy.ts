@@ -8,7 +8,7 @@ import type { BasicStore } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { checkOptions, checkStore, is, isSignal } from '../support/options.ts';
+import { checkOptions, checkStore, requireSignal, requireType } from '../support/options.ts';
 import { Comparison } from './comparison.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { type CallContext, retryTransient } from './retry.ts';
@@ -68,10 +68,10 @@ export async function copy(
   checkStore(source, 'The source', 'copy(source, target)');
   checkStore(target, 'The target', 'copy(source, target)');
   checkOptions('copy', options, ['signal'], {
-    until: isSignal,
-    replace: is('boolean'),
-    raiseRevision: is('boolean'),
-    onProgress: is('function'),
+    until: requireSignal,
+    replace: requireType('boolean'),
+    raiseRevision: requireType('boolean'),
+    onProgress: requireType('function'),
   });
   const stop = new LinkedController(options.signal);
   try {
@@ -105,7 +105,7 @@ class Copy {
       const revision = await this.#sourceRevision();
       const comparison = await this.#compare();
       if (until?.aborted === false) {
-        await this.#raise(revision);
+        await this.#raiseTargetRevision(revision);
         await this.#follow(revision, until);
         continue;
       }
@@ -132,24 +132,26 @@ class Copy {
 
   /** Returns when `until` is aborted, or when changes may have been missed, so that the stores must be compared again. */
   async #follow(revision: number, until: AbortSignal): Promise<void> {
-    const ended = new LinkedController(until, this.#context.signal);
+    const watchController = new LinkedController(until, this.#context.signal);
     const changes = new PendingChanges();
-    const reading = changes.read(this.#source.watch({ prefix: '' }, { from: revision + 1, signal: ended.signal }));
+    const watchOutcome = changes.read(
+      this.#source.watch({ prefix: '' }, { from: revision + 1, signal: watchController.signal }),
+    );
     this.#report('following', 0, revision);
     try {
       for (let next = await changes.take(); next !== null; next = await changes.take()) {
         for (const change of next.changes) await this.#writer.add(change);
         await this.#writer.flush();
-        await this.#raise(next.revision);
+        await this.#raiseTargetRevision(next.revision);
         this.#report('following', 0, next.revision);
       }
     } finally {
-      ended.abort();
-      ended.release();
+      watchController.abort();
+      watchController.release();
       changes.end();
     }
     this.#context.signal.throwIfAborted();
-    const error = await reading;
+    const error = await watchOutcome;
     const isGap = error instanceof ClientError && (error.code === 'Compacted' || error.code === 'Reset');
     if (error !== null && !isGap) throw error;
   }
@@ -159,7 +161,7 @@ class Copy {
     const { source: digest, target } = comparison.digests();
     if (digest !== target) throw new Error('The digests differ, although all keys match.');
     const sourceRevision = await this.#sourceRevision();
-    await this.#raise(sourceRevision);
+    await this.#raiseTargetRevision(sourceRevision);
     const targetRevision = await this.#target.release();
     return {
       keys,
@@ -172,9 +174,9 @@ class Copy {
   }
 
   /** Raises the target's revision to that of the source. The copy's final write then takes it above the source's. */
-  async #raise(revision: number): Promise<void> {
+  async #raiseTargetRevision(revision: number): Promise<void> {
     if (this.#options.raiseRevision === false) return;
-    await this.#target.raiseRevision(revision, (reached) => this.#report('raising', 0, reached));
+    await this.#target.raiseRevision(revision, (currentRevision) => this.#report('raising', 0, currentRevision));
   }
 
   async #sourceRevision(): Promise<number> {

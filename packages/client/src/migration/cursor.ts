@@ -3,12 +3,12 @@ import { type CallContext, retryTransient } from './retry.ts';
 
 /** Desired size of a page. */
 const PAGE_BYTES = 1_000_000;
-const FIRST_PAGE = 10;
+const FIRST_PAGE_ENTRIES = 10;
 /**
  * Limits the entries per page, because large entries may follow small ones. A value can be up to 1.5 MB, and a response
  * up to 512 MB.
  */
-const MAX_PAGE = 250;
+const MAX_PAGE_ENTRIES = 250;
 
 /** Reads all entries of a store in key order. Each page is read at the store's latest revision. */
 export class Cursor {
@@ -16,7 +16,7 @@ export class Cursor {
   revision = 0;
   readonly #context: CallContext;
   readonly #store: BasicStore;
-  #limit = FIRST_PAGE;
+  #limit = FIRST_PAGE_ENTRIES;
   #page: readonly Entry[] = [];
   #index = 0;
   /** The prefetched next page, or null after the last. */
@@ -52,7 +52,10 @@ export class Cursor {
     this.#index = 0;
     const last = entries.at(-1);
     const bytes = entries.reduce((sum, { keyBytes, bytes: value }) => sum + keyBytes.length + value.length, 1);
-    this.#limit = Math.max(1, Math.min(MAX_PAGE, this.#limit * 4, Math.floor((entries.length * PAGE_BYTES) / bytes)));
+    this.#limit = Math.max(
+      1,
+      Math.min(MAX_PAGE_ENTRIES, this.#limit * 4, Math.floor((entries.length * PAGE_BYTES) / bytes)),
+    );
     this.#nextPage = more && last !== undefined ? this.#read(keyAfter(last.keyBytes)) : null;
     return last !== undefined;
   }

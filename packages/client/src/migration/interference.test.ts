@@ -24,9 +24,9 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 async function claimTarget(): Promise<Target> {
-  const claim = new Target({ clock, signal: new AbortController().signal }, target);
-  await claim.claim(source, true);
-  return claim;
+  const copyTarget = new Target({ clock, signal: new AbortController().signal }, target);
+  await copyTarget.claim(source, true);
+  return copyTarget;
 }
 
 /** Reads synchronously, so that it can be called from `onProgress`. */
@@ -82,10 +82,10 @@ test('progress reports a revision only when the target has all of its changes', 
     reports.push({ revision, keys: countInTarget('k', 'l') });
     if (reports.at(-1)?.keys === 100) until.abort();
   };
-  const copied = copy(source, target, { until: until.signal, onProgress }, clock);
+  const copyDone = copy(source, target, { until: until.signal, onProgress }, clock);
   await following.promise;
   const puts = Array.from({ length: 100 }, (_, index) => put(`k${index}`, ''));
   const { revision } = await source.txn([], puts);
-  await copied;
+  await copyDone;
   expect(reports.filter((report) => report.revision >= revision)).toEqual([{ revision, keys: 100 }]);
 });

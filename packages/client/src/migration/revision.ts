@@ -32,11 +32,11 @@ export async function raiseRevision(
   onProgress: (revision: number) => void = () => undefined,
 ): Promise<void> {
   checkRevisionGap(current, targetRevision);
-  let reached = current;
+  let latestRevision = current;
   const writeLoop = async (): Promise<void> => {
-    while (reached < targetRevision) {
-      reached = Math.max(reached, await write());
-      onProgress(reached);
+    while (latestRevision < targetRevision) {
+      latestRevision = Math.max(latestRevision, await write());
+      onProgress(latestRevision);
     }
   };
   // Concurrent writes may overshoot the target revision, which is harmless.

@@ -60,8 +60,8 @@ export class Target {
     return succeeded;
   }
 
-  async checkRevisionGap(targetRevision: number): Promise<void> {
-    checkRevisionGap((await this.#get(this.store)).revision, targetRevision);
+  async checkRevisionGap(sourceRevision: number): Promise<void> {
+    checkRevisionGap((await this.#get(this.store)).revision, sourceRevision);
   }
 
   async raiseRevision(targetRevision: number, onProgress: (revision: number) => void): Promise<void> {

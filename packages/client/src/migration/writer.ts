@@ -17,7 +17,7 @@ export class Writer {
   readonly #target: Target;
   readonly #inFlight = new Set<Promise<void>>();
   #batch: KeyChange[] = [];
-  #bytes = 0;
+  #batchBytes = 0;
 
   constructor(target: Target) {
     this.#target = target;
@@ -25,9 +25,9 @@ export class Writer {
 
   async add(change: KeyChange): Promise<void> {
     const bytes = change.key.length + (change.value?.length ?? 0);
-    if (this.#batch.length === BATCH_KEYS || this.#bytes + bytes > BATCH_BYTES) await this.#send();
+    if (this.#batch.length === BATCH_KEYS || this.#batchBytes + bytes > BATCH_BYTES) await this.#send();
     this.#batch.push(change);
-    this.#bytes += bytes;
+    this.#batchBytes += bytes;
   }
 
   /** Resolves when all changes are confirmed. */
@@ -40,12 +40,12 @@ export class Writer {
     const batch = this.#batch;
     if (batch.length === 0) return;
     this.#batch = [];
-    this.#bytes = 0;
+    this.#batchBytes = 0;
     while (this.#inFlight.size >= MAX_IN_FLIGHT) await Promise.race(this.#inFlight);
-    const sent = this.#write(batch).then(() => void this.#inFlight.delete(sent));
+    const pendingWrite = this.#write(batch).then(() => void this.#inFlight.delete(pendingWrite));
     // Avoid an unhandled rejection. `flush` or the next `#send` throws the error.
-    sent.catch(() => undefined);
-    this.#inFlight.add(sent);
+    pendingWrite.catch(() => undefined);
+    this.#inFlight.add(pendingWrite);
   }
 
   async #write(batch: readonly KeyChange[]): Promise<void> {

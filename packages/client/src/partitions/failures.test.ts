@@ -28,8 +28,8 @@ async function twoClusters() {
   const connections = servers.map((server) => server.connect());
   const clients = connections.map(open);
   const store = await partitioned(clients);
-  const setFault = (faultOf: VirtualProcess['chooseFault']): void => {
-    for (const connection of connections) connection.chooseFault = faultOf;
+  const setFault = (chooseFault: VirtualProcess['chooseFault']): void => {
+    for (const connection of connections) connection.chooseFault = chooseFault;
   };
   return { servers, clients, store, setFault };
 }
@@ -131,12 +131,12 @@ test('clusters that belong to different placements cannot be opened together', a
 });
 
 test('repartition moves more keys and bytes than fit into one transaction', async () => {
-  const [old, added] = [open(new VirtualServer(clock).connect()), open(new VirtualServer(clock).connect())];
-  await partitioned([old]);
+  const [oldCluster, newCluster] = [open(new VirtualServer(clock).connect()), open(new VirtualServer(clock).connect())];
+  await partitioned([oldCluster]);
   const keys = Array.from({ length: 250 }, (_, index) => `${B}/${index}`).sort();
-  for (const [index, key] of keys.entries()) await old.put(key, index < 4 ? 'x'.repeat(600_000) : key);
-  expect(await repartition([old, added], {}, clock)).toBe(250);
-  expect([await listKeys(old), await listKeys(added)]).toEqual([[], keys]);
+  for (const [index, key] of keys.entries()) await oldCluster.put(key, index < 4 ? 'x'.repeat(600_000) : key);
+  expect(await repartition([oldCluster, newCluster], {}, clock)).toBe(250);
+  expect([await listKeys(oldCluster), await listKeys(newCluster)]).toEqual([[], keys]);
 });
 
 describe('merged streams', () => {

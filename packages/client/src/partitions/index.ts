@@ -21,8 +21,8 @@ export async function partitioned(stores: readonly Store[]): Promise<Store> {
     );
   }
   if (placement.placedCount < stores.length) {
-    const added = `The list has ${stores.length} clusters, but the keys are placed on ${placement.placedCount}`;
-    throw misused(`${added}. Stop all programs that use them, and call \`repartition\` with the new list.`);
+    const problem = `The list has ${stores.length} clusters, but the keys are placed on ${placement.placedCount}`;
+    throw misused(`${problem}. Stop all programs that use them, and call \`repartition\` with the new list.`);
   }
   const store = new PartitionedStore(placement);
   // All keys of a recipe have the same first segment, so each recipe works on one cluster.

@@ -8,10 +8,10 @@ export class PartitionedLease implements Lease {
   readonly id: bigint;
   /** Aborted as soon as one cluster's lease is lost, because some of the keys are then deleted. */
   readonly lost: AbortSignal;
-  readonly #lost = new AbortController();
+  readonly #lostController = new AbortController();
   readonly #options: Parameters<BasicStore['lease']>[0];
   readonly #leases = new Map<BasicStore, Promise<Lease>>();
-  readonly #granted: Lease[] = [];
+  readonly #grantedLeases: Lease[] = [];
   readonly #onClose: () => void;
   #isClosed = false;
 
@@ -20,7 +20,7 @@ export class PartitionedLease implements Lease {
     this.#options = options;
     this.#onClose = onClose;
     this.id = crypto.getRandomValues(new BigUint64Array(1))[0] as bigint;
-    this.lost = checkedSignal(this.#lost, () => this.#check());
+    this.lost = checkedSignal(this.#lostController, () => this.#checkForLoss());
   }
 
   async leaseFor(store: BasicStore): Promise<Lease> {
@@ -29,24 +29,24 @@ export class PartitionedLease implements Lease {
       throw new ClientError('LeaseLost', 'notApplied', 'The lease was closed, so no more keys can be attached to it.');
     const existing = this.#leases.get(store);
     if (existing !== undefined) return existing;
-    const granted = store.lease(this.#options);
-    this.#leases.set(store, granted);
+    const pendingGrant = store.lease(this.#options);
+    this.#leases.set(store, pendingGrant);
     try {
-      const lease = await granted;
-      this.#granted.push(lease);
-      lease.lost.addEventListener('abort', () => this.#check(), { once: true });
+      const lease = await pendingGrant;
+      this.#grantedLeases.push(lease);
+      lease.lost.addEventListener('abort', () => this.#checkForLoss(), { once: true });
     } catch (error) {
       this.#leases.delete(store);
       throw error;
     }
-    return granted;
+    return pendingGrant;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    const revoke = async (granted: Promise<Lease>): Promise<void> => {
+    const revoke = async (pendingGrant: Promise<Lease>): Promise<void> => {
       // A failed grant is reported by the write that needed it, and must not keep the other leases alive.
-      const lease = await granted.catch(() => null);
+      const lease = await pendingGrant.catch(() => null);
       await lease?.close();
     };
     await Promise.all([...this.#leases.values()].map(revoke));
@@ -57,8 +57,8 @@ export class PartitionedLease implements Lease {
     await this.close().catch(() => undefined);
   }
 
-  #check(): void {
-    const lease = this.#granted.find(({ lost }) => lost.aborted);
-    if (lease !== undefined) this.#lost.abort(lease.lost.reason);
+  #checkForLoss(): void {
+    const lease = this.#grantedLeases.find(({ lost }) => lost.aborted);
+    if (lease !== undefined) this.#lostController.abort(lease.lost.reason);
   }
 }

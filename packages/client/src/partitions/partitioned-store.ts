@@ -14,7 +14,7 @@ import type {
   TxnResult,
 } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
-import { ClientError, misused, storeClosed } from '../support/error.ts';
+import { ClientError, misused, storeClosedError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { PartitionedLease } from './lease.ts';
 import { mergeStreams } from './merge-streams.ts';
@@ -37,7 +37,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   readonly #stores: readonly Store[];
   readonly #leases = new Map<bigint, PartitionedLease>();
   /** Aborted when the store is closed, or when the keys are being moved. */
-  readonly #ended = new AbortController();
+  readonly #endController = new AbortController();
 
   constructor({ stores, revision }: Placement<Store>) {
     this.#stores = stores;
@@ -107,8 +107,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
       return outcome.value;
     }
     const store = this.#requireSingleStore([probe.span]);
-    const first = probe.span;
-    const check = (span: KeySpan): void => void this.#requireSingleStore([first, span]);
+    const firstSpan = probe.span;
+    const check = (span: KeySpan): void => void this.#requireSingleStore([firstSpan, span]);
     return store.transact((t) => work(new CheckedTransaction(t, check)), options);
   }
 
@@ -116,19 +116,19 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     const store = this.#storeOfSpan(spanOf(keyOrSpan));
     if (store !== null) return store.watch(keyOrSpan, options);
     if (options.from !== undefined) throw misused(`A watch cannot begin at a revision here. ${REASON}. ${ADVICE}`);
-    const ended = new LinkedController(options.signal);
+    const controller = new LinkedController(options.signal);
     // All watches open now, not when iteration starts, so that no change after this call is missed.
-    const watches = this.#stores.map((each) => each.watch(keyOrSpan, { ...options, signal: ended.signal }));
-    return mergeChanges(watches, ended);
+    const watches = this.#stores.map((each) => each.watch(keyOrSpan, { ...options, signal: controller.signal }));
+    return mergeChanges(watches, controller);
   }
 
   follow(span: Span, options: Options<'follow'>[1] = {}): AsyncIterable<ReadonlyMap<string, Entry>> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.follow(span, options);
-    const ended = new LinkedController(options.signal);
+    const controller = new LinkedController(options.signal);
     return mergeStates(
-      this.#stores.map((each) => each.follow(span, { signal: ended.signal })),
-      ended,
+      this.#stores.map((each) => each.follow(span, { signal: controller.signal })),
+      controller,
     );
   }
 
@@ -144,7 +144,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   /** Closes the stores of all clusters. */
   async close(): Promise<void> {
-    this.#ended.abort(storeClosed());
+    this.#endController.abort(storeClosedError());
     await Promise.all(this.#stores.map((store) => store.close()));
   }
 
@@ -174,7 +174,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   #returnIfOpen<Value>(value: Value): Value {
-    this.#ended.signal.throwIfAborted();
+    this.#endController.signal.throwIfAborted();
     return value;
   }
 
@@ -189,17 +189,17 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
    * the wrong cluster.
    */
   async #watchPlacement(placementRevision: number): Promise<void> {
-    const { signal } = this.#ended;
-    const first = this.#stores[0] as Store;
+    const { signal } = this.#endController;
+    const firstStore = this.#stores[0] as Store;
     for (let from = placementRevision + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
       try {
-        for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true }))
+        for await (const _ of firstStore.watch(PARTITION_KEY, { from, signal, isBackground: true }))
           return this.#onRepartition();
       } catch {
         // The watch failed, for example after a compaction, so read the key to find out whether it has changed.
       }
       try {
-        const { entry, revision } = await first.get(PARTITION_KEY, { signal });
+        const { entry, revision } = await firstStore.get(PARTITION_KEY, { signal });
         if (entry?.revision !== placementRevision) return this.#onRepartition();
         from = revision + 1;
       } catch {
@@ -209,15 +209,14 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   #onRepartition(): void {
-    const text =
-      'Clusters were added, so keys have moved. Open the partitioned store again, with all clusters.';
-    this.#ended.abort(new ClientError('Reset', 'notApplied', text));
+    const text = 'Clusters were added, so keys have moved. Open the partitioned store again, with all clusters.';
+    this.#endController.abort(new ClientError('Reset', 'notApplied', text));
   }
 }
 
 async function* mergeChanges(
   watches: readonly AsyncIterable<Change>[],
-  ended: LinkedController,
+  controller: LinkedController,
 ): AsyncGenerator<Change, void, void> {
   try {
     // The changes of one revision stay together.
@@ -225,26 +224,26 @@ async function* mergeChanges(
       if (value.key !== PARTITION_KEY) yield value;
     }
   } finally {
-    ended.abort();
-    ended.release();
+    controller.abort();
+    controller.release();
   }
 }
 
 async function* mergeStates(
   states: readonly AsyncIterable<ReadonlyMap<string, Entry>>[],
-  ended: LinkedController,
+  controller: LinkedController,
 ): AsyncGenerator<ReadonlyMap<string, Entry>, void, void> {
-  const newest = new Map<number, ReadonlyMap<string, Entry>>();
+  const latestBySource = new Map<number, ReadonlyMap<string, Entry>>();
   try {
     for await (const { source, value } of mergeStreams(states)) {
-      newest.set(source, value);
-      if (newest.size < states.length) continue;
-      const all = new Map([...newest.values()].flatMap((state) => [...state]));
+      latestBySource.set(source, value);
+      if (latestBySource.size < states.length) continue;
+      const all = new Map([...latestBySource.values()].flatMap((state) => [...state]));
       all.delete(PARTITION_KEY);
       yield all;
     }
   } finally {
-    ended.abort();
-    ended.release();
+    controller.abort();
+    controller.release();
   }
 }

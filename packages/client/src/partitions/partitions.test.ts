@@ -19,9 +19,9 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 /** Opens new clients for the clusters with these indexes, as another process would. */
-const openClients = (...numbers: readonly number[]): Store[] =>
-  numbers.map((number) => {
-    const server = clusters[number] as VirtualServer;
+const openClients = (...indexes: readonly number[]): Store[] =>
+  indexes.map((index) => {
+    const server = clusters[index] as VirtualServer;
     return withRecipes(embeddedStore(server.connect(), { clock }), clock) as Store;
   });
 
@@ -50,11 +50,11 @@ describe('calls', () => {
     const store = await partitioned(openClients(0, 1));
     await store.put(`${A}/1`, 'x');
     await store.put(`${B}/1`, 'y');
-    const texts = openClients(0, 1).map(async (each) => {
+    const valuesByCluster = openClients(0, 1).map(async (each) => {
       const { entries } = await each.range({ from: 'a', to: 'g' });
       return entries.map((entry) => entry.text).join();
     });
-    expect((await Promise.all(texts)).sort()).toEqual(['x', 'y']);
+    expect((await Promise.all(valuesByCluster)).sort()).toEqual(['x', 'y']);
     expect((await store.range({ prefix: `${A}/` })).entries.map((entry) => entry.key)).toEqual([`${A}/1`]);
     expect(await store.delete({ prefix: `${B}/` })).toMatchObject({ deleted: 1 });
   });
@@ -65,13 +65,13 @@ describe('calls', () => {
     for (const name of keys) await store.put(name, '');
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(keys);
     expect((await store.range({ prefix: '' }, { limit: 1 })).count).toBe(keys.length);
-    const read: string[] = [];
-    for (let more = true; more; ) {
-      const page = await store.range({ from: `${read.at(-1) ?? ''}\0` }, { limit: 7 });
-      read.push(...page.entries.map((entry) => entry.key));
-      more = page.more;
+    const pagedKeys: string[] = [];
+    for (let hasMore = true; hasMore; ) {
+      const page = await store.range({ from: `${pagedKeys.at(-1) ?? ''}\0` }, { limit: 7 });
+      pagedKeys.push(...page.entries.map((entry) => entry.key));
+      hasMore = page.more;
     }
-    expect(read).toEqual(keys);
+    expect(pagedKeys).toEqual(keys);
   });
 
   test('a cross-cluster call that needs a single revision is rejected with a reason and has no effect', async () => {
@@ -201,9 +201,9 @@ describe('the list of clusters', () => {
     ['has a new cluster', [0, 1, 2], 'repartition'],
     ['has a cluster twice', [0, 0], 'same cluster'],
     ['is empty', [], 'no stores'],
-  ])('is rejected if it %s', async (_, numbers, reason) => {
+  ])('is rejected if it %s', async (_, indexes, reason) => {
     await partitioned(openClients(0, 1));
-    expect(await failureOf(partitioned(openClients(...numbers)))).toMatchObject({
+    expect(await failureOf(partitioned(openClients(...indexes)))).toMatchObject({
       code: 'Misused',
       message: expect.stringContaining(reason),
     });
@@ -214,24 +214,24 @@ describe('an added cluster', () => {
   const names = Array.from({ length: 300 }, (_, index) => `segment-${index}/key`);
 
   test('gets its share of the keys, and a higher revision than the existing clusters', async () => {
-    const before = await partitioned(openClients(0, 1));
-    for (const name of names) await before.put(name, name);
-    const lock = await before.lock('x');
+    const oldStore = await partitioned(openClients(0, 1));
+    for (const name of names) await oldStore.put(name, name);
+    const lock = await oldStore.lock('x');
     expect(await repartition(openClients(0, 1, 2), {}, clock)).toBeGreaterThan(50);
-    const after = await partitioned(openClients(2, 1, 0));
-    for (const name of names) expect((await after.get(name)).entry?.text).toBe(name);
-    expect((await after.range({ prefix: '' })).entries.filter((entry) => entry.lease === 0n)).toHaveLength(300);
+    const newStore = await partitioned(openClients(2, 1, 0));
+    for (const name of names) expect((await newStore.get(name)).entry?.text).toBe(name);
+    expect((await newStore.range({ prefix: '' })).entries.filter((entry) => entry.lease === 0n)).toHaveLength(300);
     expect((await openClients(2)[0]?.get('x'))?.revision).toBeGreaterThan(lock.token);
     // A program that was left running detects the repartition.
-    await expect(before.get('x')).rejects.toMatchObject({ code: 'Reset' });
+    await expect(oldStore.get('x')).rejects.toMatchObject({ code: 'Reset' });
     expect(await failureOf(partitioned(openClients(0, 1)))).toMatchObject({
       message: expect.stringContaining('lacks a cluster'),
     });
   });
 
   test('is not used while keys are being moved, and an interrupted move can be resumed', async () => {
-    const before = await partitioned(openClients(0, 1));
-    for (const name of names) await before.put(name, name);
+    const oldStore = await partitioned(openClients(0, 1));
+    for (const name of names) await oldStore.put(name, name);
     const [a, b, c] = openClients(0, 1, 2) as [Store, Store, Store];
     let transactions = 0;
     const failingStore: Store = {
@@ -243,7 +243,7 @@ describe('an added cluster', () => {
       message: expect.stringContaining('being moved'),
     });
     await repartition(openClients(0, 1, 2), {}, clock);
-    const after = await partitioned(openClients(0, 1, 2));
-    for (const name of names) expect((await after.get(name)).entry?.text).toBe(name);
+    const newStore = await partitioned(openClients(0, 1, 2));
+    for (const name of names) expect((await newStore.get(name)).entry?.text).toBe(name);
   });
 });

@@ -14,7 +14,7 @@ import { checkStore } from '../support/options.ts';
 /** The key that holds each cluster's placement record. It is hidden from programs. */
 export const PARTITION_KEY = 'polder/partition';
 
-interface Partition {
+interface PlacementRecord {
   readonly id: string;
   /** The id of the first cluster. Set only on the other clusters. */
   readonly first?: string;
@@ -27,7 +27,7 @@ interface Partition {
 interface ClusterRecord<Store extends BasicStore> {
   readonly store: Store;
   readonly readResult: GetResult;
-  readonly partition: Partition;
+  readonly partition: PlacementRecord;
 }
 
 export interface Placement<Store extends BasicStore> {
@@ -43,20 +43,21 @@ export interface Placement<Store extends BasicStore> {
 
 /** Reads the placement, or creates one with all clusters if there is none. */
 export async function readPlacement<Store extends BasicStore>(stores: readonly Store[]): Promise<Placement<Store>> {
-  const before = await identifyAll(stores);
-  if (before.every(({ partition }) => partition.clusters === undefined)) await writePlacement(before, {});
-  const records = await identifyAll(stores);
+  const initialRecords = await readClusterRecords(stores);
+  if (initialRecords.every(({ partition }) => partition.clusters === undefined))
+    await writePlacement(initialRecords, {});
+  const records = await readClusterRecords(stores);
   const firstClusters = records.filter(({ partition }) => partition.clusters !== undefined);
   const [first] = firstClusters;
   if (first === undefined || firstClusters.length > 1) throw mixedPlacementsError();
   const { clusters = [] } = first.partition;
   const byId = new Map(records.map(({ partition, store }) => [partition.id, store]));
-  const placed = clusters.flatMap((id) => byId.get(id) ?? []);
-  if (placed.length < clusters.length) throw missingClusterError();
-  const added = stores.filter((store) => !placed.includes(store));
+  const placedStores = clusters.flatMap((id) => byId.get(id) ?? []);
+  if (placedStores.length < clusters.length) throw missingClusterError();
+  const addedStores = stores.filter((store) => !placedStores.includes(store));
   return {
-    stores: [...placed, ...added],
-    placedCount: placed.length,
+    stores: [...placedStores, ...addedStores],
+    placedCount: placedStores.length,
     before: first.partition.before ?? null,
     revision: first.readResult.entry?.revision ?? 0,
   };
@@ -66,17 +67,17 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
  * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned` fails until `endMove`.
  */
 export async function beginMove({ stores, placedCount, before }: Placement<BasicStore>): Promise<void> {
-  await writePlacement(await identifyAll(stores), { before: before ?? placedCount });
+  await writePlacement(await readClusterRecords(stores), { before: before ?? placedCount });
 }
 
 export async function endMove({ stores }: Placement<BasicStore>): Promise<void> {
-  await writePlacement(await identifyAll(stores), {});
+  await writePlacement(await readClusterRecords(stores), {});
 }
 
 /** Writes the placement, updating the first cluster last. If this is interrupted, the next program completes it. */
 async function writePlacement(
   records: readonly ClusterRecord<BasicStore>[],
-  move: Pick<Partition, 'before'>,
+  move: Pick<PlacementRecord, 'before'>,
 ): Promise<void> {
   const ids = records.map(({ partition }) => partition.id).toSorted();
   const first =
@@ -87,18 +88,18 @@ async function writePlacement(
   if (others.some(({ partition }) => (partition.first ?? first.partition.id) !== first.partition.id))
     throw mixedPlacementsError();
   if (first.partition.first !== undefined) throw missingClusterError();
-  await Promise.all(others.map((each) => write(each, { first: first.partition.id })));
-  await write(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
+  await Promise.all(others.map((each) => updateRecord(each, { first: first.partition.id })));
+  await updateRecord(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
 }
 
-async function identifyAll<Store extends BasicStore>(
+async function readClusterRecords<Store extends BasicStore>(
   stores: readonly Store[],
 ): Promise<readonly ClusterRecord<Store>[]> {
   const usage = 'partitioned([await connect(first), await connect(second)])';
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
   if (stores.length === 0) throw misused('There are no stores. Pass one for each cluster.');
-  const records = await Promise.all(stores.map(identify));
+  const records = await Promise.all(stores.map(readOrCreateRecord));
   if (new Set(records.map(({ partition }) => partition.id)).size < records.length) {
     throw misused('Two of the stores belong to the same cluster. Pass one store for each cluster.');
   }
@@ -106,24 +107,24 @@ async function identifyAll<Store extends BasicStore>(
 }
 
 /** Reads the cluster's placement record, first assigning the cluster an id if it has none. */
-async function identify<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
+async function readOrCreateRecord<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
   let readResult = await store.get(PARTITION_KEY);
   if (readResult.entry === null) {
-    const partition: Partition = { id: crypto.randomUUID() };
+    const partition: PlacementRecord = { id: crypto.randomUUID() };
     await store.txn([key(PARTITION_KEY).isAbsent()], [put(PARTITION_KEY, JSON.stringify(partition))]);
     readResult = await store.get(PARTITION_KEY);
   }
   if (readResult.entry === null)
     throw misused(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
-  return { store, readResult, partition: readResult.entry.json<Partition>() };
+  return { store, readResult, partition: readResult.entry.json<PlacementRecord>() };
 }
 
 /** Updates a cluster's placement record, unless another program has changed it since it was read. */
-async function write(
+async function updateRecord(
   { store, readResult, partition }: ClusterRecord<BasicStore>,
-  change: Omit<Partition, 'id'>,
+  change: Omit<PlacementRecord, 'id'>,
 ): Promise<void> {
-  const value = JSON.stringify({ id: partition.id, ...change } satisfies Partition);
+  const value = JSON.stringify({ id: partition.id, ...change } satisfies PlacementRecord);
   if (readResult.entry?.text === value) return;
   await store.txn([key(PARTITION_KEY).unchangedSince(readResult)], [put(PARTITION_KEY, value)]);
 }

@@ -14,26 +14,26 @@ export function firstSegment(key: Uint8Array): Uint8Array {
  * wins. A new cluster therefore takes over only its own share of the segments. (Thaler and Ravishankar, Using
  * Name-Based Mappings to Increase Hit Rates, 1998.)
  */
-export function partitionOf(key: Uint8Array, clusters: number): number {
+export function partitionOf(key: Uint8Array, clusterCount: number): number {
   const hash = fnv1a(firstSegment(key));
   let partition = 0;
-  let best = -1;
-  for (let cluster = 0; cluster < clusters; cluster++) {
+  let bestScore = -1;
+  for (let cluster = 0; cluster < clusterCount; cluster++) {
     const score = mix(hash ^ Math.imul(cluster + 1, 0x9e3779b9));
-    if (score <= best) continue;
+    if (score <= bestScore) continue;
     partition = cluster;
-    best = score;
+    bestScore = score;
   }
   return partition;
 }
 
 /** Returns null if the keys of the span have more than one first segment, and so may be on several clusters. */
-export function partitionOfSpan({ from, to }: KeySpan, clusters: number): number | null {
-  if (clusters === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusters);
+export function partitionOfSpan({ from, to }: KeySpan, clusterCount: number): number | null {
+  if (clusterCount === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusterCount);
   const slash = from.indexOf(SLASH);
   if (slash < 0 || to.length === 0) return null;
   const end = afterPrefix(from.subarray(0, slash + 1));
-  return Buffer.compare(to, end) <= 0 ? partitionOf(from, clusters) : null;
+  return Buffer.compare(to, end) <= 0 ? partitionOf(from, clusterCount) : null;
 }
 
 /** Whether `to` is the first key after `from`. */

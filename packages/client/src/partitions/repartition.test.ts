@@ -33,7 +33,7 @@ async function storedValues(): Promise<(string | undefined)[]> {
 /** Repartitions, and calls `onCopied` once, when the key is on both clusters. */
 async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) => unknown): Promise<void> {
   let isCopied = false;
-  const observed: Store = {
+  const instrumentedTarget: Store = {
     ...target,
     txn: async (...request) => {
       const response = await target.txn(...request);
@@ -43,7 +43,7 @@ async function repartitionWith(onCopied: (resendCopy: () => Promise<unknown>) =>
       return response;
     },
   };
-  await repartition([source, observed], {}, clock);
+  await repartition([source, instrumentedTarget], {}, clock);
 }
 
 test('a key that is written between its copy and its deletion is moved again', async () => {

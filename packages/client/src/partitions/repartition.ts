@@ -28,22 +28,22 @@ export async function repartition(
   const stop = new LinkedController(signal);
   const context: CallContext = { clock, signal: stop.signal };
   try {
-    const old = await readPlacement(stores);
+    const oldPlacement = await readPlacement(stores);
     // Raise the revisions before changing the placement, because this step may be slow or fail.
-    await raiseNewClusterRevisions(context, old.stores, old.before ?? old.placedCount);
-    await beginMove(old);
+    await raiseNewClusterRevisions(context, oldPlacement.stores, oldPlacement.before ?? oldPlacement.placedCount);
+    await beginMove(oldPlacement);
     const placement = await readPlacement(stores);
     if (placement.before === null || placement.placedCount < stores.length) throw placementChangedError();
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
-    let moved = 0;
+    let movedCount = 0;
     // Repeat until nothing moves, because a program may have kept writing until it noticed the move.
-    for (let previousMoved = -1; previousMoved !== moved; ) {
-      previousMoved = moved;
+    for (let previousMovedCount = -1; previousMovedCount !== movedCount; ) {
+      previousMovedCount = movedCount;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
-      for (const cluster of clusters) moved += await moveFrom(context, clusters, cluster);
+      for (const cluster of clusters) movedCount += await moveFrom(context, clusters, cluster);
     }
     await endMove(placement);
-    return moved;
+    return movedCount;
   } finally {
     stop.abort();
     stop.release();
@@ -60,9 +60,9 @@ async function raiseNewClusterRevisions(
   previousCount: number,
 ): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
-  const found = await Promise.all(stores.map(read));
-  const highest = Math.max(...found.map(({ revision }) => revision));
-  for (const [index, { entry, revision }] of found.entries()) {
+  const readResults = await Promise.all(stores.map(read));
+  const highest = Math.max(...readResults.map(({ revision }) => revision));
+  for (const [index, { entry, revision }] of readResults.entries()) {
     const store = stores[index] as BasicStore;
     const value = entry?.bytes ?? '';
     const write = () => retryTransient(context, async () => (await store.put(PARTITION_KEY, value)).revision);
@@ -82,8 +82,8 @@ interface Cluster {
 async function beginRound(context: CallContext, store: BasicStore): Promise<Cluster> {
   const { entry } = await retryTransient(context, () => store.get(PARTITION_KEY));
   await retryTransient(context, () => store.put(PARTITION_KEY, entry?.bytes ?? ''));
-  const found = await retryTransient(context, () => store.get(PARTITION_KEY));
-  return { store, fence: key(PARTITION_KEY).unchangedSince(found) };
+  const readResult = await retryTransient(context, () => store.get(PARTITION_KEY));
+  return { store, fence: key(PARTITION_KEY).unchangedSince(readResult) };
 }
 
 /** Moves each key of `from` that now belongs on another cluster. Resolves with the number of moved keys. */
@@ -97,12 +97,12 @@ async function moveFrom(context: CallContext, clusters: readonly Cluster[], from
       await batches[targetIndex]?.add(entry);
   }
   for (const batch of batches) await batch.move();
-  return batches.reduce((sum, { moved }) => sum + moved, 0);
+  return batches.reduce((sum, { movedCount }) => sum + movedCount, 0);
 }
 
 /** A batch of entries to move from one cluster to another. */
 class Batch {
-  moved = 0;
+  movedCount = 0;
   readonly #context: CallContext;
   readonly #from: Cluster;
   readonly #to: Cluster;
@@ -133,13 +133,13 @@ class Batch {
     const { succeeded } = await retryTransient(this.#context, () => this.#to.store.txn([this.#to.fence], puts));
     if (!succeeded) throw placementChangedError();
     const spans = entries.map(({ keyBytes }) => ({ from: keyBytes, to: null }));
-    const unchanged = entries.map(({ revision }, index): Comparison => {
+    const unchangedConditions = entries.map(({ revision }, index): Comparison => {
       return { condition: true, span: spans[index] as KeySpan, result: 'equal', target: 'mod', value: revision };
     });
     const deletions = spans.map((span): Step => ({ operation: true, type: 'delete', span }));
     // If an entry has changed, the next round moves the whole batch again.
-    await retryTransient(this.#context, () => this.#from.store.txn(unchanged, deletions));
-    this.moved += entries.length;
+    await retryTransient(this.#context, () => this.#from.store.txn(unchangedConditions, deletions));
+    this.movedCount += entries.length;
   }
 }
 

@@ -19,26 +19,26 @@ export class RoutingProbe implements Transaction {
   span: KeySpan | null = null;
 
   async get(key: Bytes): Promise<Entry | null> {
-    return this.#stop({ from: keyBytes(key), to: null });
+    return this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
   }
 
   async range(span: Span): Promise<readonly Entry[]> {
-    return this.#stop(spanOf(span));
+    return this.#recordSpanAndThrow(spanOf(span));
   }
 
   put(key: Bytes): void {
-    this.#stop({ from: keyBytes(key), to: null });
+    this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
   }
 
   delete(key: Bytes): void {
-    this.#stop({ from: keyBytes(key), to: null });
+    this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
   }
 
   include(...parts: readonly (Condition | Operation)[]): void {
-    for (const span of spansIn(parts)) this.#stop(span);
+    for (const span of spansIn(parts)) this.#recordSpanAndThrow(span);
   }
 
-  #stop(span: KeySpan): never {
+  #recordSpanAndThrow(span: KeySpan): never {
     this.span ??= span;
     throw new Error('The transaction begins again on the cluster of this key.');
   }

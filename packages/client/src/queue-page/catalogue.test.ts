@@ -6,9 +6,9 @@ import { virtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 
 async function createStore(names: readonly string[]): Promise<Store> {
-  const scene = new ContractContext(await virtualWorld());
-  onTestFinished(() => scene.close());
-  const store = await scene.open();
+  const context = new ContractContext(await virtualWorld());
+  onTestFinished(() => context.close());
+  const store = await context.open();
   await Promise.all(names.map((name) => store.queue(name).add(1)));
   return store;
 }
@@ -23,21 +23,21 @@ test.each([
 ])('reports thousands of %s queues at a bounded cost per queue, in requests and keys counted', async (_, makeName) => {
   const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
   const store = await createStore(names);
-  let cost = { requests: 0, counted: 0 };
+  let cost = { requests: 0, countedKeys: 0 };
   const txn: Store['txn'] = async (...input) => {
     const result = await store.txn(...input);
     cost.requests += 1 / names.length;
-    for (const { count } of result.read) cost.counted += count / names.length;
+    for (const { count } of result.read) cost.countedKeys += count / names.length;
     return result;
   };
   const metrics = queueMetrics({ ...store, txn });
   // The second call uses the cached queue names.
-  for (const maxCounted of [600, 10]) {
-    cost = { requests: 0, counted: 0 };
+  for (const maxCountedKeys of [600, 10]) {
+    cost = { requests: 0, countedKeys: 0 };
     expect(parseQueueNames(await metrics())).toEqual(names.toSorted());
     expect(cost.requests).toBeLessThan(2);
-    expect(cost.counted).toBeGreaterThanOrEqual(0.99);
-    expect(cost.counted).toBeLessThan(maxCounted);
+    expect(cost.countedKeys).toBeGreaterThanOrEqual(0.99);
+    expect(cost.countedKeys).toBeLessThan(maxCountedKeys);
   }
 });
 
@@ -50,14 +50,14 @@ test('does not recount the keys of a very large queue for each queue that sorts 
       Array.from({ length: 100 }, (_, offset) => put(`queues/shop-y/failed/${index + offset}`, '{}')),
     );
   }
-  let counted = 0;
+  let largeRangeReads = 0;
   const txn: Store['txn'] = async (...input) => {
     const result = await store.txn(...input);
-    counted += result.read.filter(({ count }) => count >= 3_000).length;
+    largeRangeReads += result.read.filter(({ count }) => count >= 3_000).length;
     return result;
   };
   expect(parseQueueNames(await queueMetrics({ ...store, txn })())).toEqual(names.toSorted());
-  expect(counted).toBeLessThan(10);
+  expect(largeRangeReads).toBeLessThan(10);
 });
 
 test('rejects a store with more keys below `queues/` than it can search, instead of omitting queues', async () => {
@@ -65,9 +65,9 @@ test('rejects a store with more keys below `queues/` than it can search, instead
   await store.put('queues/other', '');
   const rangeResult = await store.range({ prefix: 'queues/other' });
   const result = await store.txn([], []);
-  const endless: Store['txn'] = async (_, reads) => ({
+  const endlessTxn: Store['txn'] = async (_, reads) => ({
     ...result,
     read: reads.map(() => ({ ...rangeResult, count: 2 })),
   });
-  await expect(queueMetrics({ ...store, txn: endless })()).rejects.toMatchObject({ code: 'TooLarge' });
+  await expect(queueMetrics({ ...store, txn: endlessTxn })()).rejects.toMatchObject({ code: 'TooLarge' });
 });

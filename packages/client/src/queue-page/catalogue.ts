@@ -3,7 +3,7 @@
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
 import { folderEnd, QueueKeys } from '../queue/keys.ts';
 import { SortKeyGenerator } from '../queue/sort-keys.ts';
-import { chunk, getSome } from '../queue/transactions.ts';
+import { chunk, getWithLimits } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { BasicStore, RangeResult } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
@@ -31,43 +31,48 @@ export class Catalogue {
   readonly #store: BasicStore;
   readonly #sortKeys = new SortKeyGenerator(systemClock);
   /** The queues that the program has selected, or null for all queues. */
-  readonly #selected: ReadonlySet<string> | null;
+  readonly #selectedNames: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
   #knownNames: readonly string[] = [];
-  #counting: Promise<readonly CountedQueue[]> | null = null;
+  #pendingCount: Promise<readonly CountedQueue[]> | null = null;
 
   /** `functionName` names the public function in error messages. */
-  constructor(call: string, store: BasicStore, selected: readonly string[] | undefined) {
+  constructor(functionName: string, store: BasicStore, selectedNames: readonly string[] | undefined) {
     if (typeof store?.range !== 'function')
-      throw misused(`${call} needs a store. Pass the result of \`await connect(…)\`.`);
-    if (selected !== undefined && !Array.isArray(selected)) {
-      throw misused(`The option queues of ${call} is not an array. Pass the names of queues, or omit it for all.`);
+      throw misused(`${functionName} needs a store. Pass the result of \`await connect(…)\`.`);
+    if (selectedNames !== undefined && !Array.isArray(selectedNames)) {
+      throw misused(
+        `The option queues of ${functionName} is not an array. Pass the names of queues, or omit it for all.`,
+      );
     }
-    for (const name of selected ?? []) checkName(name, 'A queue');
+    for (const name of selectedNames ?? []) checkName(name, 'A queue');
     this.#store = store;
-    this.#selected = selected === undefined ? null : new Set(selected);
+    this.#selectedNames = selectedNames === undefined ? null : new Set(selectedNames);
   }
 
   /** Returns null for a queue that the program has not selected. */
   queue(name: string): QueueControl<unknown> | null {
-    return name !== '' && (this.#selected?.has(name) ?? true) ? this.#control(name) : null;
+    return name !== '' && (this.#selectedNames?.has(name) ?? true) ? this.#createControl(name) : null;
   }
 
   /** Resolves with the queues, sorted by name. Concurrent callers share the reads. */
-  all(): Promise<readonly CountedQueue[]> {
-    this.#counting ??= this.#count().finally(() => {
-      this.#counting = null;
+  countAll(): Promise<readonly CountedQueue[]> {
+    this.#pendingCount ??= this.#count().finally(() => {
+      this.#pendingCount = null;
     });
-    return this.#counting;
+    return this.#pendingCount;
   }
 
-  #control(name: string): QueueControl<unknown> {
+  #createControl(name: string): QueueControl<unknown> {
     return new QueueControl({ store: this.#store, clock: systemClock }, new QueueKeys(name), this.#sortKeys);
   }
 
   async #count(): Promise<readonly CountedQueue[]> {
-    const names = [...(this.#selected ?? (await this.#discover()))].sort();
-    const queues = await mapConcurrently(names, async (name) => ({ name, ...(await this.#control(name).counts()) }));
+    const names = [...(this.#selectedNames ?? (await this.#discover()))].sort();
+    const queues = await mapConcurrently(names, async (name) => ({
+      name,
+      ...(await this.#createControl(name).counts()),
+    }));
     this.#knownNames = queues.filter(isInUse).map(({ name }) => name);
     return queues;
   }
@@ -92,9 +97,9 @@ export class Catalogue {
       return subtract(count < SPLIT_KEYS ? [rest] : split(rest, commonPrefixLength(from, key)), folders);
     };
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
-      const reads = batch.map(([from, to]) => getSome({ from, to }, { limit: 1, keysOnly: true }));
+      const reads = batch.map(([from, to]) => getWithLimits({ from, to }, { limit: 1, keysOnly: true }));
       const { read } = await this.#store.txn([], reads);
-      return batch.flatMap((gap, at) => narrowGap(gap, read[at] as RangeResult));
+      return batch.flatMap((gap, index) => narrowGap(gap, read[index] as RangeResult));
     };
     const knownFolders = this.#knownNames.flatMap((name) => new QueueKeys(name).folders);
     let gaps = subtract([[ROOT, folderEnd(ROOT)]], knownFolders);
@@ -142,10 +147,10 @@ function findUnrelatedFolders(key: string): readonly string[] {
  * Splits a gap at character position `position`, where the names differ. Without the split, the gap's keys would be counted
  * again for each queue that sorts before them.
  */
-function split([from, to]: Gap, at: number): Gap[] {
+function split([from, to]: Gap, position: number): Gap[] {
   const starts = [from];
-  for (let code = from.charCodeAt(at) + 1; code <= LAST_ASCII; code++) {
-    const start = from.slice(0, at) + String.fromCharCode(code);
+  for (let code = from.charCodeAt(position) + 1; code <= LAST_ASCII; code++) {
+    const start = from.slice(0, position) + String.fromCharCode(code);
     if (compareKeys(start, to) < 0) starts.push(start);
   }
   return starts.map((start, index) => [start, starts[index + 1] ?? to]);
@@ -171,14 +176,14 @@ function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
 
 /** Compares by code point, which matches the store's UTF-8 byte order. `<` would compare UTF-16 code units. */
 function compareKeys(a: string, b: string): number {
-  const at = commonPrefixLength(a, b);
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
+  const position = commonPrefixLength(a, b);
+  return (a.codePointAt(position) ?? -1) - (b.codePointAt(position) ?? -1);
 }
 
 function commonPrefixLength(a: string, b: string): number {
-  let at = 0;
-  while (at < a.length && a[at] === b[at]) at++;
-  return at;
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length++;
+  return length;
 }
 
 async function mapConcurrently<Item, Result>(

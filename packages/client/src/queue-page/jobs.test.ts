@@ -1,6 +1,6 @@
 import { openStoreWithClockBehind } from '@polder/test-support/contracts/management-contract';
 import { findTarget, press, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
-import { work } from '@polder/test-support/contracts/queue-contract';
+import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
 import type { Store } from '../store/types.ts';
@@ -19,7 +19,7 @@ async function addFailedJobs(context: ContractContext, ids: readonly string[], a
   const total = (await queue.failed()).length + ids.length;
   await queue.addAll(ids.map((id) => ({ id, value: 1 })));
   const failJob = () => Promise.reject(new Error('bounced', { cause: new Error('no such user') }));
-  await work(context, store, failJob, async () => (await queue.failed()).length === total, { attempts: 1 });
+  await runWorkerUntil(context, store, failJob, async () => (await queue.failed()).length === total, { attempts: 1 });
   return store;
 }
 
@@ -85,10 +85,10 @@ test('shows how long a job has run, in the list and by its id', async (context) 
   const store = await openStoreWithClockBehind(context, 3.5 * HOUR_MS);
   await store.queue('mail').add(1, { id: 'slow' });
   const send = await serve(queuePage(store, allowAll));
-  const texts: string[] = [];
+  const viewTexts: string[] = [];
   const captureViews = async (): Promise<void> => {
-    for (const query of ['list=running', 'job=slow']) texts.push(visibleText(await send(`?queue=mail&${query}`)));
+    for (const query of ['list=running', 'job=slow']) viewTexts.push(visibleText(await send(`?queue=mail&${query}`)));
   };
-  await work(context, store, captureViews, () => texts.length === 2);
-  expect(texts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));
+  await runWorkerUntil(context, store, captureViews, () => viewTexts.length === 2);
+  expect(viewTexts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));
 });

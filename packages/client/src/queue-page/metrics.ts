@@ -42,7 +42,7 @@ export function queueMetrics(
   return async (callOptions = {}) => {
     checkOptions('The function of queueMetrics', callOptions, ['signal']);
     const { signal } = callOptions;
-    const pendingCounts = catalogue.all();
+    const pendingCounts = catalogue.countAll();
     // Avoids an unhandled rejection if the signal is already aborted.
     pendingCounts.catch(() => undefined);
     const queues = await (signal === undefined ? pendingCounts : unlessAborted(pendingCounts, signal));

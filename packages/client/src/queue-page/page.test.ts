@@ -1,4 +1,10 @@
-import { FROM_PAGE, pageContract, press, useServers, visibleText } from '@polder/test-support/contracts/page-contract';
+import {
+  pageContract,
+  press,
+  SAME_ORIGIN_HEADERS,
+  useServers,
+  visibleText,
+} from '@polder/test-support/contracts/page-contract';
 import { ContractContext } from '@polder/test-support/contracts/world';
 import express from 'express';
 import fastify from 'fastify';
@@ -12,15 +18,15 @@ pageContract('a member in this process', createMemberWorld);
 
 const serve = useServers();
 const allow = (): boolean => true;
-let scene: ContractContext;
+let context: ContractContext;
 let store: Store;
 
 beforeAll(async () => {
-  scene = new ContractContext(await createMemberWorld());
-  store = await scene.open();
+  context = new ContractContext(await createMemberWorld());
+  store = await context.open();
   await store.queue('mail').add('a private letter');
 });
-afterAll(() => scene.close());
+afterAll(() => context.close());
 
 /** Presses Pause. Returns the HTTP status, and whether the queue is paused afterwards. */
 async function pause(options: QueuePageOptions, headers: Record<string, string>, method = 'POST') {
@@ -50,7 +56,7 @@ describe('authorization', () => {
       const options = { allow: () => result as boolean };
       const page = await (await serve(queuePage(store, options)))('?queue=mail');
       expect([page.status, page.body.includes('letter')]).toEqual([403, false]);
-      expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
+      expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
     },
   );
 
@@ -58,7 +64,7 @@ describe('authorization', () => {
     const options: QueuePageOptions = { allow: async (_, access) => access === 'look' };
     const { body } = await (await serve(queuePage(store, options)))('?queue=mail');
     expect([body.includes('a private letter'), body.includes('method="post"')]).toEqual([true, false]);
-    expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
+    expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
   });
 
   test('an error thrown by allow goes to onError and is hidden from the visitor', async () => {
@@ -76,7 +82,7 @@ describe('authorization', () => {
     const send = await serve(queuePage(store, options));
     expect(visibleText(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);
     expect((await send('?queue=mail')).status).toBe(404);
-    expect(await pause(options, FROM_PAGE)).toEqual([404, false]);
+    expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([404, false]);
   });
 });
 
@@ -84,7 +90,7 @@ describe('cross-site requests', () => {
   const options = { allow, hosts: ['Admin.example:8080'] };
 
   test.each([
-    FROM_PAGE,
+    SAME_ORIGIN_HEADERS,
     { host: 'localhost:1', origin: 'http://localhost:1' },
     { host: '[::1]:1', origin: 'http://[::1]:1' },
     { host: 'admin.example:8080', origin: 'http://admin.example:8080' },
@@ -100,20 +106,23 @@ describe('cross-site requests', () => {
     { origin: 'null' },
     { origin: 'http://other.example' },
     { host: 'admin.example:8080', origin: 'http://admin.example:9090' },
-    { host: 'other.example', origin: 'http://other.example', ...FROM_PAGE },
+    { host: 'other.example', origin: 'http://other.example', ...SAME_ORIGIN_HEADERS },
   ])('rejects an action with %j', async (headers) => {
     expect(await pause(options, headers)).toEqual([403, false]);
   });
 
   test('only POST triggers an action', async () => {
-    expect(await pause(options, FROM_PAGE, 'GET')).toEqual([200, false]);
-    expect(await pause(options, FROM_PAGE, 'PUT')).toEqual([405, false]);
+    expect(await pause(options, SAME_ORIGIN_HEADERS, 'GET')).toEqual([200, false]);
+    expect(await pause(options, SAME_ORIGIN_HEADERS, 'PUT')).toEqual([405, false]);
   });
 
   test('blocks DNS rebinding and framing', async () => {
     const send = await serve(queuePage(store, options));
-    const rebound = await send('?queue=mail', 'GET', { host: 'other.example' });
-    expect([rebound.status, visibleText(rebound)]).toEqual([403, expect.stringContaining('the option hosts')]);
+    const rebindingResponse = await send('?queue=mail', 'GET', { host: 'other.example' });
+    expect([rebindingResponse.status, visibleText(rebindingResponse)]).toEqual([
+      403,
+      expect.stringContaining('the option hosts'),
+    ]);
     expect((await send('')).headers['content-security-policy']).toContain("frame-ancestors 'none'");
   });
 });
@@ -122,8 +131,8 @@ test('escapes strings from jobs and from the URL', async () => {
   const text = `"'><mark>&amp;`;
   const queue = store.queue(text);
   await queue.add({ [text]: text }, { id: text, key: text });
-  const failed = JSON.stringify({ key: text, value: text, error: text, details: `${text}!`, attempts: text });
-  await store.put(`queues/${text}/failed/${encodeURIComponent(text)}`, failed);
+  const failedJobJson = JSON.stringify({ key: text, value: text, error: text, details: `${text}!`, attempts: text });
+  await store.put(`queues/${text}/failed/${encodeURIComponent(text)}`, failedJobJson);
   const send = await serve(queuePage(store, { allow }));
   const encoded = encodeURIComponent(text);
   for (const query of [
@@ -158,15 +167,15 @@ test('works in an ordinary Fastify route, although Fastify parses each form body
   const form = /<form method="post"[^>]*>/.exec(await (await fetch(url)).text())?.[0] ?? '';
   const type = /enctype="(.*?)"/.exec(form)?.[1] ?? 'application/x-www-form-urlencoded';
   for (const button of ['pause', 'resume']) {
-    const headers = { ...FROM_PAGE, 'content-type': type };
+    const headers = { ...SAME_ORIGIN_HEADERS, 'content-type': type };
     expect((await fetch(`${url}&do=${button}`, { method: 'POST', headers, body: '' })).status).toBe(200);
     expect((await store.queue('mail').status()).isPaused).toBe(button === 'pause');
   }
 });
 
 test('reports why the store does not respond, and that a change may have been applied', async () => {
-  const lost = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
-  const send = await serve(queuePage({ ...store, put: lost }, { allow }));
+  const rejectWithTimeout = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
+  const send = await serve(queuePage({ ...store, put: rejectWithTimeout }, { allow }));
   const page = await send('?queue=mail&do=pause', 'POST');
   expect([page.status, visibleText(page)]).toEqual([
     503,

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { QueueControl } from '../queue/control.ts';
 import type { BasicStore, Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { checkFunction, checkOptions, is } from '../support/options.ts';
+import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
 import { HEADERS, type Html, renderDocument } from './document.ts';
 import { Guard } from './guard.ts';
@@ -47,16 +47,16 @@ const PAGE_SIZE = 50;
 /**
  * A button's action. Resolves with whether the job was found or, for a bulk action, with the number of affected jobs.
  */
-type Action = (queue: QueueControl<unknown>, argument: (name: string) => string) => Promise<boolean | number>;
+type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => string) => Promise<boolean | number>;
 
-const BUTTONS: Readonly<Record<Button, Action>> = {
-  retry: (queue, argument) => queue.retry(argument('id')),
-  discard: (queue, argument) => queue.discard(argument('id')),
-  cancel: (queue, argument) => queue.cancel(argument('id')),
+const BUTTON_ACTIONS: Readonly<Record<Button, Action>> = {
+  retry: (queue, getParameter) => queue.retry(getParameter('id')),
+  discard: (queue, getParameter) => queue.discard(getParameter('id')),
+  cancel: (queue, getParameter) => queue.cancel(getParameter('id')),
   'retry-all': (queue) => queue.retryAll(),
   'discard-all': (queue) => queue.discardAll(),
   // A missing age is the empty string, which is rejected. `undefined` would discard all jobs.
-  expire: (queue, argument) => queue.discardAll({ olderThan: argument('age') as Duration }),
+  expire: (queue, getParameter) => queue.discardAll({ olderThan: getParameter('age') as Duration }),
   pause: (queue) => queue.pause().then(() => true),
   resume: (queue) => queue.resume().then(() => true),
 };
@@ -74,7 +74,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   options: QueuePageOptions<Request>,
 ): (request: Request, response: ServerResponse) => void {
   checkOptions('queuePage', options, ['queues', 'onError'], {
-    allow: is('function'), // `Guard` checks the hosts.
+    allow: requireType('function'), // `Guard` checks the hosts.
     hosts: () => undefined,
   });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
@@ -116,7 +116,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
 }
 
 async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChange: boolean): Promise<PageResponse> {
-  if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.all()) };
+  if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.countAll()) };
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
@@ -157,8 +157,8 @@ async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promi
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
   const button = query.get('do') ?? '';
-  if (!Object.hasOwn(BUTTONS, button)) return errorPage(400, 'The page has no such button.');
-  const result = await BUTTONS[button as Button](queue, (name) => query.get(name) ?? '');
+  if (!Object.hasOwn(BUTTON_ACTIONS, button)) return errorPage(400, 'The page has no such button.');
+  const result = await BUTTON_ACTIONS[button as Button](queue, (name) => query.get(name) ?? '');
   const outcome = result === false || result === 0 ? `no-${button}` : button;
   const count = typeof result === 'number' ? { count: String(result) } : {};
   // Post/Redirect/Get: a reload does not repeat the action.

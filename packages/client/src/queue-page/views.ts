@@ -39,7 +39,7 @@ interface QueueState {
 }
 
 const LABELS = { waiting: 'Waiting', running: 'Running', failed: 'Failed' } as const;
-const OUTCOMES = new Map<string, (jobs: string) => string>([
+const OUTCOME_MESSAGES = new Map<string, (jobs: string) => string>([
   ['retry', () => 'The job was requeued, and its attempt count was reset.'],
   ['discard', () => 'The job is discarded.'],
   ['cancel', () => 'The job is cancelled.'],
@@ -56,8 +56,8 @@ const OUTCOMES = new Map<string, (jobs: string) => string>([
 /** The choices for expiring failed jobs. */
 const AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
 /** Maximum characters shown of a value or a progress report. Errors are shown in full. */
-const MAX_SHOWN = 10_000;
-const MAX_LINE = 200;
+const MAX_SHOWN_CHARS = 10_000;
+const MAX_PREVIEW_CHARS = 200;
 
 export function buildUrl(
   { queue, list, from, job }: Pick<Route, 'queue' | 'list'> & Partial<Route>,
@@ -85,12 +85,12 @@ export function renderOverview(queues: readonly CountedQueue[]): Html {
 
 function renderQueueRow(queue: CountedQueue): Html {
   const { name, isPaused, readyForMs, workers } = queue;
-  const address = (list: List): string => buildUrl({ queue: name, list });
+  const listUrl = (list: List): string => buildUrl({ queue: name, list });
   const warning = isPaused ? 'paused' : workers === 0 && readyForMs !== null && 'no worker';
   const cell = (list: List): Html =>
-    html`<td data-label="${LABELS[list]}" class="${countClass(list, queue)}"><a href="${address(list)}">${formatNumber(queue[list])}</a></td>`;
+    html`<td data-label="${LABELS[list]}" class="${countClass(list, queue)}"><a href="${listUrl(list)}">${formatNumber(queue[list])}</a></td>`;
   return html`<tr>
-<th scope="row"><a href="${address('waiting')}"><bdi>${name}</bdi></a> ${warning && html`<span class="ask small">${warning}</span>`}</th>
+<th scope="row"><a href="${listUrl('waiting')}"><bdi>${name}</bdi></a> ${warning && html`<span class="ask small">${warning}</span>`}</th>
 ${LISTS.map(cell)}
 <td data-label="Longest wait">${readyForMs === null ? html`<span class="quiet">–</span>` : formatDuration(readyForMs)}</td>
 <td data-label="Workers" class="${workers === 0 && 'quiet'}">${formatNumber(workers)}</td>
@@ -109,7 +109,7 @@ export function renderQueue(state: QueueState): Html {
   const tab = (list: List): Html =>
     html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
   const pause = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
-  const note = OUTCOMES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
+  const note = OUTCOME_MESSAGES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
   const hasBulkButtons = mayChange && jobs?.list === 'failed' && counts.failed > 0;
   return html`<a href="?">All queues</a>
 <div id="counts" data-live>
@@ -239,16 +239,16 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
 function renderJob(
   { id, key, value }: Pick<ListedJob<List>, 'id' | 'key' | 'value'>,
   stateFacts: readonly (Html | string | false)[],
-  state: Html | false,
+  stateDetails: Html | false,
   buttons: Html | null,
 ): Html {
   const facts = [...stateFacts, key !== undefined && html`key <bdi>${key}</bdi>`].filter((fact) => fact !== false);
-  const text = truncate(JSON.stringify(value, null, 2) ?? '', MAX_SHOWN);
+  const text = truncate(JSON.stringify(value, null, 2) ?? '', MAX_SHOWN_CHARS);
   return html`<li><div class="row">
 <div>
 <h2><bdi>${id}</bdi></h2>
 <p class="quiet small">${facts.map((fact, index) => html`${index > 0 && ' · '}${fact}`)}</p>
-${state}
+${stateDetails}
 <details class="more"><summary class="line">Value <code class="once">${toPreview(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
 </div>
 ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
@@ -267,7 +267,7 @@ function renderJobError(error: string, details?: string): Html {
 function renderJobProgress(progress: unknown): Html {
   const { done, total, ...otherFields } = Object(progress) as Record<string, unknown>;
   const toText = (value: unknown): string =>
-    truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN);
+    truncate(typeof value === 'string' ? value : JSON.stringify(value), MAX_SHOWN_CHARS);
   if (typeof done !== 'number' || typeof total !== 'number')
     return html`<p class="more">Progress: ${toText(progress)}</p>`;
   const extra = Object.keys(otherFields).length > 0 && html` <code>${toText(otherFields)}</code>`;
@@ -295,7 +295,7 @@ function truncate(text: string, max: number): string {
 }
 
 function toPreview(text: string): string {
-  return text.length <= MAX_LINE ? text : `${text.slice(0, MAX_LINE)} …`;
+  return text.length <= MAX_PREVIEW_CHARS ? text : `${text.slice(0, MAX_PREVIEW_CHARS)} …`;
 }
 
 function formatNumber(value: number): string {

@@ -42,15 +42,17 @@ test.each([false, true])(
     const queue = withRecipes(basicStore, clock).queue('mail');
     const stop = new AbortController();
     void clock.sleep(1_000).then(() => stop.abort());
-    const timeFailure = async (limits: object) => {
+    const measureFailedAdd = async (limits: object) => {
       const startedMs = clock.monotonicMs();
       const { code, outcome } = await failureOf(queue.add('hello', { id: 'a', replace, ...limits }));
       return [code, outcome, Math.round((clock.monotonicMs() - startedMs) / 1_000)];
     };
-    expect(await Promise.all([timeFailure({ timeout: '20s' }), timeFailure({ signal: stop.signal })])).toEqual([
+    expect(
+      await Promise.all([measureFailedAdd({ timeout: '20s' }), measureFailedAdd({ signal: stop.signal })]),
+    ).toEqual([
       ['Timeout', 'unknown', 20],
       ['Aborted', 'unknown', 1],
     ]);
-    expect(await timeFailure({ signal: stop.signal })).toEqual(['Aborted', 'notApplied', 0]);
+    expect(await measureFailedAdd({ signal: stop.signal })).toEqual(['Aborted', 'notApplied', 0]);
   },
 );

@@ -7,7 +7,7 @@ import type { RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
 import type { Entry, RangeResult } from '../store/types.ts';
 import { FolderCursor, readPages } from './cursor.ts';
-import { parseEntry, putEntry, putMoved } from './entries.ts';
+import { parseEntry, putEntry, putNewSortKey } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from './sort-keys.ts';
@@ -23,8 +23,8 @@ const LEGACY_POLL_MS = 500;
 const MAX_CURSORS = 1_000;
 
 interface GroupState extends WakeUp {
-  readonly slots: Entry | undefined;
-  readonly marker: Entry | undefined;
+  readonly slotsEntry: Entry | undefined;
+  readonly backlogMarker: Entry | undefined;
   readonly backlog: RangeResult;
 }
 
@@ -72,32 +72,34 @@ export class Admission {
       limit: expectedAdmissions(released) + 1,
     }));
     const slotReads = wakeUps.flatMap(({ group }) => [get(`${keys.slots}${group}`), get(`${keys.backlogged}${group}`)]);
-    const read = await readPages(this.#context, signal, pages, slotReads);
+    const results = await readPages(this.#context, signal, pages, slotReads);
     if (this.#cursors.size > MAX_CURSORS) this.#cursors.clear();
     return wakeUps.map((wakeUp, index) => {
       const { cursor } = pages[index] as (typeof pages)[0];
       if (cursor.isDeep) this.#cursors.set(wakeUp.group, cursor);
       else this.#cursors.delete(wakeUp.group);
-      const [slots, marker] = [0, 1].map((offset) => read[pages.length + 2 * index + offset]?.entries[0]);
-      return { ...wakeUp, slots, marker, backlog: read[index] as RangeResult };
+      const [slotsEntry, backlogMarker] = [0, 1].map(
+        (offset) => results[pages.length + 2 * index + offset]?.entries[0],
+      );
+      return { ...wakeUp, slotsEntry, backlogMarker, backlog: results[index] as RangeResult };
     });
   }
 
-  #admit({ group, released, slots, marker, backlog }: GroupState): Operation {
+  #admit({ group, released, slotsEntry, backlogMarker, backlog }: GroupState): Operation {
     const keys = this.#keys;
     const wakeUp = (count: number, afterMs = 0): Operation =>
       putWakeUp(keys, this.#sortKeys.create(afterMs), { group, released: count });
-    const previousInUse = parseSlotsInUse(slots?.text);
+    const previousInUse = parseSlotsInUse(slotsEntry?.text);
     if (previousInUse === null) return wakeUp(0, LEGACY_POLL_MS);
     let inUse = Math.max(0, previousInUse - released);
-    const conditions = [isUnchanged(`${keys.slots}${group}`, slots)];
+    const conditions = [isUnchanged(`${keys.slots}${group}`, slotsEntry)];
     const operations: Operation[] = [];
     let isDrained = true;
     for (const [index, stored] of backlog.entries.entries()) {
       const entry = parseEntry(stored);
-      const hasRoom = inUse < (entry.limit ?? 1);
-      if (!hasRoom || (backlog.more && index === backlog.entries.length - 1)) {
-        if (hasRoom) operations.push(wakeUp(0));
+      const hasFreeSlot = inUse < (entry.limit ?? 1);
+      if (!hasFreeSlot || (backlog.more && index === backlog.entries.length - 1)) {
+        if (hasFreeSlot) operations.push(wakeUp(0));
         isDrained = false;
         break;
       }
@@ -112,13 +114,15 @@ export class Admission {
       operations.push(
         del(stored.key),
         putEntry(keys.lane(entry.priority), admittedEntry),
-        putMoved(keys, admittedEntry),
+        putNewSortKey(keys, admittedEntry),
       );
       inUse++;
     }
     if (isDrained) {
-      const name = `${keys.backlogged}${group}`;
-      operations.push(when([isUnchanged(name, marker)], marker === undefined ? [] : [del(name)], [wakeUp(0)]));
+      const markerKey = `${keys.backlogged}${group}`;
+      operations.push(
+        when([isUnchanged(markerKey, backlogMarker)], backlogMarker === undefined ? [] : [del(markerKey)], [wakeUp(0)]),
+      );
     }
     if (inUse === 0) {
       // Legacy producers may have added jobs to this group, and those jobs had to wait for the current layout's jobs.

@@ -3,7 +3,7 @@
 import { toJson } from '../recipes/shared/arguments.ts';
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
-import { notify, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
+import { callListenerSafely, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
 import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
@@ -14,7 +14,7 @@ import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
 import { cancellationKey, markerKey, progressKey } from './claims.ts';
-import { exists, type JobEntry, moveEntry, parsePayload, waitingSinceMs } from './entries.ts';
+import { type JobEntry, jobExists, moveEntry, parsePayload, waitingSinceMs } from './entries.ts';
 import type { FailedJob } from './failed-jobs.ts';
 import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
@@ -27,7 +27,7 @@ const REMOVE: Outcome = { type: 'remove' };
 interface RunningAttempt {
   readonly job: ClaimedJob;
   readonly controller: LinkedController;
-  readonly tracked: TrackedSignal;
+  readonly trackedSignal: TrackedSignal;
   postponedMs: number | null;
 }
 
@@ -89,20 +89,20 @@ export class Attempts<T> {
       this.#report(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
-    const { held } = job.list.registration;
-    const controller = new LinkedController(held.signal);
-    const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void held.signal.aborted));
-    const running: RunningAttempt = { job, controller, tracked: trackedSignal, postponedMs: null };
+    const { heldKey } = job.list.registration;
+    const controller = new LinkedController(heldKey.signal);
+    const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
+    const running: RunningAttempt = { job, controller, trackedSignal, postponedMs: null };
     this.#running.add(running);
     try {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
       const isInterrupted =
-        held.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
+        heldKey.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
       this.#report(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
       // A lost registration, a closing store or a cancellation does not count as a failure of the job.
-      if (held.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
+      if (heldKey.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
         this.#report(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
@@ -122,11 +122,11 @@ export class Attempts<T> {
   async #callHandler(running: RunningAttempt): Promise<unknown> {
     const { list, position, entry, payload } = running.job;
     const keys = this.#keys;
-    const isHeld = (): Condition =>
+    const heldCondition = (): Condition =>
       allOf(
         createdAt(list.key, list.createRevision),
         key(markerKey(list.key, position)).isAbsent(),
-        exists(keys, entry),
+        jobExists(keys, entry),
       );
     return this.#handler({
       id: payload.id,
@@ -134,10 +134,10 @@ export class Attempts<T> {
       attempt: (entry.attempt ?? 0) + 1,
       token: list.createRevision,
       get signal() {
-        return running.tracked.access();
+        return running.trackedSignal.access();
       },
       get held() {
-        return isHeld();
+        return heldCondition();
       },
       get done() {
         return del(`${keys.data}${entry.job}`);
@@ -147,10 +147,10 @@ export class Attempts<T> {
       },
       report: async (progress) => {
         const write = put(progressKey(list.key, position), toJson(progress));
-        const { signal } = list.registration.held;
+        const { signal } = list.registration.heldKey;
         try {
           await retryUntilAnswered(this.#context, signal, (limits) =>
-            this.#context.store.txn([isHeld()], [write], [], limits),
+            this.#context.store.txn([heldCondition()], [write], [], limits),
           );
         } catch (error) {
           // Callers often do not await `report`. They learn from the signal that the job is lost.
@@ -210,11 +210,11 @@ export class Attempts<T> {
   }
 
   #deadLetter(
-    { payload, stored, entry }: ClaimedJob,
+    { payload, storedPayload, entry }: ClaimedJob,
     failure: Pick<FailedJob, 'attempts' | 'error' | 'details'>,
   ): Outcome {
     // Parse the payload again, because the handler may have mutated the value, possibly making it unserializable.
-    const { key, atOnce, priority, value } = parsePayload(entry.job, stored);
+    const { key, atOnce, priority, value } = parsePayload(entry.job, storedPayload);
     const record: FailedJob = { key, atOnce, priority, value, ...failure, failedMs: this.#context.clock.wallMs() };
     return {
       type: 'deadLetter',
@@ -234,6 +234,6 @@ export class Attempts<T> {
       // Getters of the error and the metrics SDK are user code, which must not stop the worker.
     }
     const onEnd = this.#onEnd;
-    if (onEnd !== undefined) notify('onEnd of work', () => onEnd(end));
+    if (onEnd !== undefined) callListenerSafely('onEnd of work', () => onEnd(end));
   }
 }

@@ -11,11 +11,11 @@ import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import {
   deleteJob,
-  exists,
   fromStoredFields,
   type JobEntry,
+  jobExists,
   parseObject,
-  putMoved,
+  putNewSortKey,
   putWaiting,
   toStoredFields,
 } from './entries.ts';
@@ -29,7 +29,7 @@ export interface ListedJob {
   /**
    * Whether the claim also records the job as started, so that a worker crash uses up one of the job's attempts (Q3).
    */
-  readonly isAnnounced: boolean;
+  readonly recordsStart: boolean;
 }
 
 interface StoredList {
@@ -72,7 +72,7 @@ export function parseWorkerName(folder: string, key: string): string {
 export function formatList(jobs: readonly ListedJob[], ms: number): string {
   const list: StoredList = {
     ms,
-    jobs: jobs.map(({ entry, isAnnounced }) => [entry.sortKey, toStoredFields(entry), isAnnounced ? 1 : 0]),
+    jobs: jobs.map(({ entry, recordsStart }) => [entry.sortKey, toStoredFields(entry), recordsStart ? 1 : 0]),
   };
   return JSON.stringify(list);
 }
@@ -84,9 +84,9 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
     .filter(({ key }) => key.endsWith('/'))
     .flatMap((list) => {
       const { ms, jobs = [] } = parseObject<StoredList>(list) ?? {};
-      return jobs.flatMap(([sortKey, fields, isAnnounced], position) => {
+      return jobs.flatMap(([sortKey, fields, recordsStart], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
-        const hasStarted = isAnnounced === 1 || byKey.has(startedKey(list.key, position));
+        const hasStarted = recordsStart === 1 || byKey.has(startedKey(list.key, position));
         const progress = byKey.get(progressKey(list.key, position));
         return [{ list, position, entry: fromStoredFields(sortKey, fields), hasStarted, claimedMs: ms, progress }];
       });
@@ -100,15 +100,15 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 export function requeue(
   keys: QueueKeys,
   sortKeys: SortKeyGenerator,
-  claimed: JobEntry,
+  claimedEntry: JobEntry,
   next: JobEntry,
   error?: string,
 ): Operation {
   const operations = [putWaiting(keys, error === undefined ? next : { ...next, hasError: true })];
-  if (next.sortKey !== claimed.sortKey) operations.push(putMoved(keys, next));
-  if (error !== undefined) operations.push(put(`${keys.errors}${claimed.job}`, error));
-  return when([exists(keys, claimed)], operations, [
-    ...deleteJob(keys, claimed),
-    ...releaseSlot(keys, sortKeys, claimed),
+  if (next.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, next));
+  if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
+  return when([jobExists(keys, claimedEntry)], operations, [
+    ...deleteJob(keys, claimedEntry),
+    ...releaseSlot(keys, sortKeys, claimedEntry),
   ]);
 }

@@ -4,19 +4,26 @@ import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { BulkOptions, JobDetails, Queue } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
-import { checkOptions, is } from '../support/options.ts';
+import { checkOptions, requireType } from '../support/options.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
 import { type JobEntry, waitingSinceMs } from './entries.ts';
 import { FailedJobs } from './failed-jobs.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { LegacyLookup } from './legacy/lookup.ts';
-import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, mergeRemovals, type Removal } from './lookup.ts';
+import {
+  type FoundJobs,
+  JobLookup,
+  type JobView,
+  MAX_REMOVALS_PER_TXN,
+  mergeRemovals,
+  type Removal,
+} from './lookup.ts';
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
-import { getSome } from './transactions.ts';
+import { getWithLimits } from './transactions.ts';
 
 export type { QueueCounts };
 
-const DEFAULT_LISTED = 100;
+const DEFAULT_LIST_LIMIT = 100;
 
 export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'> {
   readonly #context: Pick<RecipeContext, 'store' | 'clock'>;
@@ -67,15 +74,15 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async waiting(options: Parameters<Queue<T>['waiting']>[0] = {}): ReturnType<Queue<T>['waiting']> {
     checkOptions('waiting', options, ['limit']);
-    const { limit = DEFAULT_LISTED } = options;
+    const { limit = DEFAULT_LIST_LIMIT } = options;
     const nowMs = this.#context.clock.wallMs();
     const [legacy, current] = await Promise.all([this.#legacy.waiting(limit, nowMs), this.#lookup.waiting(limit)]);
     const listOrder = (job: JobEntry | JobView): string => {
       const rank = parseDueMs(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
       return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
-    const front = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
-    const firstJobs = [...front, ...legacy.backlog, ...current.backlog].slice(0, limit);
+    const readyOrDelayed = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
+    const firstJobs = [...readyOrDelayed, ...legacy.backlog, ...current.backlog].slice(0, limit);
     const views = await this.#lookup.load(firstJobs.filter((job) => 'job' in job));
     return firstJobs
       .flatMap((job) => ('job' in job ? (views.get(job) ?? []) : job))
@@ -89,14 +96,14 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async cancel(id: string, options: Parameters<Queue<T>['cancel']>[1] = {}): Promise<boolean> {
-    checkOptions('cancel', options, [], { running: is('boolean') });
+    checkOptions('cancel', options, [], { running: requireType('boolean') });
     checkName(id, 'A job');
     for (let hasRemoved = false; ; ) {
       const { waiting, running } = await this.find(id, options.running === true);
       const jobs = [...waiting, ...running];
       if (jobs.length === 0) return hasRemoved;
       if (!(await this.#commit(mergeRemovals(jobs)))) continue;
-      if (jobs.length <= MAX_REMOVED) return true;
+      if (jobs.length <= MAX_REMOVALS_PER_TXN) return true;
       hasRemoved = true;
     }
   }
@@ -171,17 +178,17 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   #hasLegacyWaiting(): Promise<boolean> {
-    const { lanes, backlog, first } = this.#keys.legacy;
-    return this.#hasAny([...lanes, backlog, first]);
+    const { lanes, backlog, firstLayoutJobs } = this.#keys.legacy;
+    return this.#hasAny([...lanes, backlog, firstLayoutJobs]);
   }
 
   async #listLegacyRunning(): Promise<readonly JobView[]> {
-    const { claims, first } = this.#keys.legacy;
-    return (await this.#hasAny([claims, first])) ? this.#legacy.running() : [];
+    const { claims, firstLayoutJobs } = this.#keys.legacy;
+    return (await this.#hasAny([claims, firstLayoutJobs])) ? this.#legacy.running() : [];
   }
 
   async #hasAny(folders: readonly string[]): Promise<boolean> {
-    const reads = folders.map((prefix) => getSome({ prefix }, { limit: 1, keysOnly: true }));
+    const reads = folders.map((prefix) => getWithLimits({ prefix }, { limit: 1, keysOnly: true }));
     return (await this.#context.store.txn([], reads)).read.some(({ count }) => count > 0);
   }
 

@@ -10,7 +10,7 @@ import { firstLayoutPrefixes } from './legacy/first-layout.ts';
 import { parseLegacyClaims } from './legacy/lookup.ts';
 import type { JobLookup } from './lookup.ts';
 import { parseDueMs } from './sort-keys.ts';
-import { getSome } from './transactions.ts';
+import { getWithLimits } from './transactions.ts';
 
 export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']>> {
   readonly failed: number;
@@ -31,11 +31,13 @@ export async function countJobs(
   const { read } = await store.txn(
     [],
     [
-      ...countedFolders.map((prefix) => getSome({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) })),
+      ...countedFolders.map((prefix) =>
+        getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) }),
+      ),
       get({ prefix: keys.claims }),
       get({ prefix: legacy.claims }),
-      getSome({ prefix: legacy.first }, { keysOnly: true }),
-      getSome({ from: keys.workers, to: folderEnd(legacy.workers) }, { keysOnly: true }),
+      getWithLimits({ prefix: legacy.firstLayoutJobs }, { keysOnly: true }),
+      getWithLimits({ from: keys.workers, to: folderEnd(legacy.workers) }, { keysOnly: true }),
     ],
   );
   const resultFor = (folder: string): RangeResult => read[countedFolders.indexOf(folder)] as RangeResult;
@@ -47,7 +49,7 @@ export async function countJobs(
     true,
   );
   const firstLayoutKeys = new Set(firstLayoutEntries.map(({ key }) => key));
-  const firstLayoutJobs = firstLayoutPrefixes(legacy.first, firstLayoutEntries);
+  const firstLayoutJobs = firstLayoutPrefixes(legacy.firstLayoutJobs, firstLayoutEntries);
   const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstLayoutKeys.has(`${prefix}claim`)).length;
   // Backlog jobs count as ready while a wake-up (a request to admit more jobs of a group) is pending, because they
   // could be admitted.

@@ -5,7 +5,7 @@ import type { Operation } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
 import { folderEnd } from './keys.ts';
 import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
-import { getSome, readAtomically } from './transactions.ts';
+import { getWithLimits, readAtomically } from './transactions.ts';
 
 /** A folder with more keys than this is *deep*: the store is slow to count it. */
 const DEEP_KEYS = 1_000;
@@ -41,12 +41,12 @@ export class FolderCursor {
     return Number.isFinite(this.#windowMs);
   }
 
-  read({ limit, fromMs, toMs = Number.POSITIVE_INFINITY, keysOnly = false }: PageRequest): Operation {
+  buildRead({ limit, fromMs, toMs = Number.POSITIVE_INFINITY, keysOnly = false }: PageRequest): Operation {
     const folder = this.#folder;
     const endMs = Math.min(toMs, Math.max(this.#lastMs, fromMs ?? 0) + this.#windowMs);
     const from = fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`;
     const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : folderEnd(folder);
-    return getSome({ from, to }, { limit, keysOnly });
+    return getWithLimits({ from, to }, { limit, keysOnly });
   }
 
   /** Returns false if the time window may have truncated the page, which must then be read again. */
@@ -76,9 +76,11 @@ export async function readPages(
   otherReads: readonly Operation[] = [],
 ): Promise<readonly RangeResult[]> {
   for (;;) {
-    const reads = [...requests.map((request) => request.cursor.read(request)), ...otherReads];
-    const read = await readAtomically(context, signal, reads);
-    const completeness = requests.map((request, index) => request.cursor.accept(request, read[index] as RangeResult));
-    if (!completeness.includes(false)) return read;
+    const reads = [...requests.map((request) => request.cursor.buildRead(request)), ...otherReads];
+    const results = await readAtomically(context, signal, reads);
+    const completeness = requests.map((request, index) =>
+      request.cursor.accept(request, results[index] as RangeResult),
+    );
+    if (!completeness.includes(false)) return results;
   }
 }

@@ -23,7 +23,7 @@ const ACK_DELAY_MS = 50;
 /** The index polling interval of a worker that has free slots but finds nothing to claim. */
 const POLL_MS = 250;
 /** The byte budget for the acks of one round. The rest of a request is for claims and admissions. */
-const ACKS_BYTES = 400_000;
+const ROUND_ACK_BUDGET_BYTES = 400_000;
 /** The budgeted size of an ack, excluding its error and its record. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
 /**
@@ -46,7 +46,7 @@ export class Dispatcher<T> {
   readonly #rounds: Rounds;
   readonly #acks: Ack[] = [];
   #ackAtMs = 0;
-  #roundMs = 0;
+  #averageRoundMs = 0;
   /** Scales down the batch size. It is halved each time the server rejects a request as too large. */
   #batchScale = 1;
 
@@ -84,12 +84,12 @@ export class Dispatcher<T> {
       while (!registration.isLost) {
         if (signal.aborted || registration.isPaused || this.#slots.releaseInMs <= 0) this.#slots.releasePrefetched();
         if (signal.aborted && this.#slots.isIdle && this.#acks.length === 0 && !this.#rounds.hasEmptyLists) return;
-        const candidates = await this.#choose();
+        const candidates = await this.#chooseCandidates();
         if (candidates.length === 0) this.#permits?.settle(0);
-        const writeInMs = this.#writeInMs();
-        if (candidates.length > 0 || writeInMs <= 0) await this.#runRound(candidates);
+        const msUntilWrite = this.#msUntilNextWrite();
+        if (candidates.length > 0 || msUntilWrite <= 0) await this.#runRound(candidates);
         else {
-          this.alarm.ringIn(Math.min(writeInMs, this.#slots.releaseInMs));
+          this.alarm.ringIn(Math.min(msUntilWrite, this.#slots.releaseInMs));
           await this.alarm.wait();
         }
       }
@@ -100,7 +100,7 @@ export class Dispatcher<T> {
     }
   }
 
-  #writeInMs(): number {
+  #msUntilNextWrite(): number {
     const { context, signal } = this.#scope;
     if (this.#rounds.hasEmptyLists || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
     if (this.#acks.length === 0) return this.#slots.recordInMs;
@@ -111,27 +111,27 @@ export class Dispatcher<T> {
 
   #computeDemand(): Demand {
     const { registration, signal } = this.#scope;
-    if (signal.aborted || !registration.isRegistryLoaded || registration.isPaused) return { free: 0, total: 0 };
-    const { free, total } = this.#slots.computeDemand(this.#permits === null ? this.#roundMs : null);
+    if (signal.aborted || !registration.isRegistryLoaded || registration.isPaused) return { freeSlots: 0, total: 0 };
+    const { freeSlots, total } = this.#slots.computeDemand(this.#permits === null ? this.#averageRoundMs : null);
     const scaledTotal = Math.ceil(total * this.#batchScale);
-    return { free: Math.min(free, scaledTotal), total: scaledTotal };
+    return { freeSlots: Math.min(freeSlots, scaledTotal), total: scaledTotal };
   }
 
-  async #refresh(wantedCount: number): Promise<void> {
+  async #refreshIndex(wantedCount: number): Promise<void> {
     const { registration, signal } = this.#scope;
-    await this.#index.refresh(wantedCount * registration.size * PAGE_FACTOR).catch((error: unknown) => {
+    await this.#index.refresh(wantedCount * registration.workerCount * PAGE_FACTOR).catch((error: unknown) => {
       if (!signal.aborted) throw error;
     });
   }
 
-  async #choose(): Promise<Round['candidates']> {
+  async #chooseCandidates(): Promise<Round['candidates']> {
     const { signal } = this.#scope;
     const { exclusiveForMs } = this.#slots;
     if (exclusiveForMs > 0) this.alarm.ringIn(exclusiveForMs);
     const wantedCount = this.#computeDemand().total;
     if (wantedCount === 0) return [];
     try {
-      await this.#refresh(wantedCount + this.#slots.countEndingWithin(this.#roundMs));
+      await this.#refreshIndex(wantedCount + this.#slots.countEndingWithin(this.#averageRoundMs));
       await this.#legacy.convert(wantedCount);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -143,24 +143,24 @@ export class Dispatcher<T> {
     if (chosen.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
     return chosen.slice(0, this.#permits?.acquire(chosen.length, this.alarm.ring)).map((candidate, index) => ({
       ...candidate,
-      isAnnounced: index < demand.free && this.#attempts.mayRecordStartWithClaim(candidate.entry),
+      recordsStart: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
     }));
   }
 
   #select(demand: Demand): Selection {
     const { context, registration } = this.#scope;
-    const { rank, size } = registration;
+    const { rank, workerCount } = registration;
     const nowMs = context.clock.monotonicMs();
     const { needsQuarantine } = this.#attempts;
-    const state = { held: this.#slots.held, hasFreeSlot: demand.free > 0, rank, nowMs, needsQuarantine };
+    const state = { heldJobs: this.#slots.heldJobs, hasFreeSlot: demand.freeSlots > 0, rank, nowMs, needsQuarantine };
     const quarantine = applyQuarantine(this.#legacy.filterBeforeUnconverted(this.#index.lanes()), state);
     if (quarantine.exclusiveJob !== undefined) return { chosen: [quarantine.exclusiveJob], retryInMs: 0 };
     const selectionContext = {
       rank,
-      size,
+      workerCount,
       isLive: this.#index.isLive,
       nowMs,
-      claimMs: MIN_CLAIM_MS + 2 * this.#roundMs,
+      claimMs: MIN_CLAIM_MS + 2 * this.#averageRoundMs,
     };
     const { chosen, retryInMs } = select(quarantine.lanes, demand, selectionContext);
     return { chosen, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
@@ -168,22 +168,28 @@ export class Dispatcher<T> {
 
   async #runRound(chosen: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
-    const acks = takeBatch(this.#acks, estimateAckBytes, ACKS_BYTES * this.#batchScale);
+    const acks = takeBatch(this.#acks, estimateAckBytes, ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
-    const isFull = this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ACKS_BYTES * this.#batchScale);
+    const isFull =
+      this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
     const candidates = isFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
-    const started = this.#slots.takeUnrecorded().filter(({ list }) => list.registration === registration);
+    const unrecordedStarts = this.#slots
+      .takeUnrecordedStarts()
+      .filter(({ list }) => list.registration === registration);
     const startedMs = context.clock.monotonicMs();
     try {
-      const claims = await this.#rounds.commit({ acks, started, candidates, isStopping: signal.aborted });
-      this.#roundMs += (context.clock.monotonicMs() - startedMs - this.#roundMs) / 4;
+      const claims = await this.#rounds.commit({ acks, unrecordedStarts, candidates, isStopping: signal.aborted });
+      this.#averageRoundMs += (context.clock.monotonicMs() - startedMs - this.#averageRoundMs) / 4;
       this.#index.remove(candidates);
       // Jobs that finish within one round trip leave no time to read the next index page afterwards, so prefetch the
       // page.
-      const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
-      const [jobs] = await Promise.all([this.#rounds.load(claims), areJobsShort && this.#refresh(candidates.length)]);
+      const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#averageRoundMs);
+      const [jobs] = await Promise.all([
+        this.#rounds.load(claims),
+        areJobsShort && this.#refreshIndex(candidates.length),
+      ]);
       for (const [index, claim] of claims.entries())
         if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
       this.#start(jobs.filter((job) => job !== null));

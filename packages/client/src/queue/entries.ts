@@ -20,14 +20,14 @@ const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
 export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, it can safely be added again.';
 
 /** The options of `add` that are stored with a job, and kept if it is dead-lettered. */
-export interface JobRules {
+export interface StoredJobOptions {
   readonly key?: string | undefined;
   /** The option `concurrency`. `atOnce` is the stored field name. Default: 1. */
   readonly atOnce?: number | undefined;
   readonly priority?: Exclude<Priority, 'normal'> | undefined;
 }
 
-export interface Payload extends JobRules {
+export interface Payload extends StoredJobOptions {
   /** The job's id. It is stored in the payload only if it was too long for the payload's key. */
   readonly id: string;
   /** The span that added the job, in the format of W3C Trace Context. */
@@ -51,7 +51,7 @@ export interface JobEntry {
   readonly sortKey: string;
   /** JOB in `keys.ts`: the encoded id and the original sort key, which together are unique. */
   readonly job: string;
-  readonly priority?: JobRules['priority'];
+  readonly priority?: StoredJobOptions['priority'];
   /** GROUP in `keys.ts`: the encoded key. */
   readonly group?: string | undefined;
   readonly limit?: number | undefined;
@@ -177,11 +177,11 @@ export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
 }
 
 /** Records a job's new sort key, so that its entry can be found by the job's id. */
-export function putMoved(keys: QueueKeys, { job, sortKey }: JobEntry): Operation {
+export function putNewSortKey(keys: QueueKeys, { job, sortKey }: JobEntry): Operation {
   return put(`${keys.moved}${job}`, sortKey);
 }
 
-export function exists(keys: QueueKeys, { job }: JobEntry): Condition {
+export function jobExists(keys: QueueKeys, { job }: JobEntry): Condition {
   return key(`${keys.data}${job}`).exists();
 }
 

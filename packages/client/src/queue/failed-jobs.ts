@@ -5,16 +5,16 @@ import { del, get, type Operation } from '../store/operations.ts';
 import type { BulkOptions, Entry } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
-import { type JobRules, parseObject } from './entries.ts';
+import { parseObject, type StoredJobOptions } from './entries.ts';
 import { folderEnd, type QueueKeys } from './keys.ts';
-import { type QueuedJob, readLegacyUse, storeJobs } from './new-jobs.ts';
+import { type QueuedJob, runLayoutProbes, storeJobs } from './new-jobs.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
-import { chunk, compare, getSome, isUnchanged, pack, takeBatch, when } from './transactions.ts';
+import { chunk, compare, getWithLimits, isUnchanged, pack, takeBatch, when } from './transactions.ts';
 
 /** Maximum jobs that one transaction reads or changes. */
 const BATCH_JOBS = 32;
 
-export interface FailedJob extends JobRules {
+export interface FailedJob extends StoredJobOptions {
   readonly value: unknown;
   readonly error: string;
   /** The error with its stack and its causes. */
@@ -60,16 +60,22 @@ export class FailedJobs {
    * changed.
    */
   async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
-    const call = `${action}All`;
-    checkOptions(call, options, ['signal'], { olderThan: (value, name) => void milliseconds(value as number, name) });
+    const methodName = `${action}All`;
+    checkOptions(methodName, options, ['signal'], {
+      olderThan: (value, name) => void milliseconds(value as number, name),
+    });
     const { store, clock } = this.#context;
     const { olderThan, signal } = options;
-    const beforeMs =
-      olderThan === undefined ? null : clock.wallMs() - milliseconds(olderThan, `The option olderThan of ${call}`);
+    const cutoffMs =
+      olderThan === undefined
+        ? null
+        : clock.wallMs() - milliseconds(olderThan, `The option olderThan of ${methodName}`);
     const isOld = (stored: Entry): boolean =>
-      beforeMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= beforeMs;
+      cutoffMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= cutoffMs;
     if (signal?.aborted) throw abortError(signal);
-    const { read } = await store.txn([], [getSome({ prefix: this.#keys.failed }, { keysOnly: true })], [], { signal });
+    const { read } = await store.txn([], [getWithLimits({ prefix: this.#keys.failed }, { keysOnly: true })], [], {
+      signal,
+    });
     const listedEntries = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
     let changedCount = 0;
     for (const part of chunk(
@@ -77,7 +83,7 @@ export class FailedJobs {
       BATCH_JOBS,
     )) {
       if (signal?.aborted) throw abortError(signal);
-      const needsValues = action === 'retry' || beforeMs !== null;
+      const needsValues = action === 'retry' || cutoffMs !== null;
       const currentEntries = needsValues ? await this.#readUnchanged(part, signal) : part;
       for (const remaining = currentEntries.filter(isOld); remaining.length > 0; ) {
         changedCount += await this.#commit(
@@ -117,10 +123,10 @@ export class FailedJobs {
     const { store } = this.#context;
     const conditions = batch.map((stored) => isUnchanged(stored.key, stored));
     const operations = batch.map(({ key }) => del(key));
-    if (action === 'discard') operations.push(...batch.map((stored) => this.#freeId(stored)));
+    if (action === 'discard') operations.push(...batch.map((stored) => this.#deleteDedupKey(stored)));
     else {
       const jobs = batch.map((stored) => this.#toNewJob(stored));
-      operations.push(...storeJobs(this.#sortKeys, jobs, await readLegacyUse(store, jobs, { signal })));
+      operations.push(...storeJobs(this.#sortKeys, jobs, await runLayoutProbes(store, jobs, { signal })));
     }
     if ((await store.txn(conditions, pack(operations), [], { signal })).succeeded) return batch.length;
     let changedCount = 0;
@@ -142,7 +148,7 @@ export class FailedJobs {
   }
 
   /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
-  #freeId(stored: Entry): Operation {
+  #deleteDedupKey(stored: Entry): Operation {
     const idKey = `${this.#keys.ids}${this.#parseEncodedId(stored)}`;
     return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
   }

@@ -59,14 +59,14 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // If other jobs are waiting, either no slot is free or an admission is already pending.
-  const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
+  const mayHaveFreeSlot = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admitOperations = [
     putSlotsInUse(keys, group, 1),
     putEntry(keys.lane(first.priority), { ...first, isAdmitted: true }),
   ];
   if (others.length > 0) admitOperations.push(markBacklogged);
   if ((others[0]?.limit ?? 1) > 1) admitOperations.push(wakeUp);
-  const appendOperations = [putEntry(backlog, first), markBacklogged, when(mayHaveRoom, [wakeUp])];
+  const appendOperations = [putEntry(backlog, first), markBacklogged, when(mayHaveFreeSlot, [wakeUp])];
   return [
     when([slots.isAbsent(), hasNoBacklog], admitOperations, appendOperations),
     ...others.map((entry) => putEntry(backlog, entry)),

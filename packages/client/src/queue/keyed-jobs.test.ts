@@ -119,10 +119,10 @@ test('addAll skips duplicate ids without needing a write per job', async () => {
 });
 
 test('addAll of large jobs keeps pace with a slow link', async () => {
-  let freeMs = 0;
+  let linkFreeAtMs = 0;
   const queue = connect((bytes) => {
-    freeMs = Math.max(freeMs, clock.monotonicMs()) + bytes / 1_000;
-    return clock.sleep(freeMs - clock.monotonicMs());
+    linkFreeAtMs = Math.max(linkFreeAtMs, clock.monotonicMs()) + bytes / 1_000;
+    return clock.sleep(linkFreeAtMs - clock.monotonicMs());
   }).queue('a');
   expect(await queue.addAll(Array.from({ length: 120 }, () => ({ value: 'x'.repeat(100_000) })))).toBe(120);
 });
@@ -160,12 +160,12 @@ test('addAll keeps the order of a group when only some of its jobs use replace (
 
 test.each([2, 3, 10, 100])(
   'addAll batches the jobs of %i alternating keys, even from a slow generator',
-  async (keys) => {
+  async (keyCount) => {
     const queue = connect(randomLatency).queue<number>('a');
     async function* jobs() {
       for (let value = 0; value < 2_000; value++) {
         if (value < 2) await clock.sleep(1);
-        yield { value, key: `${value % keys}` };
+        yield { value, key: `${value % keyCount}` };
       }
     }
     const revisionBefore = server.revision;
@@ -237,8 +237,8 @@ test('a burst of overdue jobs with one key stays in order and does not delay oth
   await queue.add('high', { priority: 'high', after: SECOND });
   await clock.sleep(2 * SECOND);
   const started: (string | number)[] = [];
-  const slowLink = connect(() => clock.sleep(25)).queue<string | number>('a');
-  void slowLink.work(({ value }) => started.push(value), { concurrency: 4 });
+  const slowQueue = connect(() => clock.sleep(25)).queue<string | number>('a');
+  void slowQueue.work(({ value }) => started.push(value), { concurrency: 4 });
   await clock.sleep(2 * SECOND);
   expect(started).toEqual(expect.arrayContaining(['other key', 'no key', 'high']));
   const hotValues = started.filter((value) => typeof value === 'number');

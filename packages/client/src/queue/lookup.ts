@@ -5,31 +5,31 @@ import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, parseWorke
 import {
   deleteJob,
   encodeName,
-  exists,
   type JobEntry,
-  type JobRules,
+  jobExists,
   moveEntry,
   parseEntry,
   parseOriginalSortKey,
   parsePayload,
-  putMoved,
+  putNewSortKey,
   putWaiting,
   SMALL_PAYLOAD_BYTES,
+  type StoredJobOptions,
 } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { enqueue } from './new-jobs.ts';
-import { isNoLater, type SortKeyGenerator } from './sort-keys.ts';
-import { getSome, isUnchanged, takeBatch, when } from './transactions.ts';
+import { isDueNoLater, type SortKeyGenerator } from './sort-keys.ts';
+import { getWithLimits, isUnchanged, takeBatch, when } from './transactions.ts';
 
 /** Minimum size charged per job in a batch, so that two reads per job stay within a transaction's 128 operations. */
 const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
 /** Maximum jobs per removal. Each needs up to five of a transaction's 128 operations. */
-export const MAX_REMOVED = 20;
+export const MAX_REMOVALS_PER_TXN = 20;
 
 /** A job of any layout. */
-export interface JobView extends Pick<JobRules, 'key' | 'priority'> {
+export interface JobView extends Pick<StoredJobOptions, 'key' | 'priority'> {
   readonly id: string;
   readonly value: unknown;
   readonly sortKey: string;
@@ -68,7 +68,7 @@ export interface FoundJobs {
 
 /** Merges the removals of the first `MAX_REMOVALS_PER_TXN` jobs into one transaction. */
 export function mergeRemovals(jobs: readonly { readonly removal: Removal }[]): Removal {
-  const removals = jobs.slice(0, MAX_REMOVED).map(({ removal }) => removal);
+  const removals = jobs.slice(0, MAX_REMOVALS_PER_TXN).map(({ removal }) => removal);
   return {
     conditions: removals.flatMap(({ conditions }) => conditions),
     operations: removals.flatMap(({ operations }) => operations),
@@ -95,14 +95,16 @@ export class JobLookup {
     const name = `${encodeName(id)}/`;
     const folders = [keys.data, keys.moved, keys.errors];
     for (;;) {
-      const [payloads, moved, errors] = await this.#read(folders.map((folder) => get({ prefix: `${folder}${name}` })));
+      const [payloads, movedEntries, errors] = await this.#read(
+        folders.map((folder) => get({ prefix: `${folder}${name}` })),
+      );
       const jobs = (payloads ?? [])
         .toSorted((a, b) => b.createRevision - a.createRevision)
         .flatMap((stored) => {
           const job = stored.key.slice(keys.data.length);
           const payload = parsePayload(job, stored);
           const sortKey =
-            moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
+            movedEntries?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
           return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });
@@ -130,11 +132,14 @@ export class JobLookup {
           attempt,
           error,
         });
-        if (stored !== undefined) waiting.push(this.#waitingJob(stored, toJobView));
+        if (stored !== undefined) waiting.push(this.#toWaitingJob(stored, toJobView));
         hasMoved ||= (movedEntry?.text ?? parseOriginalSortKey(job)) !== sortKey;
         const claim = parseOpenClaims(claims).find(({ entry }) => entry.job === job);
         if (claim !== undefined)
-          running.push({ view: withClaim(toJobView(claim.entry), claim), removal: this.#cancellation(claim, workers) });
+          running.push({
+            view: withClaim(toJobView(claim.entry), claim),
+            removal: this.#buildCancellation(claim, workers),
+          });
       }
       if (!hasMoved) return { waiting, running };
     }
@@ -147,7 +152,7 @@ export class JobLookup {
   async waiting(limit: number): Promise<{ readonly front: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#keys;
     const folders = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
-    const [backlog = [], ...front] = await this.#read(folders.map((prefix) => getSome({ prefix }, { limit })));
+    const [backlog = [], ...front] = await this.#read(folders.map((prefix) => getWithLimits({ prefix }, { limit })));
     return { front: front.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
   }
 
@@ -170,7 +175,7 @@ export class JobLookup {
     for (const remaining = [...entries]; remaining.length > 0; ) {
       const batch = takeBatch(remaining, ({ bytes = 0 }) => Math.max(bytes, MIN_READ_BYTES));
       const names = batch.flatMap(({ job, hasError }) => [`${data}${job}`, ...(hasError ? [`${errors}${job}`] : [])]);
-      const results = await this.#read(names.map((name) => getSome(name, { keysOnly })));
+      const results = await this.#read(names.map((name) => getWithLimits(name, { keysOnly })));
       const byKey = new Map(results.flat().map((stored) => [stored.key, stored]));
       for (const entry of batch) {
         const { job, sortKey, joinedMs, attempt = 0 } = entry;
@@ -188,7 +193,7 @@ export class JobLookup {
     return views;
   }
 
-  #waitingJob(stored: Entry, toJobView: (entry: JobEntry) => JobView): WaitingJob {
+  #toWaitingJob(stored: Entry, toJobView: (entry: JobEntry) => JobView): WaitingJob {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
@@ -197,26 +202,32 @@ export class JobLookup {
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
-      const moved = moveEntry(entry, sortKeys.create(afterMs));
+      const movedEntry = moveEntry(entry, sortKeys.create(afterMs));
       // A job whose backoff is cut short keeps its slot, or the later jobs of its group would overtake it (Q5).
-      if ((entry.isAdmitted || entry.turn !== undefined) && isNoLater(moved.sortKey, entry.sortKey)) {
-        return { conditions, operations: [del(stored.key), putMoved(keys, moved), putWaiting(keys, moved)] };
+      if ((entry.isAdmitted || entry.turn !== undefined) && isDueNoLater(movedEntry.sortKey, entry.sortKey)) {
+        return {
+          conditions,
+          operations: [del(stored.key), putNewSortKey(keys, movedEntry), putWaiting(keys, movedEntry)],
+        };
       }
-      const next = { ...moved, group, isAdmitted: undefined, turn: undefined };
-      return { conditions, operations: [...leaveOperations, putMoved(keys, next), ...enqueue(keys, sortKeys, [next])] };
+      const next = { ...movedEntry, group, isAdmitted: undefined, turn: undefined };
+      return {
+        conditions,
+        operations: [...leaveOperations, putNewSortKey(keys, next), ...enqueue(keys, sortKeys, [next])],
+      };
     };
     return { view, removal: { conditions, operations: [...leaveOperations, ...deleteJob(keys, entry)] }, reschedule };
   }
 
   /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
-  #cancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
+  #buildCancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
     const keys = this.#keys;
     const name = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
     const registration = workers.find((worker) => worker.key === name);
     const conditions = [
       createdAt(list.key, list.createRevision),
       key(markerKey(list.key, position)).isAbsent(),
-      exists(keys, entry),
+      jobExists(keys, entry),
     ];
     const operations = [del(`${keys.data}${entry.job}`)];
     if (registration !== undefined) {

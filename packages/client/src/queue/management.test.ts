@@ -19,14 +19,14 @@ test.each([
 ])(
   'a rate limit holds in every window, and throughput stays close to it: %j',
   async ({ limit, perMs, workers, concurrency, keys, jobMs }) => {
-    const scene = new ContractContext(await virtualWorld());
-    onTestFinished(() => scene.close());
-    const { clock } = scene.world;
+    const context = new ContractContext(await virtualWorld());
+    onTestFinished(() => context.close());
+    const { clock } = context.world;
     const WINDOWS = 6;
     const jobs = Array.from({ length: WINDOWS * limit }, (_, value) =>
       keys === 0 ? { value } : { value, key: `key ${value % keys}` },
     );
-    const producer = (await scene.open()).queue('mail');
+    const producer = (await context.open()).queue('mail');
     const startsMs: number[] = [];
     const handler = async (): Promise<void> => {
       startsMs.push(clock.monotonicMs());
@@ -34,7 +34,7 @@ test.each([
     };
     const stop = new AbortController();
     const workerRuns = Array.from({ length: workers }, async () => {
-      const queue = (await scene.open()).queue('mail', { rateLimit: { limit, per: perMs } });
+      const queue = (await context.open()).queue('mail', { rateLimit: { limit, per: perMs } });
       await queue.work(handler, { concurrency, signal: stop.signal });
     });
     // Idle time must not build up a burst.
@@ -50,15 +50,15 @@ test.each([
 );
 
 test('a cancelled job that ignores its signal is not reported as done', async () => {
-  const scene = new ContractContext(await virtualWorld());
-  onTestFinished(() => scene.close());
-  const queue = (await scene.open()).queue('mail');
+  const context = new ContractContext(await virtualWorld());
+  onTestFinished(() => context.close());
+  const queue = (await context.open()).queue('mail');
   await queue.add(1);
   const stop = new AbortController();
   const ends: JobEnd<unknown>[] = [];
   const handler = async ({ id }: Job<unknown>): Promise<void> => {
     await queue.cancel(id, { running: true });
-    await scene.world.clock.sleep(SECOND);
+    await context.world.clock.sleep(SECOND);
     stop.abort();
   };
   await queue.work(handler, { signal: stop.signal, onEnd: (end) => void ends.push(end) });
@@ -90,11 +90,11 @@ interface ModelJob {
 /** A reference model. It applies each step both to a real queue and to a map with at most one job per id. */
 class Model {
   readonly jobs = new Map<string, ModelJob>();
-  readonly #scene: ContractContext;
+  readonly #context: ContractContext;
   readonly #queue: Queue<number>;
 
-  constructor(scene: ContractContext, queue: Queue<number>) {
-    this.#scene = scene;
+  constructor(context: ContractContext, queue: Queue<number>) {
+    this.#context = context;
     this.#queue = queue;
   }
 
@@ -139,7 +139,7 @@ class Model {
     const workerRuns = [1, 3].map((concurrency) =>
       this.#queue.work(handler, { concurrency, attempts: 1, signal: stop.signal }),
     );
-    await this.#scene.world.clock.sleep(5 * SECOND);
+    await this.#context.world.clock.sleep(5 * SECOND);
     stop.abort();
     await Promise.all(workerRuns);
     const stalled = [...this.jobs].filter(([, job]) => job.state === 'waiting' && !this.#isBlocked(job));
@@ -164,11 +164,11 @@ class Model {
 
 test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no residue', async () => {
   const property = fc.asyncProperty(fc.array(STEP, { minLength: 1, maxLength: 40, size: 'max' }), async (steps) => {
-    const scene = new ContractContext(await virtualWorld());
+    const context = new ContractContext(await virtualWorld());
     try {
-      const store = await scene.open();
+      const store = await context.open();
       const queue = store.queue<number>('mail');
-      const model = new Model(scene, queue);
+      const model = new Model(context, queue);
       for (const [value, step] of steps.entries()) {
         await model.apply(step, value);
         await model.compare();
@@ -180,23 +180,23 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
       const { entries } = await store.range({ prefix: 'queues/' });
       expect(entries.filter(({ lease }) => lease === 0n).map(({ key }) => key)).toEqual([]);
     } finally {
-      await scene.close();
+      await context.close();
     }
   });
   await fc.assert(property, { numRuns: 40 });
 });
 
 test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
-  const scene = new ContractContext(await virtualWorld());
-  onTestFinished(() => scene.close());
-  const store = await scene.open();
+  const context = new ContractContext(await virtualWorld());
+  onTestFinished(() => context.close());
+  const store = await context.open();
   await store.queue('mail').addAll(['a', 'b', 'c'].map((value) => ({ value })));
   const started: unknown[] = [];
   for (const per of ['10m', '1s']) {
     const stop = new AbortController();
     const queue = store.queue('mail', { rateLimit: { limit: 1, per } });
     const workerRuns = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
-    await scene.world.clock.sleep(5 * SECOND);
+    await context.world.clock.sleep(5 * SECOND);
     stop.abort();
     await workerRuns;
   }
@@ -204,18 +204,18 @@ test('after the period of a rate limit is shortened, permits of the old period n
 });
 
 test('a waiting worker gets the permits that another worker returns unused', async () => {
-  const scene = new ContractContext(await virtualWorld());
-  onTestFinished(() => scene.close());
-  const store = await scene.open();
+  const context = new ContractContext(await virtualWorld());
+  onTestFinished(() => context.close());
+  const store = await context.open();
   const queue = store.queue('mail', { rateLimit: { limit: 5, per: '1h' } });
   const reservation = 'queues/mail/.v3/permits/3600000/5ea0';
   await store.put(reservation, '5');
   await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ value })));
   let starts = 0;
   void queue.work(() => void starts++);
-  await scene.world.clock.sleep(SECOND);
+  await context.world.clock.sleep(SECOND);
   expect(starts).toBe(0);
   await store.put(reservation, '2');
-  await scene.world.clock.sleep(SECOND);
+  await context.world.clock.sleep(SECOND);
   expect(starts).toBe(3);
 });

@@ -8,14 +8,14 @@ import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaitin
 import { joinGroup } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
-import { getSome, isEmpty } from './transactions.ts';
+import { getWithLimits, isEmpty } from './transactions.ts';
 
 export interface QueuedJob extends NewJob {
   readonly keys: QueueKeys;
 }
 
 /** The names of the layout probes (see `layoutProbes`) that found a key. */
-export type LegacyUse = ReadonlySet<string>;
+export type ProbeHits = ReadonlySet<string>;
 
 type Probe = readonly [name: string, which: string | Span];
 
@@ -35,10 +35,10 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
  * Legacy workers see only the second layout. However, queueing behind the group's existing backlog takes precedence,
  * whichever layout holds it (Q5).
  */
-function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
-  if (legacyUse.size === 0) return false;
+function needsLegacyLayout(job: QueuedJob, probeHits: ProbeHits): boolean {
+  if (probeHits.size === 0) return false;
   const [hasWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbes(job).map(([name]) =>
-    legacyUse.has(name),
+    probeHits.has(name),
   );
   return hasLegacyBacklog || (hasWorkers && !hasBacklog);
 }
@@ -47,31 +47,31 @@ function isLegacy(job: QueuedJob, legacyUse: LegacyUse): boolean {
  * Returns conditions that guard the choice of layout. They fail if any job assigned to the current layout now needs the
  * second legacy layout.
  */
-export function layoutConditions(jobs: readonly QueuedJob[], legacyUse: LegacyUse): Condition[] {
+export function layoutConditions(jobs: readonly QueuedJob[], probeHits: ProbeHits): Condition[] {
   const probes = new Map(
-    jobs.filter((job) => !isLegacy(job, legacyUse)).flatMap((job) => layoutProbes(job).slice(0, 2)),
+    jobs.filter((job) => !needsLegacyLayout(job, probeHits)).flatMap((job) => layoutProbes(job).slice(0, 2)),
   );
-  return [...probes].filter(([name]) => !legacyUse.has(name)).map(([, keyOrSpan]) => isEmpty(keyOrSpan));
+  return [...probes].filter(([name]) => !probeHits.has(name)).map(([, keyOrSpan]) => isEmpty(keyOrSpan));
 }
 
-export async function readLegacyUse(
+export async function runLayoutProbes(
   store: BasicStore,
   jobs: readonly QueuedJob[],
   requestOptions: RequestOptions,
-): Promise<LegacyUse> {
+): Promise<ProbeHits> {
   const probes = [...new Map(jobs.flatMap(layoutProbes))];
-  const reads = probes.map(([, keyOrSpan]) => getSome(keyOrSpan, { limit: 1, keysOnly: true }));
+  const reads = probes.map(([, keyOrSpan]) => getWithLimits(keyOrSpan, { limit: 1, keysOnly: true }));
   const { read } = await store.txn([], reads, [], requestOptions);
   return new Set(probes.filter((_, index) => read[index]?.count !== 0).map(([name]) => name));
 }
 
 /** The jobs of a group must be in the order of their sort keys. */
-export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], legacyUse: LegacyUse): Operation[] {
+export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], probeHits: ProbeHits): Operation[] {
   const operations: Operation[] = [];
   const entries: { readonly keys: QueueKeys; readonly entry: JobEntry }[] = [];
   for (const job of jobs) {
     const { keys, sortKey, json, id, key, atOnce, priority, trace } = job;
-    if (isLegacy(job, legacyUse)) {
+    if (needsLegacyLayout(job, probeHits)) {
       operations.push(...keys.legacy.add(sortKey, job, formatJob({ id, key, atOnce, priority, trace }, json)));
       continue;
     }

@@ -28,7 +28,7 @@ export function groupToJoin({ group, isAdmitted, turn }: JobEntry): string | und
 }
 
 /** Returns the first overdue jobs of each group and each priority, those of high priority first. Each group stays in order (Q5). */
-export async function findExpedited({ context, keys, signal }: WorkerScope, nowMs: number): Promise<Entry[]> {
+export async function findJobsToExpedite({ context, keys, signal }: WorkerScope, nowMs: number): Promise<Entry[]> {
   const buckets = new Map<string, { readonly rank: number; readonly max: number; readonly entries: Entry[] }>();
   const to = `${keys.delayed}${formatTime(Math.floor(nowMs) + 1)}`;
   let from = keys.delayed;

@@ -9,7 +9,7 @@ import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './duty.ts';
 
 /** How long a permit stays usable after it was requested. */
-const USABLE_MS = 5_000;
+const PERMIT_VALIDITY_MS = 5_000;
 
 /**
  * Number of time slices per rate limit period. A worker records all permits of one slice under one key, so that a high
@@ -20,7 +20,7 @@ const SLICES = 20;
 /** The used permits that are recorded under one key. They count against the limit for one period after the last use. */
 interface Slice {
   readonly reservation: Reservation;
-  used: number;
+  usedCount: number;
   lastUseMs: number;
 }
 
@@ -49,13 +49,13 @@ export class JobPermits {
       `${scope.keys.root}permits/${perMs}`,
       limit,
       perMs,
-      USABLE_MS + perMs / SLICES,
+      PERMIT_VALIDITY_MS + perMs / SLICES,
     );
     this.#onFailed = onFailed;
   }
 
   get isExpired(): boolean {
-    return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > USABLE_MS;
+    return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > PERMIT_VALIDITY_MS;
   }
 
   /**
@@ -73,13 +73,13 @@ export class JobPermits {
    * Must be called after the claimed jobs have started. Their permits count against the limit for one period from now.
    * Unused permits are released.
    */
-  settle(used: number): void {
+  settle(usedCount: number): void {
     const reservation = this.#reservation;
     if (reservation === null) return;
     this.#reservation = null;
     const { context } = this.#scope;
-    if (used === 0) return revokeInBackground(context, reservation.lease);
-    const newSlice: Slice = { reservation, used, lastUseMs: context.clock.monotonicMs() };
+    if (usedCount === 0) return revokeInBackground(context, reservation.lease);
+    const newSlice: Slice = { reservation, usedCount, lastUseMs: context.clock.monotonicMs() };
     this.#writeQueue = this.#writeQueue.then(() => this.#record(newSlice));
   }
 
@@ -90,13 +90,13 @@ export class JobPermits {
     const slice = isOpen ? (this.#slice as Slice) : newSlice;
     this.#slice = slice;
     if (slice === newSlice) void this.#expire(newSlice);
-    else Object.assign(slice, { used: slice.used + newSlice.used, lastUseMs: newSlice.lastUseMs });
-    if (slice === newSlice && newSlice.used === newSlice.reservation.count) return;
+    else Object.assign(slice, { usedCount: slice.usedCount + newSlice.usedCount, lastUseMs: newSlice.lastUseMs });
+    if (slice === newSlice && newSlice.usedCount === newSlice.reservation.count) return;
     const { key, lease } = slice.reservation;
     try {
       await context.store.txn(
         [],
-        [put(key, String(slice.used), { lease }), ...(slice === newSlice ? [] : [del(newSlice.reservation.key)])],
+        [put(key, String(slice.usedCount), { lease }), ...(slice === newSlice ? [] : [del(newSlice.reservation.key)])],
       );
       if (slice !== newSlice) revokeInBackground(context, newSlice.reservation.lease);
     } catch {

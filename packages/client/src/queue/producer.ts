@@ -7,11 +7,11 @@ import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import {
-  type LegacyUse,
   layoutConditions,
   layoutProbes,
+  type ProbeHits,
   type QueuedJob,
-  readLegacyUse,
+  runLayoutProbes,
   storeJobs,
 } from './new-jobs.ts';
 import { SharedLease } from './shared-lease.ts';
@@ -55,7 +55,7 @@ interface PendingAdd {
 interface TransactionAdds {
   readonly jobs: QueuedJob[];
   readonly probedNames: Set<string>;
-  readonly legacyUse: Set<string>;
+  readonly probeHits: Set<string>;
 }
 
 export class Producer {
@@ -99,13 +99,13 @@ export class Producer {
     { idKey, ...job }: AddRequest,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const adds = this.#transactions.get(transaction) ?? { jobs: [], probedNames: new Set(), legacyUse: new Set() };
+    const adds = this.#transactions.get(transaction) ?? { jobs: [], probedNames: new Set(), probeHits: new Set() };
     this.#transactions.set(transaction, adds);
     if (idKey !== null && (await transaction.get(idKey)) !== null) return false;
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
     const probes = layoutProbes(job).map(([name]) => name);
     if (!probes.every((name) => adds.probedNames.has(name))) {
-      for (const name of await this.#readLegacyUse([job], signal)) adds.legacyUse.add(name);
+      for (const name of await this.#runLayoutProbes([job], signal)) adds.probeHits.add(name);
       for (const name of probes) adds.probedNames.add(name);
     }
     if (idKey !== null) {
@@ -133,7 +133,7 @@ export class Producer {
    * Builds one step for all jobs, because a transaction may write a group's keys only once. The step replaces the
    * previous one.
    */
-  #buildStep({ jobs, legacyUse }: TransactionAdds): Step {
+  #buildStep({ jobs, probeHits }: TransactionAdds): Step {
     const { keys, sortKey } = jobs[0] as QueuedJob;
     const sortKeys = this.#sortKeys;
     const assignSortKey = (job: QueuedJob): QueuedJob => this.#assignCommitSortKey(job);
@@ -145,7 +145,7 @@ export class Producer {
       // Built once, at the commit.
       get success() {
         const ordered = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
-        return pack(storeJobs(sortKeys, ordered, legacyUse));
+        return pack(storeJobs(sortKeys, ordered, probeHits));
       },
       failure: [],
     };
@@ -217,13 +217,15 @@ export class Producer {
     };
     for (const pending of batch) pending.onAbandoned = onAbandoned;
     try {
-      const knownIds = await this.#commit(
+      const duplicateIdKeys = await this.#commit(
         batch.map(({ job }) => job),
         retryController.signal,
       );
-      const isKnown = ({ job }: PendingAdd): boolean => job.idKey !== null && knownIds?.has(job.idKey) === true;
-      for (const pending of batch) if (knownIds === null || isKnown(pending)) pending.resolve(knownIds === null);
-      if (knownIds !== null) await this.#send(batch.filter((pending) => !isKnown(pending)));
+      const isDuplicate = ({ job }: PendingAdd): boolean =>
+        job.idKey !== null && duplicateIdKeys?.has(job.idKey) === true;
+      for (const pending of batch)
+        if (duplicateIdKeys === null || isDuplicate(pending)) pending.resolve(duplicateIdKeys === null);
+      if (duplicateIdKeys !== null) await this.#send(batch.filter((pending) => !isDuplicate(pending)));
     } catch (error) {
       if (error instanceof ClientError && SINGLE_JOB_ERRORS.includes(error.code) && batch.length > 1) {
         // The halves are sent in sequence, to keep the order within groups.
@@ -244,9 +246,9 @@ export class Producer {
     signal: AbortSignal,
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
-    let mayBeAdded = false;
+    let mayHaveBeenAdded = false;
     const onFailed = (error: unknown): never => {
-      mayBeAdded ||= error instanceof ClientError && error.outcome === 'unknown';
+      mayHaveBeenAdded ||= error instanceof ClientError && error.outcome === 'unknown';
       throw error;
     };
     try {
@@ -254,7 +256,7 @@ export class Producer {
     } catch (error) {
       // If an earlier attempt had an unknown outcome, a definite rejection of the retry does not prove that nothing was
       // added.
-      if (!mayBeAdded || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
+      if (!mayHaveBeenAdded || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
       const text = `An attempt got no response, and its retry failed with ${error.code}. ${OUTCOME_UNKNOWN_ADVICE}`;
       throw new ClientError(error.code, 'unknown', text, { cause: error });
     }
@@ -274,9 +276,9 @@ export class Producer {
       ...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])]),
     ];
     const conditions = [...guardKeys.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
-    let legacyUse: LegacyUse = new Set();
+    let probeHits: ProbeHits = new Set();
     for (;;) {
-      const operations = [...storeJobs(this.#sortKeys, batch, legacyUse), ...(replacement?.operations ?? [])];
+      const operations = [...storeJobs(this.#sortKeys, batch, probeHits), ...(replacement?.operations ?? [])];
       if (batch.some(({ idKey }) => idKey !== null)) {
         const lease = await this.#idLease.get(signal);
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
@@ -285,7 +287,7 @@ export class Producer {
         operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
       // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
-      const allConditions = [...conditions, ...layoutConditions(batch, legacyUse)];
+      const allConditions = [...conditions, ...layoutConditions(batch, probeHits)];
       try {
         const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
           this.#context.store
@@ -298,11 +300,11 @@ export class Producer {
             .catch(onFailed),
         );
         if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
-        const knownIds = new Set(read.flatMap(({ entries }) => entries.map((entry) => entry.key)));
-        if (knownIds.size > 0) return knownIds;
-        const previous = legacyUse;
-        legacyUse = new Set([...previous, ...(await this.#readLegacyUse(batch, signal))]);
-        if (replacement !== undefined && legacyUse.size === previous.size) return knownIds;
+        const duplicateIdKeys = new Set(read.flatMap(({ entries }) => entries.map((entry) => entry.key)));
+        if (duplicateIdKeys.size > 0) return duplicateIdKeys;
+        const previousHits = probeHits;
+        probeHits = new Set([...previousHits, ...(await this.#runLayoutProbes(batch, signal))]);
+        if (replacement !== undefined && probeHits.size === previousHits.size) return duplicateIdKeys;
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
         this.#idLease.invalidate();
@@ -311,8 +313,8 @@ export class Producer {
     }
   }
 
-  #readLegacyUse(jobs: readonly QueuedJob[], signal: AbortSignal): Promise<LegacyUse> {
-    return retryUntilAnswered(this.#context, signal, () => readLegacyUse(this.#context.store, jobs, { signal }));
+  #runLayoutProbes(jobs: readonly QueuedJob[], signal: AbortSignal): Promise<ProbeHits> {
+    return retryUntilAnswered(this.#context, signal, () => runLayoutProbes(this.#context.store, jobs, { signal }));
   }
 }
 

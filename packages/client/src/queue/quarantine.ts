@@ -13,7 +13,7 @@ export type Lanes = readonly (readonly Candidate[])[];
 
 export interface QuarantineState {
   /** The entries of the jobs that the worker holds. */
-  readonly held: readonly JobEntry[];
+  readonly heldJobs: readonly JobEntry[];
   readonly hasFreeSlot: boolean;
   readonly rank: number;
   readonly nowMs: number;
@@ -31,17 +31,17 @@ export interface QuarantineDecision {
 
 export function applyQuarantine(
   lanes: Lanes,
-  { held, hasFreeSlot, rank, nowMs, needsQuarantine }: QuarantineState,
+  { heldJobs, hasFreeSlot, rank, nowMs, needsQuarantine }: QuarantineState,
 ): QuarantineDecision {
   const hasCrashed = ({ crashes = 0 }: JobEntry): boolean => crashes > 0;
-  const isExcluded = held.some(needsQuarantine) ? hasCrashed : needsQuarantine;
+  const isExcluded = heldJobs.some(needsQuarantine) ? hasCrashed : needsQuarantine;
   const allowedLanes = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
   const quarantinedJob = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
-  if (quarantinedJob === undefined || held.some(hasCrashed))
+  if (quarantinedJob === undefined || heldJobs.some(hasCrashed))
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
   // The worker of rank 0 drains its jobs to make room. The other workers wait longer, and take over if rank 0 cannot
   // claim the job.
-  const waitMs = held.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
+  const waitMs = heldJobs.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
 }

@@ -3,11 +3,11 @@ import { abortError, asLongRunning, type RecipeContext, withDeadline } from '../
 import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused, wrongArgument } from '../support/error.ts';
-import { checkFunction, checkOptions, is } from '../support/options.ts';
+import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTrace } from '../telemetry/spans.ts';
 import type { QueueControl } from './control.ts';
-import { type JobRules, OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
+import { OUTCOME_UNKNOWN_ADVICE, type StoredJobOptions } from './entries.ts';
 import { MAX_GROUP_LIMIT } from './groups.ts';
 import { QueueKeys } from './keys.ts';
 import type { QueueRate } from './permits.ts';
@@ -72,9 +72,9 @@ class StoredQueue<T> implements Queue<T> {
 
   async add(value: T, options: AddOptions = {}): ReturnType<Queue<T>['add']> {
     return inSendSpan(this.#keys.name, async (span) => {
-      const added = await this.#add(toJson(value), options);
-      span?.setJobId(added.id);
-      return added;
+      const result = await this.#add(toJson(value), options);
+      span?.setJobId(result.id);
+      return result;
     });
   }
 
@@ -84,7 +84,7 @@ class StoredQueue<T> implements Queue<T> {
       rawOptions,
       ['id', 'key', 'concurrency', 'priority', 'after', 'transaction', 'signal', 'timeout'],
       {
-        replace: is('boolean'),
+        replace: requireType('boolean'),
       },
     );
     const { context, sortKeys } = this.#queues;
@@ -94,7 +94,7 @@ class StoredQueue<T> implements Queue<T> {
     checkName(id, 'A job');
     const keys = this.#keys;
     const idKey = options.id === undefined ? null : `${keys.ids}${encodeURIComponent(id)}`;
-    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobRules(options), trace: activeTrace(), json };
+    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobOptions(options), trace: activeTrace(), json };
     const { transaction, replace = false } = options;
     if (replace && (idKey === null || transaction !== undefined)) {
       throw misused('The option replace of add needs an id, and does not work in a transaction.');
@@ -139,10 +139,10 @@ class StoredQueue<T> implements Queue<T> {
     checkOptions('addAll', options, ['signal']);
     const pendingAdds: Promise<{ readonly isNew: boolean }>[] = [];
     let sentCount = 0;
-    let added = 0;
+    let addedCount = 0;
     let lengthInFlight = 0;
     const awaitOldestAdd = async (): Promise<void> => {
-      if ((await pendingAdds.shift())?.isNew === true) added++;
+      if ((await pendingAdds.shift())?.isNew === true) addedCount++;
     };
     try {
       for await (const job of jobs) {
@@ -169,7 +169,7 @@ class StoredQueue<T> implements Queue<T> {
         while (pendingAdds.length >= maxInFlight || lengthInFlight > MAX_LENGTH_IN_FLIGHT) await awaitOldestAdd();
       }
       while (pendingAdds.length > 0) await awaitOldestAdd();
-      return added;
+      return addedCount;
     } catch (error) {
       await Promise.allSettled(pendingAdds);
       if (!(error instanceof ClientError)) throw error;
@@ -268,7 +268,7 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
   return { limit, perMs };
 }
 
-function parseJobRules({ key, concurrency, priority }: AddOptions): JobRules {
+function parseJobOptions({ key, concurrency, priority }: AddOptions): StoredJobOptions {
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
     throw misused(

@@ -73,8 +73,8 @@ export class ReadyIndex {
   lanes(): readonly (readonly Candidate[])[] {
     const sortedCandidates = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const previous = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
-    return previous.map((priority) =>
+    const visiblePriorities = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
+    return visiblePriorities.map((priority) =>
       sortedCandidates.filter(({ entry }) => (entry.priority ?? 'normal') === priority),
     );
   }

@@ -36,10 +36,10 @@ export interface RegistryListener {
 export class Registration {
   readonly name: string;
   readonly lease: Lease;
-  readonly held: HeldKey;
+  readonly heldKey: HeldKey;
   /** This worker's position among the `workerCount` workers that claim jobs. */
   rank = 0;
-  size = 1;
+  workerCount = 1;
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #stopWatching = new AbortController();
@@ -50,7 +50,7 @@ export class Registration {
     this.#keys = keys;
     this.lease = lease;
     this.name = toWorkerName(lease);
-    this.held = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closing]);
+    this.heldKey = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closing]);
   }
 
   static async create(
@@ -81,7 +81,7 @@ export class Registration {
   }
 
   get isLost(): boolean {
-    return this.held.isLost;
+    return this.heldKey.isLost;
   }
 
   /** Whether the registry has been read. */
@@ -107,16 +107,16 @@ export class Registration {
     const keys = this.#keys;
     const { workers, legacy, paused } = keys;
     const ownKey = `${workers}${this.name}`;
-    const onState: OnState = (state, revision, changed) => {
+    const onState: OnState = (state, revision, changedKeys) => {
       this.#state = state;
-      if (!state.has(ownKey) && revision >= this.held.token) this.held.onDeleted();
+      if (!state.has(ownKey) && revision >= this.heldKey.token) this.heldKey.onDeleted();
       const activeWorkers = [...state.values()].filter(
         (entry) => entry.key.startsWith(workers) && keys.isRegistration(entry.key) && entry.bytes.length === 0,
       );
       this.rank = activeWorkers.filter((entry) => entry.key < ownKey).length;
-      this.size = Math.max(activeWorkers.length, this.rank + 1);
-      if (changed?.some((name) => keys.isRegistration(name) && !state.has(name)) ?? true) listener.onDeparture();
-      if (changed?.includes(paused) ?? true) listener.onResumed();
+      this.workerCount = Math.max(activeWorkers.length, this.rank + 1);
+      if (changedKeys?.some((name) => keys.isRegistration(name) && !state.has(name)) ?? true) listener.onDeparture();
+      if (changedKeys?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();
     };
     // One span covers both registries. The legacy folder, which has the pause key, sorts right after the current one.
@@ -129,9 +129,9 @@ export class Registration {
   /** Deregisters the worker. Call it after the last acks. Other workers rescue any jobs that remain claimed. */
   async leave(): Promise<void> {
     this.#stopWatching.abort();
-    this.held.beginRelease();
+    this.heldKey.beginRelease();
     await closeLease(this.#context, this.lease).catch(() => undefined);
-    this.held.onReleased();
+    this.heldKey.onReleased();
   }
 }
 

@@ -1,7 +1,7 @@
 /** Implements `add` with `replace`. Each call needs several requests. */
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
-import { MAX_REMOVED, mergeRemovals } from './lookup.ts';
+import { MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
 import { type AddRequest, groupKey, type Producer } from './producer.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { isUnchanged } from './transactions.ts';
@@ -9,7 +9,7 @@ import { isUnchanged } from './transactions.ts';
 interface PendingReplacement {
   job: AddRequest;
   /** Whether a later call may still be coalesced into this one. */
-  isOpen: boolean;
+  canCoalesce: boolean;
   readonly isNew: Promise<boolean>;
 }
 
@@ -37,7 +37,7 @@ export class Replacements {
     const [lastCall] = earlierCalls;
     if (
       mayCoalesce &&
-      lastCall?.isOpen === true &&
+      lastCall?.canCoalesce === true &&
       lastCall.job.key === job.key &&
       earlierCalls.every((other) => other === lastCall)
     ) {
@@ -46,10 +46,10 @@ export class Replacements {
       return false;
     }
     const isNew = Promise.allSettled(earlierCalls.flatMap((other) => other?.isNew ?? [])).then(() => {
-      pending.isOpen = false;
+      pending.canCoalesce = false;
       return this.#replace(pending.job, signal);
     });
-    const pending: PendingReplacement = { job, isOpen: mayCoalesce, isNew };
+    const pending: PendingReplacement = { job, canCoalesce: mayCoalesce, isNew };
     for (const name of names) this.#lastCalls.set(name, pending);
     const result = isNew.finally(() => {
       for (const name of names) if (this.#lastCalls.get(name) === pending) this.#lastCalls.delete(name);
@@ -68,9 +68,9 @@ export class Replacements {
       const { waiting } = await retryUntilAnswered(context, signal, () =>
         unlessAborted(control.find(job.id, false), signal),
       );
-      if (waiting.length > MAX_REMOVED) {
+      if (waiting.length > MAX_REMOVALS_PER_TXN) {
         // The newest jobs stay until the replacement is stored.
-        const { conditions, operations } = mergeRemovals(waiting.slice(MAX_REMOVED));
+        const { conditions, operations } = mergeRemovals(waiting.slice(MAX_REMOVALS_PER_TXN));
         await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
         continue;
       }

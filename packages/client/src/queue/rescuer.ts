@@ -7,7 +7,7 @@ import type { Alarm } from './alarm.ts';
 import { parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
-import { chunk, getSome, pack, readAtomically } from './transactions.ts';
+import { chunk, getWithLimits, pack, readAtomically } from './transactions.ts';
 
 const LISTS_IN_FLIGHT = 16;
 
@@ -15,8 +15,8 @@ const LISTS_IN_FLIGHT = 16;
  * The parts of a rescue that differ between the current storage layout and the previous one (see `legacy/format.ts`).
  */
 interface ClaimLayout {
-  readonly lists: string;
-  readonly workers: string;
+  readonly claimsPrefix: string;
+  readonly workersPrefix: string;
   /** Builds the operations that requeue a claim list, given the list and the keys below it. */
   readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
 }
@@ -25,21 +25,25 @@ interface ClaimLayout {
 export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
   const layouts: readonly ClaimLayout[] = [
-    { lists: claims, workers, requeueAll: async ({ entries }) => requeueClaims(scope, entries) },
-    { lists: legacy.claims, workers: legacy.workers, requeueAll: (listRange) => requeueLegacyClaims(scope, listRange) },
+    { claimsPrefix: claims, workersPrefix: workers, requeueAll: async ({ entries }) => requeueClaims(scope, entries) },
+    {
+      claimsPrefix: legacy.claims,
+      workersPrefix: legacy.workers,
+      requeueAll: (listRange) => requeueLegacyClaims(scope, listRange),
+    },
   ];
   return startDuty(scope, async () => {
     const { context, signal } = scope;
     const reads = layouts.flatMap((layout) =>
-      [layout.lists, layout.workers].map((prefix) => getSome({ prefix }, { keysOnly: true })),
+      [layout.claimsPrefix, layout.workersPrefix].map((prefix) => getWithLimits({ prefix }, { keysOnly: true })),
     );
-    const read = await readAtomically(context, signal, reads);
-    const names = read.flatMap(({ entries }) => entries.map((entry) => entry.key));
+    const results = await readAtomically(context, signal, reads);
+    const names = results.flatMap(({ entries }) => entries.map((entry) => entry.key));
     const existingKeys = new Set(names);
     const orphans = layouts.flatMap((layout) =>
       names
-        .filter((name) => name.startsWith(layout.lists) && name.endsWith('/'))
-        .filter((list) => !existingKeys.has(`${layout.workers}${parseWorkerName(layout.lists, list)}`))
+        .filter((name) => name.startsWith(layout.claimsPrefix) && name.endsWith('/'))
+        .filter((list) => !existingKeys.has(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, list)}`))
         .map((list) => ({ layout, list })),
     );
     for (const batch of chunk(orphans, LISTS_IN_FLIGHT)) {
@@ -54,7 +58,7 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
   const [list] = listRange.entries;
   if (list?.key !== prefix) return;
   const conditions = [
-    key(`${layout.workers}${parseWorkerName(layout.lists, prefix)}`).isAbsent(),
+    key(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, prefix)}`).isAbsent(),
     createdAt(prefix, list.createRevision),
     // A legacy worker can still mark a job as finished, and that job must not run again.
     unchangedSince({ prefix }, listRange.revision),

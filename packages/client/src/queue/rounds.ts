@@ -11,11 +11,11 @@ import { ClientError } from '../support/error.ts';
 import { Admission } from './admission.ts';
 import { cancellationKey, formatList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
 import type { WorkerScope } from './duty.ts';
-import { deleteJob, exists, type JobEntry, type Payload, parsePayload } from './entries.ts';
+import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
 import type { Candidate } from './ready-index.ts';
 import { type Registration, STOPPING } from './registry.ts';
-import { compare, getSome, pack, readAtomically, when } from './transactions.ts';
+import { compare, getWithLimits, pack, readAtomically, when } from './transactions.ts';
 
 export interface ClaimList {
   readonly key: string;
@@ -31,7 +31,7 @@ export interface Claim extends ListedJob {
 }
 
 export interface ClaimedJob extends Claim {
-  readonly stored: Entry;
+  readonly storedPayload: Entry;
   readonly payload: Payload;
   /** The error of the last attempt. */
   readonly error: string | undefined;
@@ -52,7 +52,7 @@ export interface Round {
   /** Each dead letter among the acks needs one of the transaction's conditions. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
-  readonly started: readonly Claim[];
+  readonly unrecordedStarts: readonly Claim[];
   readonly candidates: readonly (Candidate & ListedJob)[];
   readonly isStopping: boolean;
 }
@@ -75,10 +75,10 @@ export class Rounds {
   }
 
   /** Resolves with the claims that succeeded. Retries until the registration is lost. */
-  async commit({ acks, started, candidates, isStopping }: Round): Promise<readonly Claim[]> {
+  async commit({ acks, unrecordedStarts, candidates, isStopping }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
-    const operations = started.map(({ list, position }) => put(startedKey(list.key, position), ''));
+    const operations = unrecordedStarts.map(({ list, position }) => put(startedKey(list.key, position), ''));
     if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#claim(listKey, candidates));
@@ -88,17 +88,17 @@ export class Rounds {
       const allOperations = [...deadLetters.operations, ...acknowledgements, ...operations];
       createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
-    const [stored, ...markers] = createdEntries;
+    const [storedList, ...markers] = createdEntries;
     this.#hasReportedStop ||= isStopping;
     for (const { claim } of acks) claim.list.unackedCount--;
-    if (stored === undefined) return [];
-    const missedMarkers = new Set(markers.map((marker) => marker.key));
-    const unackedCount = candidates.length - missedMarkers.size;
-    const list: ClaimList = { key: listKey, createRevision: stored.createRevision, registration, unackedCount };
+    if (storedList === undefined) return [];
+    const lostClaimMarkers = new Set(markers.map((marker) => marker.key));
+    const unackedCount = candidates.length - lostClaimMarkers.size;
+    const list: ClaimList = { key: listKey, createRevision: storedList.createRevision, registration, unackedCount };
     if (unackedCount === 0) this.#emptyLists.push(listKey);
     return candidates
-      .map(({ entry, isAnnounced }, position) => ({ list, position, entry, isAnnounced }))
-      .filter(({ position }) => !missedMarkers.has(markerKey(listKey, position)));
+      .map(({ entry, recordsStart }, position) => ({ list, position, entry, recordsStart }))
+      .filter(({ position }) => !lostClaimMarkers.has(markerKey(listKey, position)));
   }
 
   get hasEmptyLists(): boolean {
@@ -108,15 +108,15 @@ export class Rounds {
   /** Reads the payloads of claimed jobs. The result has null for a job that was removed after its claim. */
   async load(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
-    const signal = registration.held.leaseLost;
+    const signal = registration.heldKey.leaseLost;
     const readAll = async (
       folder: string,
       subset: readonly Claim[],
     ): Promise<ReadonlyMap<Claim, Entry | undefined>> => {
       if (subset.length === 0) return new Map();
       const reads = subset.map(({ entry }) => get(`${folder}${entry.job}`));
-      const read = await readAtomically(context, signal, reads);
-      return new Map(subset.map((claim, index) => [claim, read[index]?.entries[0]]));
+      const results = await readAtomically(context, signal, reads);
+      return new Map(subset.map((claim, index) => [claim, results[index]?.entries[0]]));
     };
     const [payloads, errors] = await Promise.all([
       readAll(keys.data, claims),
@@ -126,9 +126,14 @@ export class Rounds {
       ),
     ]);
     return claims.map((claim) => {
-      const stored = payloads.get(claim);
-      if (stored === undefined) return null;
-      return { ...claim, stored, payload: parsePayload(claim.entry.job, stored), error: errors.get(claim)?.text };
+      const storedPayload = payloads.get(claim);
+      if (storedPayload === undefined) return null;
+      return {
+        ...claim,
+        storedPayload,
+        payload: parsePayload(claim.entry.job, storedPayload),
+        error: errors.get(claim)?.text,
+      };
     });
   }
 
@@ -141,28 +146,30 @@ export class Rounds {
     const first = candidates[0] as Candidate;
     // Read the written keys back to learn which branches ran. Single keys are much cheaper to read than the list's
     // range.
-    const list = [putList, getSome(listKey, { keysOnly: true })];
-    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...list, del(first.key)]);
+    const listOperations = [putList, getWithLimits(listKey, { keysOnly: true })];
+    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...listOperations, del(first.key)]);
     const claims = candidates.map((candidate, position) => {
       const marker = markerKey(listKey, position);
       return when([isUnclaimed(candidate)], [del(candidate.key)], [put(marker, ''), get(marker)]);
     });
-    return when([isNotPaused], pack([...list, ...claims]));
+    return when([isNotPaused], pack([...listOperations, ...claims]));
   }
 
   /** Builds the writes that dead-letter jobs. An earlier dead letter with the same id is not overwritten (Q1). */
   async #deadLetter(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
     const { context, keys, sortKeys, registration } = this.#scope;
-    const failed = acks.flatMap(({ claim, outcome }) => (outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : []));
-    if (failed.length === 0) return { conditions: [], operations: [] };
-    const signal = registration.held.leaseLost;
-    const reads = failed.map((each) => getSome(each.key, { keysOnly: true }));
-    const read = await readAtomically(context, signal, reads);
-    const unusedKeys = new Set(failed.filter((_, index) => read[index]?.count === 0).map((each) => each.key));
+    const deadLetters = acks.flatMap(({ claim, outcome }) =>
+      outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : [],
+    );
+    if (deadLetters.length === 0) return { conditions: [], operations: [] };
+    const signal = registration.heldKey.leaseLost;
+    const reads = deadLetters.map((each) => getWithLimits(each.key, { keysOnly: true }));
+    const results = await readAtomically(context, signal, reads);
+    const unusedKeys = new Set(deadLetters.filter((_, index) => results[index]?.count === 0).map((each) => each.key));
     const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
-    const operations = failed.map(({ claim, key: name, record }) =>
+    const operations = deadLetters.map(({ claim, key: name, record }) =>
       when(
-        [exists(keys, claim.entry)],
+        [jobExists(keys, claim.entry)],
         [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)],
       ),
     );
@@ -172,7 +179,7 @@ export class Rounds {
   async #acknowledge(acks: readonly Ack[]): Promise<Operation[]> {
     const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
-    const released: WakeUp[] = [];
+    const slotReleases: WakeUp[] = [];
     for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.list)) {
       const isLast = listAcks.length === list.unackedCount;
       if (isLast) operations.push(del({ prefix: list.key }));
@@ -187,11 +194,12 @@ export class Rounds {
           continue;
         }
         operations.push(...deleteJob(keys, entry));
-        if (entry.isAdmitted) released.push({ group: entry.group as string, released: 1 });
+        if (entry.isAdmitted) slotReleases.push({ group: entry.group as string, released: 1 });
         else operations.push(...releaseSlot(keys, sortKeys, entry));
       }
     }
-    if (released.length > 0) operations.push(...(await this.#admission.prepare(released, registration.held.leaseLost)));
+    if (slotReleases.length > 0)
+      operations.push(...(await this.#admission.prepare(slotReleases, registration.heldKey.leaseLost)));
     return operations;
   }
 
@@ -205,18 +213,18 @@ export class Rounds {
     listKey: string,
   ): Promise<readonly Entry[] | null> {
     const { context, keys, registration } = this.#scope;
-    const { held, lease } = registration;
+    const { heldKey, lease } = registration;
     const name = `${keys.rounds}${registration.name}`;
     const next = String(this.#roundNumber + 1);
-    const conditions = [held.held, key(name).is(String(this.#roundNumber)), ...extraConditions];
+    const conditions = [heldKey.held, key(name).is(String(this.#roundNumber)), ...extraConditions];
     const success = [put(name, next, { lease }), ...pack(operations)];
     const failure = [
       get(name),
       get(`${keys.workers}${registration.name}`),
-      getSome({ prefix: listKey }, { keysOnly: true }),
+      getWithLimits({ prefix: listKey }, { keysOnly: true }),
     ];
     try {
-      const { succeeded, read } = await retryUntilAnswered(context, held.leaseLost, (limits) =>
+      const { succeeded, read } = await retryUntilAnswered(context, heldKey.leaseLost, (limits) =>
         context.store.txn(conditions, success, failure, limits),
       );
       // An earlier attempt may have committed, and only its response was lost.
@@ -226,12 +234,12 @@ export class Rounds {
         this.#emptyLists.length = 0;
         return read.slice(succeeded ? 0 : 2).flatMap(({ entries }) => entries);
       }
-      if (roundEntry?.text === String(this.#roundNumber) && registrationEntry?.createRevision === held.token)
+      if (roundEntry?.text === String(this.#roundNumber) && registrationEntry?.createRevision === heldKey.token)
         return null;
     } catch (error) {
       if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
     }
-    held.onDeleted();
+    heldKey.onDeleted();
     throw new ClientError('LeaseLost', 'notApplied', 'The worker has lost its registration, and registers again.');
   }
 }

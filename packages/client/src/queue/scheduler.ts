@@ -10,7 +10,7 @@ import { FolderCursor, readPages } from './cursor.ts';
 import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
-import { findExpedited, groupToJoin } from './overdue.ts';
+import { findJobsToExpedite, groupToJoin } from './overdue.ts';
 import { extractSortKey, parseDueMs } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
@@ -32,7 +32,7 @@ export function startScheduler(scope: WorkerScope): void {
   const scheduler = new Scheduler(scope);
   const { context, keys, registration } = scope;
   const alarm = startDuty(scope, () => scheduler.step());
-  void watchPuts(scope, { prefix: keys.later }, registration.held.token, (change) =>
+  void watchPuts(scope, { prefix: keys.later }, registration.heldKey.token, (change) =>
     alarm.ringIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
   alarm.ring();
@@ -41,24 +41,24 @@ export function startScheduler(scope: WorkerScope): void {
 class Scheduler {
   readonly #scope: WorkerScope;
   readonly #admission: Admission;
-  readonly #delayed: FolderCursor;
-  readonly #wakeUps: FolderCursor;
+  readonly #delayedCursor: FolderCursor;
+  readonly #wakeUpCursor: FolderCursor;
   /** When the next scan for overdue jobs may start, by the monotonic clock. */
   #nextScanMs = 0;
 
   constructor(scope: WorkerScope) {
     this.#scope = scope;
     this.#admission = new Admission(scope.context, scope.keys, scope.sortKeys);
-    this.#delayed = new FolderCursor(scope.keys.delayed);
-    this.#wakeUps = new FolderCursor(scope.keys.wakeups);
+    this.#delayedCursor = new FolderCursor(scope.keys.delayed);
+    this.#wakeUpCursor = new FolderCursor(scope.keys.wakeups);
   }
 
   async step(): Promise<number | 'again'> {
     const { context, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     const pages = await readPages(context, signal, [
-      { cursor: this.#delayed, limit: MAX_DELAYED, toMs },
-      { cursor: this.#wakeUps, limit: MAX_WAKE_UPS },
+      { cursor: this.#delayedCursor, limit: MAX_DELAYED, toMs },
+      { cursor: this.#wakeUpCursor, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
     const dueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
@@ -80,7 +80,7 @@ class Scheduler {
     const { clock } = this.#scope.context;
     const startedMs = clock.monotonicMs();
     if (startedMs < this.#nextScanMs) return;
-    const expeditedJobs = await findExpedited(this.#scope, clock.wallMs());
+    const expeditedJobs = await findJobsToExpedite(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
     // Stop at a conflict, or later jobs could overtake an earlier job of their group.
     for (const batch of chunk(expeditedJobs, MAX_DELAYED))

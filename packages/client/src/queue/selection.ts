@@ -14,14 +14,14 @@ const MAX_STEAL_DELAY_MS = 300;
 
 export interface Demand {
   /** Slots in which a job can start immediately. */
-  readonly free: number;
+  readonly freeSlots: number;
   /** The free slots plus the jobs to prefetch. */
   readonly total: number;
 }
 
 export interface SelectionContext {
   readonly rank: number;
-  readonly size: number;
+  readonly workerCount: number;
   /**
    * Whether this worker sees other workers' claims as they happen. If so, waiting for them is cheaper than colliding.
    */
@@ -42,8 +42,9 @@ export interface Selection {
  * Selects the jobs to claim. `lanes` holds the ready jobs by descending priority, as `ReadyIndex.lanes` returns them.
  */
 export function select(lanes: readonly (readonly Candidate[])[], demand: Demand, context: SelectionContext): Selection {
-  const { rank, size, isLive, nowMs, claimMs } = context;
-  const rankDistance = ({ entry }: Candidate): number => (rank - ownerRank(entry.sortKey, size) + size) % size;
+  const { rank, workerCount, isLive, nowMs, claimMs } = context;
+  const rankDistance = ({ entry }: Candidate): number =>
+    (rank - ownerRank(entry.sortKey, workerCount) + workerCount) % workerCount;
   const stealDelayMs = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
@@ -64,7 +65,7 @@ export function select(lanes: readonly (readonly Candidate[])[], demand: Demand,
         retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
-      const max = candidate.entry.isSuspect ? demand.free : demand.total;
+      const max = candidate.entry.isSuspect ? demand.freeSlots : demand.total;
       if (chosen.length >= max) return { chosen: limitToBatchBytes(chosen), retryInMs };
       chosen.push(candidate);
     }
@@ -72,7 +73,7 @@ export function select(lanes: readonly (readonly Candidate[])[], demand: Demand,
     // A lower-priority job must not start while these jobs are waiting, so steal them instead.
     if (!isLive || lanes.slice(index + 1).some((lower) => lower.length > 0)) {
       const byDistance = otherShardJobs.sort((a, b) => rankDistance(a) - rankDistance(b));
-      const stolen = byDistance.splice(0, Math.max(0, demand.free - chosen.length));
+      const stolen = byDistance.splice(0, Math.max(0, demand.freeSlots - chosen.length));
       chosen.push(...stolen);
     }
     if (otherShardJobs.length > 0) break;

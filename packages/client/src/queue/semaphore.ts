@@ -3,15 +3,15 @@ import { unlessAborted } from '../recipes/shared/context.ts';
 /** Limits how many tasks of this process are in flight. Waiting tasks start in FIFO order. */
 export class Semaphore {
   readonly #waiters = new Set<() => void>();
-  #free: number;
+  #freePermits: number;
 
   constructor(permits: number) {
-    this.#free = permits;
+    this.#freePermits = permits;
   }
 
   /** Rejects without running the task if `signal` is aborted while waiting for a permit. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
-    if (this.#free > 0) this.#free--;
+    if (this.#freePermits > 0) this.#freePermits--;
     else await this.#wait(signal);
     try {
       return await task();
@@ -34,7 +34,7 @@ export class Semaphore {
 
   #release(): void {
     const [next] = this.#waiters;
-    if (next === undefined) this.#free++;
+    if (next === undefined) this.#freePermits++;
     else {
       this.#waiters.delete(next);
       next();

@@ -69,26 +69,29 @@ test('cancel with `running` removes the running and the waiting jobs of its id',
 test.each([
   [1, 3],
   [3, 1],
-])('keeps all jobs that share an id and fail together, with %i workers of %i slots (Q1)', async (workers, concurrency) => {
-  const failure = Promise.withResolvers<void>();
-  let isBroken = true;
-  const done: string[] = [];
-  for (let index = 0; index < workers; index++) {
-    void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, concurrency });
-  }
-  for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
-  failure.reject(new Error('no'));
-  await clock.sleep(SECOND);
-  expect((await queue.failed()).map(({ id, value }) => `${id} ${value}`).toSorted()).toEqual([
-    'doc v1',
-    'doc v2',
-    'doc v3',
-  ]);
-  isBroken = false;
-  expect([await queue.retry('doc'), await queue.retry('doc')]).toEqual([true, false]);
-  await clock.sleep(SECOND);
-  expect(done.toSorted()).toEqual(['v1', 'v2', 'v3']);
-});
+])(
+  'keeps all jobs that share an id and fail together, with %i workers of %i slots (Q1)',
+  async (workers, concurrency) => {
+    const failure = Promise.withResolvers<void>();
+    let isBroken = true;
+    const done: string[] = [];
+    for (let index = 0; index < workers; index++) {
+      void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, concurrency });
+    }
+    for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
+    failure.reject(new Error('no'));
+    await clock.sleep(SECOND);
+    expect((await queue.failed()).map(({ id, value }) => `${id} ${value}`).toSorted()).toEqual([
+      'doc v1',
+      'doc v2',
+      'doc v3',
+    ]);
+    isBroken = false;
+    expect([await queue.retry('doc'), await queue.retry('doc')]).toEqual([true, false]);
+    await clock.sleep(SECOND);
+    expect(done.toSorted()).toEqual(['v1', 'v2', 'v3']);
+  },
+);
 
 test.each([
   ['cancel', () => queue.cancel('doc'), 0],

@@ -10,17 +10,17 @@ const MAX_USES = 1_000;
 export class SharedLease {
   readonly #context: RecipeContext;
   readonly #ttlMs: number;
-  readonly #usedForMs: number;
-  #current: { readonly lease: Promise<Lease>; readonly since: Moment; uses: number } | null = null;
+  readonly #reuseWindowMs: number;
+  #current: { readonly lease: Promise<Lease>; readonly requestedAt: Moment; uses: number } | null = null;
 
   /**
    * A lease is handed out for `reuseWindowMs` after it was granted, so each key lives for at least `ttlMs -
    * reuseWindowMs`.
    */
-  constructor(context: RecipeContext, ttlMs: number, usedForMs: number) {
+  constructor(context: RecipeContext, ttlMs: number, reuseWindowMs: number) {
     this.#context = context;
     this.#ttlMs = ttlMs;
-    this.#usedForMs = usedForMs;
+    this.#reuseWindowMs = reuseWindowMs;
   }
 
   get(signal: AbortSignal): Promise<Lease> {
@@ -29,12 +29,12 @@ export class SharedLease {
 
   async #getOrGrant(): Promise<Lease> {
     const current = this.#current;
-    if (current !== null && current.uses < MAX_USES && current.since.elapsedMs() < this.#usedForMs) {
+    if (current !== null && current.uses < MAX_USES && current.requestedAt.elapsedMs() < this.#reuseWindowMs) {
       current.uses++;
       return current.lease;
     }
     const lease = grantLease(this.#context, { ttlMs: this.#ttlMs, isRenewed: false, signal: this.#context.closing });
-    this.#current = { lease, since: new Moment(this.#context.clock), uses: 1 };
+    this.#current = { lease, requestedAt: new Moment(this.#context.clock), uses: 1 };
     lease.catch(() => this.invalidate());
     return lease;
   }

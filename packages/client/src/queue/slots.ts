@@ -71,7 +71,7 @@ export class Slots<T> {
     return this.#running.size + this.#prefetched.length === 0;
   }
 
-  get held(): readonly JobEntry[] {
+  get heldJobs(): readonly JobEntry[] {
     return [...this.#running.keys(), ...this.#prefetched].map(({ job }) => job.entry);
   }
 
@@ -94,13 +94,15 @@ export class Slots<T> {
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_MS - this.#clock.monotonicMs();
   }
 
-  canRunWithin(jobs: number, ms: number): boolean {
-    return this.#sampleCount > 0 && this.#throughput(ms) >= jobs + this.#prefetched.length;
+  canRunWithin(jobCount: number, ms: number): boolean {
+    return this.#sampleCount > 0 && this.#estimateCompletions(ms) >= jobCount + this.#prefetched.length;
   }
 
   /** Returns how many of the held jobs will probably end within this time. */
   countEndingWithin(ms: number): number {
-    return this.#sampleCount === 0 ? 0 : Math.min(this.#running.size + this.#prefetched.length, this.#throughput(ms));
+    return this.#sampleCount === 0
+      ? 0
+      : Math.min(this.#running.size + this.#prefetched.length, this.#estimateCompletions(ms));
   }
 
   /**
@@ -108,29 +110,29 @@ export class Slots<T> {
    * null to disable prefetching.
    */
   computeDemand(roundMs: number | null): Demand {
-    if (this.exclusiveForMs > 0) return { free: 0, total: 0 };
-    const free = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
+    if (this.exclusiveForMs > 0) return { freeSlots: 0, total: 0 };
+    const freeSlots = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
     const aheadMs = roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
-    const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#sampleCount, this.#throughput(aheadMs));
+    const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#sampleCount, this.#estimateCompletions(aheadMs));
     const prefetchCount = this.#prefetched.length <= target / 2 ? target - this.#prefetched.length : 0;
-    return { free, total: Math.min(MAX_CLAIM, free + prefetchCount) };
+    return { freeSlots, total: Math.min(MAX_CLAIM, freeSlots + prefetchCount) };
   }
 
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
     // A job that the claim already recorded as started must start first (Q3).
     const rank = ({ job }: HeldJob): number =>
-      job.isAnnounced ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
+      job.recordsStart ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));
     this.#prefetched.sort((a, b) => rank(a) - rank(b));
     this.#fillSlots();
   }
 
   /** Returns the running jobs whose start must be recorded now. */
-  takeUnrecorded(): readonly ClaimedJob[] {
+  takeUnrecordedStarts(): readonly ClaimedJob[] {
     const dueMs = this.#clock.monotonicMs() - RECORD_START_MS;
     const dueJobs = [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM);
-    for (const held of dueJobs) this.#unrecordedStarts.delete(held);
+    for (const heldJob of dueJobs) this.#unrecordedStarts.delete(heldJob);
     return dueJobs.map(({ job }) => job);
   }
 
@@ -144,7 +146,7 @@ export class Slots<T> {
     while (this.#running.size > 0) await Promise.all(this.#running.values());
   }
 
-  #throughput(ms: number): number {
+  #estimateCompletions(ms: number): number {
     return Math.floor((this.#concurrency * ms) / Math.max(this.#averageMs, 0.01));
   }
 
@@ -164,19 +166,19 @@ export class Slots<T> {
   }
 
   #start(job: ClaimedJob): void {
-    const held = { job, sinceMs: this.#clock.monotonicMs() };
-    if (!job.isAnnounced) this.#unrecordedStarts.add(held);
+    const heldJob = { job, sinceMs: this.#clock.monotonicMs() };
+    if (!job.recordsStart) this.#unrecordedStarts.add(heldJob);
     const isQuarantined = this.#attempts.needsQuarantine(job.entry);
-    if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = held.sinceMs + QUARANTINE_MS;
+    if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = heldJob.sinceMs + QUARANTINE_MS;
     const running = this.#attempts.run(job).then((outcome: Outcome) => {
-      const tookMs = this.#clock.monotonicMs() - held.sinceMs;
+      const tookMs = this.#clock.monotonicMs() - heldJob.sinceMs;
       this.#averageMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (tookMs - this.#averageMs);
-      this.#running.delete(held);
-      this.#unrecordedStarts.delete(held);
+      this.#running.delete(heldJob);
+      this.#unrecordedStarts.delete(heldJob);
       if (isQuarantined) this.#exclusiveUntilMs = 0;
       this.#onEnded({ claim: job, outcome });
       this.#fillSlots();
     });
-    this.#running.set(held, running);
+    this.#running.set(heldJob, running);
   }
 }

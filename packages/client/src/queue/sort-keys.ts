@@ -68,14 +68,14 @@ export function parseDueMs(sortKey: string): number {
  * Jobs are sharded over the workers. Returns the rank (position in the registry) of the worker whose shard contains the
  * job. Fibonacci hashing spreads a producer's jobs evenly, even if its counter advances by more than one per job.
  */
-export function ownerRank(sortKey: string, workers: number): number {
+export function ownerRank(sortKey: string, workerCount: number): number {
   const processIdOffset = -PROCESS_DIGITS;
   const counter = Number.parseInt(sortKey.slice(processIdOffset - COUNTER_DIGITS, processIdOffset), 36);
   const hash = Math.imul(counter + Number.parseInt(sortKey.slice(processIdOffset), 36), GOLDEN_RATIO_32) >>> 0;
-  return Math.floor((hash / 2 ** 32) * workers);
+  return Math.floor((hash / 2 ** 32) * workerCount);
 }
 
 /** Whether moving a job from the sort key `from` to `to` leaves it due no later than before. */
-export function isNoLater(to: string, from: string): boolean {
+export function isDueNoLater(to: string, from: string): boolean {
   return parseTimestamp(to) <= parseDueMs(from);
 }

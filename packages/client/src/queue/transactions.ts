@@ -55,7 +55,7 @@ export function takeBatch<T>(items: T[], getSize: (item: T) => number, max = MAX
 }
 
 /** A `get` with a limit, or without values. */
-export function getSome(keyOrSpan: string | Span, limits: ReadLimits): Operation {
+export function getWithLimits(keyOrSpan: string | Span, limits: ReadLimits): Operation {
   const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan), limits };
   return step;
 }

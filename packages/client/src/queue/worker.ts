@@ -3,7 +3,7 @@
  * if it loses its lease.
  */
 
-import { type RecipeContext, track } from '../recipes/shared/context.ts';
+import { type RecipeContext, trackPendingWork } from '../recipes/shared/context.ts';
 import { DEFAULT_TTL_MS } from '../recipes/shared/leases.ts';
 import type { Job, WorkOptions } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
@@ -60,7 +60,7 @@ export class Worker<T> {
   /** Resolves when the program's signal is aborted or the store closes, and the running jobs have ended. */
   async run(): Promise<void> {
     try {
-      await track(this.#queue.context, this.#work());
+      await trackPendingWork(this.#queue.context, this.#work());
     } finally {
       this.#stopController.release();
     }
@@ -76,7 +76,7 @@ export class Worker<T> {
         registration = await this.#register();
         await this.#serve(registration);
         this.#slots.releasePrefetched();
-        if (registration.isLost) void track(context, registration.leave());
+        if (registration.isLost) void trackPendingWork(context, registration.leave());
       }
     } catch (error) {
       if (!signal.aborted) this.#fail(error);
@@ -95,12 +95,12 @@ export class Worker<T> {
 
   async #serve(registration: Registration): Promise<void> {
     const { context, keys, sortKeys, rate } = this.#queue;
-    const claimController = new LinkedController(this.#stopController.signal, registration.held.signal);
+    const claimController = new LinkedController(this.#stopController.signal, registration.heldKey.signal);
     const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claimController.signal };
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
     const dispatcher = new Dispatcher(scope, this.#slots, this.#attempts, permits);
     this.#dispatcher = dispatcher;
-    for (const signal of [claimController.signal, registration.held.leaseLost]) {
+    for (const signal of [claimController.signal, registration.heldKey.leaseLost]) {
       signal.addEventListener('abort', dispatcher.alarm.ring, { once: true });
     }
     const rescuer = startRescuer(scope);

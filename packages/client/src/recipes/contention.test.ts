@@ -5,7 +5,9 @@ import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
-test('a timeout while waiting for a lock or a permit does not count as a failure of the store', async ({ onTestFinished }) => {
+test('a timeout while waiting for a lock or a permit does not count as a failure of the store', async ({
+  onTestFinished,
+}) => {
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
   const store = withRecipes(embeddedStore(new VirtualServer(clock).connect(), { clock }), clock);

@@ -5,7 +5,7 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { watchStates } from './follow.ts';
 import { checkName } from './shared/arguments.ts';
-import { asLongRunning, type RecipeContext, track } from './shared/context.ts';
+import { asLongRunning, type RecipeContext, trackPendingWork } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { type State } from './shared/list-and-watch.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
@@ -38,27 +38,31 @@ export async function campaign(
   work: (term: Ownership) => unknown,
   { signal, ...options }: CampaignOptions,
 ): Promise<void> {
-  const until = new LinkedController(context.closing, signal);
+  const stopController = new LinkedController(context.closing, signal);
   try {
-    while (!until.signal.aborted) {
-      const acquireOptions = { ...options, signal: until.signal, until: until.signal };
+    while (!stopController.signal.aborted) {
+      const acquireOptions = { ...options, signal: stopController.signal, ownershipSignal: stopController.signal };
       const term = await acquire(asLongRunning(context), name, acquireOptions);
-      if (await track(context, serve(term, work, until.signal))) return;
+      if (await trackPendingWork(context, serveTerm(term, work, stopController.signal))) return;
     }
   } catch (error) {
-    if (!until.signal.aborted) throw error;
+    if (!stopController.signal.aborted) throw error;
   } finally {
-    until.release();
+    stopController.release();
   }
 }
 
 /** Runs `work` for one term. If leadership was lost, resolves with false and ignores what `work` returned or threw. */
-async function serve(term: Ownership, work: (term: Ownership) => unknown, until: AbortSignal): Promise<boolean> {
+async function serveTerm(
+  term: Ownership,
+  work: (term: Ownership) => unknown,
+  stopSignal: AbortSignal,
+): Promise<boolean> {
   try {
-    if (!until.aborted) await work(term);
+    if (!stopSignal.aborted) await work(term);
     return !term.isLost;
   } catch (error) {
-    if (!term.isLost && !until.aborted) throw error;
+    if (!term.isLost && !stopSignal.aborted) throw error;
     return !term.isLost;
   } finally {
     await term[Symbol.asyncDispose]();

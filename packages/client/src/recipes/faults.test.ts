@@ -12,7 +12,7 @@ import { type Fault, type VirtualProcess, VirtualServer } from '../testing/virtu
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './index.ts';
 
-const SEEDS = Array.from({ length: 10 }, (_, at) => at + 1);
+const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);
 const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
 
 interface Client {
@@ -47,39 +47,39 @@ function startFaultyClients(seed: number, size: number) {
     }
   };
   for (const client of clients) void injectFaults(client);
-  const calm = (): void => {
+  const stopFaults = (): void => {
     areFaultsStopped = true;
     for (const { process } of clients) process.heal();
   };
-  return { clock, server, clients, calm };
+  return { clock, server, clients, calm: stopFaults };
 }
 
 describe.each(SEEDS)('with seed %i', (seed) => {
   test('a lock has one holder at a time, and fencing tokens increase', async () => {
-    const { clock, clients, calm } = startFaultyClients(seed, 4);
-    const history: Held[] = [];
+    const { clock, clients, calm: stopFaults } = startFaultyClients(seed, 4);
+    const currentHolders: Held[] = [];
     const writes: { readonly revision: number; readonly token: number }[] = [];
     const contendForLock = async ({ store, process }: Client): Promise<void> => {
       for (let round = 0; round < 8; round++) {
-        const held = await store.lock('index');
-        for (const earlier of history) {
+        const lock = await store.lock('index');
+        for (const earlier of currentHolders) {
           expect(
             earlier.signal.aborted || earlier.token === 0,
-            `seed ${seed}: ${earlier.token} and ${held.token}`,
+            `seed ${seed}: ${earlier.token} and ${lock.token}`,
           ).toBe(true);
-          expect(held.token).toBeGreaterThan(earlier.token);
+          expect(lock.token).toBeGreaterThan(earlier.token);
         }
-        history.push(held);
-        await process.clock.sleep(clock.random() * 10_000, held.signal);
-        const response = await store.txn([held.held], [put('last', String(held.token))]).catch(() => null);
-        if (response?.succeeded === true) writes.push({ revision: response.revision, token: held.token });
+        currentHolders.push(lock);
+        await process.clock.sleep(clock.random() * 10_000, lock.signal);
+        const response = await store.txn([lock.held], [put('last', String(lock.token))]).catch(() => null);
+        if (response?.succeeded === true) writes.push({ revision: response.revision, token: lock.token });
         // From here on, this process no longer acts as the holder.
-        history.splice(history.indexOf(held), 1);
-        await held.release().catch(() => undefined);
+        currentHolders.splice(currentHolders.indexOf(lock), 1);
+        await lock.release().catch(() => undefined);
       }
     };
     await Promise.all(clients.map(contendForLock));
-    calm();
+    stopFaults();
     // Responses may arrive late, so writes are ordered by revision.
     const tokens = writes.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
     expect(tokens).toEqual(tokens.toSorted((left, right) => left - right));
@@ -88,12 +88,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('every job completes, and its fenced writes are applied exactly once', async () => {
-    const { clock, server, clients, calm } = startFaultyClients(seed, 4);
-    const ids = Array.from({ length: 30 }, (_, at) => `job ${at}`);
+    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 4);
+    const ids = Array.from({ length: 30 }, (_, index) => `job ${index}`);
     const observer = embeddedStore(server.connect(), { clock });
     const stop = new AbortController();
     const tokens = new Map<string, number>();
-    const working = clients.map(({ store, process }) =>
+    const workerRuns = clients.map(({ store, process }) =>
       store.queue<number>('mail').work(
         async ({ id, token, signal, held, done }) => {
           expect(token).toBeGreaterThan(tokens.get(id) ?? 0);
@@ -106,28 +106,28 @@ describe.each(SEEDS)('with seed %i', (seed) => {
         { signal: stop.signal, concurrency: 2, attempts: 1_000 },
       ),
     );
-    const adding = ids.map(async (id, at) => {
-      const { store } = clients[at % clients.length] as Client;
-      const add = () => store.queue<number>('mail').add(at, { id });
+    const pendingAdds = ids.map(async (id, index) => {
+      const { store } = clients[index % clients.length] as Client;
+      const add = () => store.queue<number>('mail').add(index, { id });
       while ((await add().catch(() => null)) === null);
     });
-    await Promise.all(adding);
+    await Promise.all(pendingAdds);
     while (!(await isEmpty(observer))) await clock.sleep(1_000);
-    calm();
+    stopFaults();
     stop.abort();
-    await Promise.all(working);
+    await Promise.all(workerRuns);
     const { entries } = await observer.range({ prefix: 'done/' });
     expect(entries.map(({ key }) => key.split('/')[1]).toSorted()).toEqual(ids.toSorted());
     clock.stop();
   });
 
   test('updates of a value are applied once', async () => {
-    const { clock, server, clients, calm } = startFaultyClients(seed, 3);
+    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 3);
     let [appliedCount, unknownCount] = [0, 0];
     await Promise.all(
       clients.map(async ({ store }) => {
         for (let round = 0; round < 10; round++) {
-          const done = await store
+          const outcome = await store
             .transact(
               async (transaction) =>
                 transaction.put('count', String(Number((await transaction.get('count'))?.text ?? 0) + 1)),
@@ -140,12 +140,12 @@ describe.each(SEEDS)('with seed %i', (seed) => {
               () => 'applied',
               (error: { outcome?: string }) => error.outcome,
             );
-          if (done === 'applied') appliedCount++;
-          if (done === 'unknown') unknownCount++;
+          if (outcome === 'applied') appliedCount++;
+          if (outcome === 'unknown') unknownCount++;
         }
       }),
     );
-    calm();
+    stopFaults();
     const count = Number((await embeddedStore(server.connect(), { clock }).get('count')).entry?.text);
     expect(count).toBeGreaterThanOrEqual(appliedCount);
     expect(count).toBeLessThanOrEqual(appliedCount + unknownCount);
@@ -154,7 +154,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('services stay registered, with one entry per id', async () => {
-    const { clock, server, clients, calm } = startFaultyClients(seed, 3);
+    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 3);
     const registrations = await Promise.all(
       clients.map(async ({ store }, at) => {
         for (;;) {
@@ -168,7 +168,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       // The newest value is stored eventually, even if its update timed out.
       await Promise.all(registrations.map((each, at) => each.update({ at, port }).catch(() => undefined)));
     }
-    calm();
+    stopFaults();
     await clock.sleep(60_000);
     const { entries } = await embeddedStore(server.connect(), { clock }).range({ prefix: 'services/api/' });
     expect(entries.map((entry) => entry.json())).toEqual(clients.map((_, at) => ({ at, port: 10 })));
@@ -177,7 +177,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('semaphores and rate limits never exceed their limits', async () => {
-    const { clock, clients, calm } = startFaultyClients(seed, 4);
+    const { clock, clients, calm: stopFaults } = startFaultyClients(seed, 4);
     const currentHolders = new Set<Held>();
     const permitTimes: number[] = [];
     const perMs = 20_000;
@@ -185,20 +185,22 @@ describe.each(SEEDS)('with seed %i', (seed) => {
       clients.map(async ({ store, process }) => {
         const limit = store.rateLimit('api', { limit: 3, per: perMs });
         for (let round = 0; round < 6; round++) {
-          const held = await store.lock('imports', { holders: 2 });
-          currentHolders.add(held);
+          const lock = await store.lock('imports', { holders: 2 });
+          currentHolders.add(lock);
           expect([...currentHolders].filter(({ signal }) => !signal.aborted).length).toBeLessThanOrEqual(2);
           await limit.take();
           permitTimes.push(clock.monotonicMs());
-          await process.clock.sleep(clock.random() * 5_000, held.signal);
-          currentHolders.delete(held);
-          await held.release().catch(() => undefined);
+          await process.clock.sleep(clock.random() * 5_000, lock.signal);
+          currentHolders.delete(lock);
+          await lock.release().catch(() => undefined);
         }
       }),
     );
-    calm();
+    stopFaults();
     for (const windowStart of permitTimes) {
-      expect(permitTimes.filter((at) => at >= windowStart && at < windowStart + perMs).length).toBeLessThanOrEqual(3);
+      expect(
+        permitTimes.filter((timeMs) => timeMs >= windowStart && timeMs < windowStart + perMs).length,
+      ).toBeLessThanOrEqual(3);
     }
     expect(permitTimes).toHaveLength(24);
     clock.stop();

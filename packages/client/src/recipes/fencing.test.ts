@@ -49,7 +49,7 @@ function delayNextWrite(): void {
 }
 
 /** Delivers the delayed transaction, and returns whether it changed the store. */
-async function hasDelayedWriteEffect(): Promise<boolean> {
+async function deliverDelayedWrite(): Promise<boolean> {
   expect(delayedRequests).toHaveLength(1);
   const revisionBefore = server.revision;
   await server.connect().propose(delayedRequests[0] as Request);
@@ -90,7 +90,7 @@ describe('after another worker has rescued and completed a job', () => {
   });
 
   test('the late write of a failed attempt does not requeue a job that was completed meanwhile', async () => {
-    expect(await hasDelayedWriteEffect()).toBe(false);
+    expect(await deliverDelayedWrite()).toBe(false);
   });
 
   test('the condition `held` of the first attempt no longer holds', async () => {
@@ -126,7 +126,7 @@ test('a job that completes while a rescue is in flight is not requeued', async (
   deadProcess.cut();
   await waitUntil(() => delayedRequests.length > 0);
   const completion = await completions[0]?.();
-  await hasDelayedWriteEffect();
+  await deliverDelayedWrite();
   const index = await healthyStore.range({ prefix: 'queues/mail/.v3/index/' });
   hangingJob.resolve();
   deadProcess.heal();
@@ -140,7 +140,7 @@ test('a process that has lost a schedule cannot record a run', async () => {
   await waitUntil(() => delayedRequests.length > 0);
   backgroundTasks.push(healthyStore.schedule('report', () => void runs++, options));
   await waitUntil(() => runs > 0);
-  expect(await hasDelayedWriteEffect()).toBe(false);
+  expect(await deliverDelayedWrite()).toBe(false);
 });
 
 test('exactly one of two concurrent cancellations of a waiting job succeeds', async () => {

@@ -49,17 +49,17 @@ export async function* watchStates(
 /** All registered services that match a span. */
 class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
-  readonly #registered: State;
+  readonly #registeredServices: State;
 
   /** `previous` holds services that stay listed even if missing, until they have had time to register again. */
   constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: State) {
     super([...previous, ...registered]);
     this.#probe = probe;
-    this.#registered = registered;
+    this.#registeredServices = registered;
   }
 
   get isOld(): boolean {
-    return this.size > this.#registered.size || !this.#probe.isCurrent;
+    return this.size > this.#registeredServices.size || !this.#probe.isCurrent;
   }
 }
 

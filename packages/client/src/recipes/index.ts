@@ -8,7 +8,7 @@ import { CommitMarkers } from '../store/commit-markers.ts';
 import { transact } from '../store/transact.ts';
 import type { BasicStore, Bytes, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
-import { misused, storeClosed } from '../support/error.ts';
+import { misused, storeClosedError } from '../support/error.ts';
 import { breakerVotes } from './breaker-votes.ts';
 import { lead, leader } from './election.ts';
 import { follow } from './follow.ts';
@@ -18,7 +18,7 @@ import { register } from './register.ts';
 import { schedule } from './schedule/schedule.ts';
 import type { RecipeContext } from './shared/context.ts';
 import { HealthProbe } from './shared/health-probe.ts';
-import { value } from './value.ts';
+import { watchValue } from './value.ts';
 
 /** The recipes that need no lease, and so also work in browsers. */
 export type BrowserRecipe = keyof ReturnType<typeof browserRecipes>;
@@ -58,7 +58,7 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
   const queues = new Queues(context);
   const close = async (): Promise<void> => {
     if (!closing.signal.aborted) {
-      closing.abort(storeClosed());
+      closing.abort(storeClosedError());
       const timer = new AbortController();
       const cleanup = drainPendingWork(context).then(() => markers.close());
       await Promise.race([cleanup, clock.sleep(CLOSE_TIMEOUT_MS, timer.signal)]);
@@ -97,7 +97,7 @@ export function withBrowserRecipes(
   const closing = new AbortController();
   const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
   const close = async (): Promise<void> => {
-    closing.abort(storeClosed());
+    closing.abort(storeClosedError());
     await store.close();
   };
   // Commit markers (keys that make a transaction idempotent) need a lease. Requesting a lease here throws the error
@@ -158,6 +158,6 @@ function browserRecipes(
     transact: runTransaction,
     follow: (...input) => follow(valueContext, ...input),
     leader: (...input) => leader(context, ...input),
-    value: (key, options) => value(valueContext, key, options),
+    value: (key, options) => watchValue(valueContext, key, options),
   };
 }

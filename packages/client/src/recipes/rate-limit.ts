@@ -117,8 +117,8 @@ export class SharedRateLimit implements RateLimit {
       const freePermits = this.#limit - this.#countPermits(range.entries);
       if (freePermits <= 0) {
         // A queue's worker returns unused permits by rewriting its key with a lower count.
-        const mayFree = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
-        await waitForChange(this.#context, span, range.revision, signal, mayFree);
+        const mayFreePermits = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
+        await waitForChange(this.#context, span, range.revision, signal, mayFreePermits);
         continue;
       }
       const reservation = await this.#tryReserve(Math.min(freePermits, getWantedCount()), signal);

@@ -10,7 +10,7 @@ import {
   asLongRunning,
   type RecipeContext,
   retryUntilAnswered,
-  track,
+  trackPendingWork,
   unlessAborted,
   withDeadline,
 } from './shared/context.ts';
@@ -41,7 +41,7 @@ export async function register(
     await withDeadline(context, limits, (signal) => registration.start(signal));
     return registration;
   } catch (error) {
-    void track(context, registration.close()).catch(() => undefined);
+    void trackPendingWork(context, registration.close()).catch(() => undefined);
     throw error;
   }
 }
@@ -58,7 +58,7 @@ class ServiceRegistration implements Registration {
   readonly #leases = new Set<bigint>();
   #lease: Lease | null = null;
   #json: string;
-  #isTaken = false;
+  #isIdTaken = false;
   readonly #pendingUpdates: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
 
   constructor(context: RecipeContext, key: string, json: string, ttlMs: number) {
@@ -70,7 +70,7 @@ class ServiceRegistration implements Registration {
   }
 
   timeoutError(): ClientError {
-    if (this.#isTaken) return idTakenError(this.#key);
+    if (this.#isIdTaken) return idTakenError(this.#key);
     return new ClientError('Timeout', 'notApplied', `No member responded in time, so ${this.#key} was not registered.`);
   }
 
@@ -80,13 +80,13 @@ class ServiceRegistration implements Registration {
    */
   async start(signal: AbortSignal): Promise<void> {
     for (let conflict = await this.#write(signal); conflict !== null; conflict = await this.#write(signal)) {
-      this.#isTaken = true;
+      this.#isIdTaken = true;
       await waitForDeletion(this.#context, this.#key, conflict.revision, signal);
     }
     const { closing } = this.#context;
     const onClose = (): void => {
       this.#lostController.abort(closing.reason);
-      void track(this.#context, this.close()).catch(() => undefined);
+      void trackPendingWork(this.#context, this.close()).catch(() => undefined);
     };
     closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });
     this.#context = asLongRunning(this.#context);

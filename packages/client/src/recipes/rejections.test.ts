@@ -39,12 +39,12 @@ function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void
 
 describe('a waiter for a lock', () => {
   test('a waiter gets the lock although its first watches fail without a leader', async () => {
-    const held = await otherProcess().lock('a');
+    const lock = await otherProcess().lock('a');
     failWatches(NO_LEADER, 2);
-    const waiting = store.lock('a');
+    const pendingLock = store.lock('a');
     await clock.sleep(2_000);
-    await held[Symbol.asyncDispose]();
-    expect((await waiting).token).toBeGreaterThan(held.token);
+    await lock[Symbol.asyncDispose]();
+    expect((await pendingLock).token).toBeGreaterThan(lock.token);
   });
 
   test('a waiter reports a denied watch and leaves the queue', async () => {

@@ -31,13 +31,13 @@ async function isEmpty(store: Store, prefix: string): Promise<boolean> {
 
 test('a lock survives an outage that is shorter than nine tenths of its lease', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
-  const held = await store.lock('index', { ttl: '30s' });
+  const lock = await store.lock('index', { ttl: '30s' });
   process.cut();
   await clock.sleep(15 * SECOND);
   process.heal();
   await clock.sleep(10 * 60 * SECOND);
-  expect(held.signal.aborted).toBe(false);
-  expect((await store.txn([held.held], [])).succeeded).toBe(true);
+  expect(lock.signal.aborted).toBe(false);
+  expect((await store.txn([lock.held], [])).succeeded).toBe(true);
 });
 
 test('if keep-alives go unanswered, the holder loses a lock before its successor acquires it', async () => {
@@ -45,9 +45,9 @@ test('if keep-alives go unanswered, the holder loses a lock before its successor
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  const held = await firstClient.store.lock('index', { ttl: '30s' });
+  const lock = await firstClient.store.lock('index', { ttl: '30s' });
   let lostAtMs = 0;
-  held.signal.addEventListener('abort', () => {
+  lock.signal.addEventListener('abort', () => {
     lostAtMs = clock.monotonicMs();
   });
   firstClient.process.cut();
@@ -62,13 +62,13 @@ test('`release()` times out after 2 s without a response, and can be retried; di
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  const held = await firstClient.store.lock('index', { ttl: '1h' });
+  const lock = await firstClient.store.lock('index', { ttl: '1h' });
   firstClient.process.cut();
-  await expect(held.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
-  await held[Symbol.asyncDispose]();
+  await expect(lock.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
+  await lock[Symbol.asyncDispose]();
   expect(clock.monotonicMs()).toBe(4 * SECOND);
   firstClient.process.heal();
-  await held.release();
+  await lock.release();
   await secondClient.store.lock('index', { timeout: 0 });
 });
 
@@ -114,10 +114,10 @@ test('closing waits 2 s for a lock that is still held, and not for a lost one', 
   await firstClient.store.lock('index');
   await firstClient.store.close();
   expect(clock.monotonicMs()).toBe(2 * SECOND);
-  const held = await secondClient.store.lock('other');
+  const lock = await secondClient.store.lock('other');
   await secondClient.store.delete({ prefix: 'other/' });
   await clock.sleep(SECOND);
-  expect(held.signal.aborted).toBe(true);
+  expect(lock.signal.aborted).toBe(true);
   await secondClient.store.close();
   expect(clock.monotonicMs()).toBe(3 * SECOND);
 });
@@ -125,7 +125,7 @@ test('closing waits 2 s for a lock that is still held, and not for a lost one', 
 test('a release wakes only the next waiter', async () => {
   const clients = openClients(6);
   const reads = clients.map(() => 0);
-  const waiting = clients.map(async ({ store, process }, index) => {
+  const pendingLocks = clients.map(async ({ store, process }, index) => {
     await clock.sleep(index * 10);
     process.chooseFault = (request) => {
       if (request.type === 'range') reads[index] = (reads[index] ?? 0) + 1;
@@ -133,11 +133,11 @@ test('a release wakes only the next waiter', async () => {
     };
     return store.lock('index');
   });
-  const first = await waiting[0];
+  const first = await pendingLocks[0];
   await clock.sleep(SECOND);
   expect(reads).toEqual([0, 0, 0, 0, 0, 0]);
   await first?.release();
-  await waiting[1];
+  await pendingLocks[1];
   await clock.sleep(SECOND);
   expect(reads).toEqual([0, 1, 0, 0, 0, 0]);
 });
@@ -229,7 +229,7 @@ test('an idle worker stops immediately, even if no member responds', async () =>
 test.each([
   ['its signal aborts', (stop: AbortController) => stop.abort()],
   ['its store closes', (_: AbortController, store: Store) => void store.close()],
-])('when %s, a worker leaves the unstarted job to other workers', async (_, end) => {
+])('when %s, a worker leaves the unstarted job to other workers', async (_, stopWorker) => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -238,7 +238,7 @@ test.each([
   const stop = new AbortController();
   firstClient.process.chooseFault = ({ type }) => {
     // Stops the worker at its first transaction, before it can start the job.
-    if (type === 'txn') end(stop, firstClient.store);
+    if (type === 'txn') stopWorker(stop, firstClient.store);
     return 'none';
   };
   const started: string[] = [];
@@ -326,11 +326,11 @@ test('an add that is in flight when the store closes fails with an unknown outco
     ReturnType<typeof openClients>[0],
   ];
   firstClient.process.chooseFault = ({ type }) => (type === 'txn' ? 'lateEffect' : 'none');
-  const adding = firstClient.store.queue('mail').add('x', { id: '1' });
-  const failed = expect(adding).rejects.toMatchObject({ code: 'Closed', outcome: 'unknown' });
+  const pendingAdd = firstClient.store.queue('mail').add('x', { id: '1' });
+  const rejectionCheck = expect(pendingAdd).rejects.toMatchObject({ code: 'Closed', outcome: 'unknown' });
   await clock.sleep(10);
   await firstClient.store.close();
-  await failed;
+  await rejectionCheck;
   await clock.sleep(5 * SECOND);
   expect(await secondClient.store.queue('mail').add('x', { id: '1' })).toMatchObject({ isNew: false });
 });

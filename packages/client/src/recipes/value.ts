@@ -20,7 +20,7 @@ interface ValueContext extends RecipeContext {
 }
 
 /** Caches the newest valid value of a key. */
-export async function value<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
+export async function watchValue<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
   keyBytes(key);
   const checkedOptions = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
@@ -124,9 +124,10 @@ class WatchedValue<T> implements Value<T> {
         this.#context,
         singleKeySpan(this.#key),
         { signal: this.#stopController.signal },
-        (state, revision, changed) => {
+        (state, revision, changedKeys) => {
           // After a restore, the store may be at an earlier revision.
-          if (revision >= this.#seenRevision || changed === null) this.#apply(state.get(this.#key) ?? null, revision);
+          if (revision >= this.#seenRevision || changedKeys === null)
+            this.#apply(state.get(this.#key) ?? null, revision);
         },
       );
     } catch (error) {
@@ -134,12 +135,12 @@ class WatchedValue<T> implements Value<T> {
     }
   }
 
-  #finish(end: { readonly error?: unknown }): void {
+  #finish(termination: { readonly error?: unknown }): void {
     if (this.#termination !== null) return;
-    this.#termination = end;
+    this.#termination = termination;
     this.#stopController.abort();
     this.#context.probe.removeKey(this.#key);
-    for (const reader of this.#readers) reader.end(end);
+    for (const reader of this.#readers) reader.end(termination);
   }
 
   #apply(entry: Entry | null, revision: number): void {

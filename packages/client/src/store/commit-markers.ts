@@ -73,7 +73,7 @@ export class CommitMarkers {
         this.#lease = null;
         return null;
       }
-      marker.isInDoubt = isUnknown(error);
+      marker.isInDoubt = hasUnknownOutcome(error);
       try {
         if (!marker.isInDoubt) throw error;
         return (await this.#resolveOutcome(marker, id, requestOptions, error)) ? { succeeded: true } : null;
@@ -110,7 +110,7 @@ export class CommitMarkers {
         result = await this.#store.txn([isMarkerUnchanged(marker)], [change], [get(marker.name)], requestOptions());
       } catch (error) {
         // The response to this attempt was lost too.
-        if (isUnknown(error)) continue;
+        if (hasUnknownOutcome(error)) continue;
         throw lostResponseError;
       }
       const current = result.read[0]?.entries[0];
@@ -123,14 +123,14 @@ export class CommitMarkers {
   }
 
   async #ensureLease(): Promise<Lease> {
-    const granted = this.#lease ?? this.#store.lease({ ttl: TTL });
-    this.#lease = granted;
-    const lease = await granted.catch((error: unknown) => {
+    const pendingLease = this.#lease ?? this.#store.lease({ ttl: TTL });
+    this.#lease = pendingLease;
+    const lease = await pendingLease.catch((error: unknown) => {
       this.#lease = null;
       throw error;
     });
     if (!lease.lost.aborted) return lease;
-    if (this.#lease === granted) this.#lease = null;
+    if (this.#lease === pendingLease) this.#lease = null;
     return this.#ensureLease();
   }
 }
@@ -146,6 +146,6 @@ function isMarkerUnchanged({ name, revision }: Marker): Condition {
   return comparison;
 }
 
-function isUnknown(error: unknown): boolean {
+function hasUnknownOutcome(error: unknown): boolean {
   return error instanceof ClientError && error.outcome === 'unknown';
 }

@@ -26,12 +26,12 @@ export interface WireEvent {
   readonly previous: WireEntry | null;
 }
 
-const KEY = new TextDecoder('utf-8', { ignoreBOM: true });
-const VALUE = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
+const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
+const VALUE_DECODER = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** `prefixBytes` is the length of the store's prefix, which is stripped from the key. */
 export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
-  return new ReadEntry(stored, prefixBytes);
+  return new DecodedEntry(stored, prefixBytes);
 }
 
 export function toChange({ key, revision, isLast, kv, previous }: WireEvent, prefixBytes: number): Change {
@@ -44,10 +44,10 @@ export function toChange({ key, revision, isLast, kv, previous }: WireEvent, pre
 /** Strips the store's prefix from a key. */
 function stripPrefix(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 'keyBytes'> {
   const keyBytes = key.subarray(prefixBytes);
-  return { key: KEY.decode(keyBytes), keyBytes };
+  return { key: KEY_DECODER.decode(keyBytes), keyBytes };
 }
 
-class ReadEntry implements Entry {
+class DecodedEntry implements Entry {
   readonly key: string;
   readonly keyBytes: Uint8Array;
   readonly bytes: Uint8Array;
@@ -56,8 +56,11 @@ class ReadEntry implements Entry {
   readonly version: number;
   readonly lease: bigint;
 
-  constructor({ key: stored, value, modRevision, createRevision, version, lease }: WireEntry, prefixBytes: number) {
-    const { key, keyBytes } = stripPrefix(stored, prefixBytes);
+  constructor(
+    { key: prefixedKey, value, modRevision, createRevision, version, lease }: WireEntry,
+    prefixBytes: number,
+  ) {
+    const { key, keyBytes } = stripPrefix(prefixedKey, prefixBytes);
     this.key = key;
     this.keyBytes = keyBytes;
     this.bytes = value;
@@ -69,7 +72,7 @@ class ReadEntry implements Entry {
 
   get text(): string {
     try {
-      return VALUE.decode(this.bytes);
+      return VALUE_DECODER.decode(this.bytes);
     } catch {
       throw misused(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
     }

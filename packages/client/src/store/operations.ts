@@ -93,7 +93,7 @@ export interface KeySpan {
 }
 
 export const NO_LEASE = 0n;
-const ALL: Uint8Array = new Uint8Array(0);
+const UNBOUNDED: Uint8Array = new Uint8Array(0);
 
 /** Builds conditions on one key. */
 export function key(name: Bytes): {
@@ -184,7 +184,7 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
   if (keyOrSpan.to === '')
     throw misused('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
-  return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? ALL : bytes(keyOrSpan.to) };
+  return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
 }
 
 /** Returns the first key after `key`. */
@@ -197,7 +197,7 @@ export function afterKey(key: Uint8Array): Uint8Array {
 /** Returns the first key after all keys that start with `prefix`, or empty bytes if there is none. */
 export function afterPrefix(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
-  if (last < 0) return ALL;
+  if (last < 0) return UNBOUNDED;
   const end = prefix.slice(0, last + 1);
   end[last] = (end[last] as number) + 1;
   return end;

@@ -36,9 +36,9 @@ export async function transact<T>(
   checkFunction(work, 'The first argument of transact');
   checkOptions('transact', options, ['signal', 'timeout', 'once']);
   const { signal, timeout = TIMEOUT_MS, once = false } = options;
-  const limitMs = milliseconds(timeout, 'The option timeout of transact');
+  const timeoutMs = milliseconds(timeout, 'The option timeout of transact');
   const startedAt = new Moment(clock);
-  const remainingMs = (): number => Math.max(0, limitMs - startedAt.elapsedMs());
+  const remainingMs = (): number => Math.max(0, timeoutMs - startedAt.elapsedMs());
   const backoff = new Backoff(clock, BACKOFF);
   let slowestMs = 0;
   for (let attempts = 0; ; attempts++) {
@@ -46,25 +46,25 @@ export async function transact<T>(
     const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
     // With `once`, half of the remaining time is reserved for resolving an unknown outcome.
     const requestOptions = (): RequestOptions => ({ signal, timeout: once ? remainingMs() / 2 : remainingMs() });
-    const startedMs = remainingMs();
+    const remainingAtStartMs = remainingMs();
     try {
       const outcome = await attempt.run(work);
       if (outcome !== null && (await attempt.commit(requestOptions, once ? markers : null))) return outcome.result;
     } catch (error) {
       const isTimeout = error instanceof ClientError && error.code === 'Timeout' && remainingMs() === 0;
       if (!isTimeout) throw error;
-      throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(limitMs) : timeoutError(limitMs, error);
+      throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(timeoutMs) : timeoutError(timeoutMs, error);
     }
-    slowestMs = Math.max(slowestMs, startedMs - remainingMs());
+    slowestMs = Math.max(slowestMs, remainingAtStartMs - remainingMs());
     const waitMs = backoff.nextDelayMs();
     // Give up early, because an attempt that times out during its commit has an unknown outcome.
-    if (waitMs + slowestMs >= remainingMs()) throw conflictError(limitMs);
+    if (waitMs + slowestMs >= remainingMs()) throw conflictError(timeoutMs);
     await clock.sleep(waitMs, signal);
   }
 }
 
-function conflictError(limitMs: number): ClientError {
-  const text = `Every attempt of the transaction within ${limitMs} ms conflicted with a concurrent write. Nothing was written.`;
+function conflictError(timeoutMs: number): ClientError {
+  const text = `Every attempt of the transaction within ${timeoutMs} ms conflicted with a concurrent write. Nothing was written.`;
   return new ClientError('Conflict', 'notApplied', text);
 }
 
@@ -72,12 +72,12 @@ function conflictError(limitMs: number): ClientError {
  * Creates an error that names the transaction's total timeout, whereas `cause` names only the time left for one
  * request.
  */
-function timeoutError(limitMs: number, cause: ClientError): ClientError {
+function timeoutError(timeoutMs: number, cause: ClientError): ClientError {
   const effect =
     cause.outcome === 'notApplied'
       ? 'Nothing was written.'
       : 'It may have been applied, or may be applied later. Read the keys before you retry.';
-  return new ClientError('Timeout', cause.outcome, `The transaction did not finish within ${limitMs} ms. ${effect}`, {
+  return new ClientError('Timeout', cause.outcome, `The transaction did not finish within ${timeoutMs} ms. ${effect}`, {
     cause,
   });
 }
@@ -94,7 +94,7 @@ class Attempt implements Transaction {
    * transaction is limited.
    */
   readonly #conditions = new Map<string, Condition>();
-  readonly #included: Condition[] = [];
+  readonly #includedConditions: Condition[] = [];
   /** The buffered writes, by key. */
   readonly #writes = new Map<string, Step>();
 
@@ -116,8 +116,8 @@ class Attempt implements Transaction {
 
   async get(key: Bytes): Promise<Entry | null> {
     const name = keyBytes(key);
-    const written = this.#writes.get(name.join());
-    if (written !== undefined) return pendingEntry(written);
+    const bufferedWrite = this.#writes.get(name.join());
+    if (bufferedWrite !== undefined) return pendingEntry(bufferedWrite);
     const span: KeySpan = { from: name, to: null };
     const { entries } = await this.#read((requestOptions) =>
       this.#store.get(key, requestOptions).then(({ entry, revision }) => {
@@ -134,8 +134,8 @@ class Attempt implements Transaction {
     const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
     // The first condition detects created and modified keys. The per-entry conditions detect deletions.
     this.#addRevisionCondition(keys, 'less', revision + 1);
-    for (const { keyBytes: from, revision: changed } of entries)
-      this.#addRevisionCondition({ from, to: null }, 'equal', changed);
+    for (const { keyBytes: from, revision: modRevision } of entries)
+      this.#addRevisionCondition({ from, to: null }, 'equal', modRevision);
     return this.#withWrites(keys, entries);
   }
 
@@ -153,7 +153,7 @@ class Attempt implements Transaction {
         throw wrongArgument('The argument of include', part, 'a condition or an operation', 't.include(lock.held)');
       }
       if ('condition' in part) {
-        this.#included.push(part);
+        this.#includedConditions.push(part);
         continue;
       }
       const step = part as Step;
@@ -167,17 +167,17 @@ class Attempt implements Transaction {
   async commit(requestOptions: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
     const writes = [...this.#writes.values()];
     // A read-only transaction needs no commit, because all its reads saw one revision.
-    if (writes.length + this.#included.length === 0) return true;
-    const conditions = [...this.#conditions.values(), ...this.#included];
+    if (writes.length + this.#includedConditions.length === 0) return true;
+    const conditions = [...this.#conditions.values(), ...this.#includedConditions];
     const result = await (markers === null
       ? this.#store.txn(conditions, writes, [], requestOptions()).catch(nullIfLeaseLost)
       : markers.commit(conditions, writes, requestOptions));
     if (result?.succeeded === true) return true;
     if (result === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
-    if (this.#included.length === 0) return false;
+    if (this.#includedConditions.length === 0) return false;
     // If an included condition failed, a lock or job is lost permanently, so a retry would be pointless.
-    const included = await this.#store.txn(this.#included, [], [], requestOptions()).catch(() => null);
-    if (included?.succeeded !== false) return false;
+    const recheck = await this.#store.txn(this.#includedConditions, [], [], requestOptions()).catch(() => null);
+    if (recheck?.succeeded !== false) return false;
     const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
     throw new ClientError('Conflict', 'notApplied', text);
   }
@@ -213,13 +213,13 @@ class Attempt implements Transaction {
     const ownWrites = [...this.#writes].filter(([, step]) => spanContains(span, stepKey(step)));
     if (ownWrites.length === 0) return [...entries];
     // Indexed by bytes, because the keys of other clients may not be valid UTF-8.
-    const all = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
+    const entriesByKey = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
     for (const [name, step] of ownWrites) {
       const entry = pendingEntry(step);
-      if (entry === null) all.delete(name);
-      else all.set(name, entry);
+      if (entry === null) entriesByKey.delete(name);
+      else entriesByKey.set(name, entry);
     }
-    return [...all.values()].toSorted((a, b) => compareBytes(a.keyBytes, b.keyBytes));
+    return [...entriesByKey.values()].toSorted((a, b) => compareBytes(a.keyBytes, b.keyBytes));
   }
 }
 

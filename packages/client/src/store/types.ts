@@ -379,7 +379,7 @@ export interface BasicStore {
     options?: RequestOptions & { readonly lease?: Lease | undefined },
   ): Promise<{ readonly revision: number }>;
   delete(
-    which: Bytes | Span,
+    keyOrSpan: Bytes | Span,
     options?: RequestOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }>;
   txn(
@@ -389,7 +389,7 @@ export interface BasicStore {
     options?: RequestOptions,
   ): Promise<TxnResult>;
   watch(
-    which: Bytes | Span,
+    keyOrSpan: Bytes | Span,
     options?: {
       readonly from?: number | undefined;
       readonly previous?: boolean | undefined;

@@ -5,14 +5,14 @@
 export function checkedSignal(controller: AbortController, check: () => void): AbortSignal {
   const { signal } = controller;
   const { prototype } = AbortSignal;
-  const checked = <Value>(then: () => Value): Value => {
+  const checkThenRead = <Value>(read: () => Value): Value => {
     check();
-    return then();
+    return read();
   };
   Object.defineProperties(signal, {
-    aborted: { get: () => checked(() => Reflect.get(prototype, 'aborted', signal)) },
-    reason: { get: () => checked(() => Reflect.get(prototype, 'reason', signal) as unknown) },
-    throwIfAborted: { value: () => checked(() => prototype.throwIfAborted.call(signal)) },
+    aborted: { get: () => checkThenRead(() => Reflect.get(prototype, 'aborted', signal)) },
+    reason: { get: () => checkThenRead(() => Reflect.get(prototype, 'reason', signal) as unknown) },
+    throwIfAborted: { value: () => checkThenRead(() => prototype.throwIfAborted.call(signal)) },
   });
   return signal;
 }

@@ -6,7 +6,7 @@ import { misused, typeOf } from './error.ts';
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Converts a timeout to milliseconds, capped at what a timer supports. */
-export function timeLimit(timeout: Duration, option: string): number {
+export function toTimeoutMs(timeout: Duration, option: string): number {
   return Math.min(MAX_TIMER_MS, milliseconds(timeout, option));
 }
 

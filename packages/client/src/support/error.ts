@@ -82,6 +82,6 @@ export function typeOf(value: unknown): string {
 }
 
 /** Creates the error for a call on a closed store. */
-export function storeClosed(): ClientError {
+export function storeClosedError(): ClientError {
   return new ClientError('Closed', 'notApplied', 'The store was closed.');
 }

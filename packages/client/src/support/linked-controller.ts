@@ -2,21 +2,21 @@
  * The controllers that are linked to each signal. They share one listener, because `addEventListener` compares a new
  * listener with all existing ones: thousands of watches would block the event loop for seconds.
  */
-const followers = new WeakMap<AbortSignal, Followers>();
+const linksBySignal = new WeakMap<AbortSignal, SignalLink>();
 
 /**
  * An `AbortController` that also aborts when one of the given signals does, until it is released. `AbortSignal.any`
  * cannot be released, so it would leak memory on signals that live as long as the process.
  */
 export class LinkedController extends AbortController {
-  readonly #links: readonly Followers[];
+  readonly #links: readonly SignalLink[];
 
   constructor(...signals: readonly (AbortSignal | undefined)[]) {
     super();
     const definedSignals = signals.filter((signal) => signal !== undefined);
-    const aborted = definedSignals.find((signal) => signal.aborted);
-    if (aborted !== undefined) this.abort(aborted.reason);
-    this.#links = aborted === undefined ? definedSignals.map(getFollowers) : [];
+    const abortedSignal = definedSignals.find((signal) => signal.aborted);
+    if (abortedSignal !== undefined) this.abort(abortedSignal.reason);
+    this.#links = abortedSignal === undefined ? definedSignals.map(getLink) : [];
     for (const link of this.#links) link.add(this);
   }
 
@@ -25,7 +25,7 @@ export class LinkedController extends AbortController {
   }
 }
 
-class Followers {
+class SignalLink {
   readonly #signal: AbortSignal;
   readonly #controllers = new Set<AbortController>();
   readonly #onAbort = (): void => {
@@ -47,8 +47,8 @@ class Followers {
   }
 }
 
-function getFollowers(signal: AbortSignal): Followers {
-  const signalFollowers = followers.get(signal) ?? new Followers(signal);
-  followers.set(signal, signalFollowers);
-  return signalFollowers;
+function getLink(signal: AbortSignal): SignalLink {
+  const link = linksBySignal.get(signal) ?? new SignalLink(signal);
+  linksBySignal.set(signal, link);
+  return link;
 }

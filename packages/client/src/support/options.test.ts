@@ -36,12 +36,12 @@ it('accepts mayBeOld as an alias of allowStale', async () => {
 
 it('accepts onRefused as an alias of onInvalid, in value and in balancer', async () => {
   await store.put('broken', 'not JSON');
-  const [inValue, inBalancer] = [vi.fn(), vi.fn()];
-  await using _value = await store.value('broken', { parse: Number, initial: 0, onRefused: inValue });
-  using api = balancer(store.follow({ prefix: 'broken' }), { onRefused: inBalancer });
+  const [onValueRefused, onBalancerRefused] = [vi.fn(), vi.fn()];
+  await using _value = await store.value('broken', { parse: Number, initial: 0, onRefused: onValueRefused });
+  using api = balancer(store.follow({ prefix: 'broken' }), { onRefused: onBalancerRefused });
   await api.ready();
-  expect(inValue).toHaveBeenCalledOnce();
-  expect(inBalancer).toHaveBeenCalledOnce();
+  expect(onValueRefused).toHaveBeenCalledOnce();
+  expect(onBalancerRefused).toHaveBeenCalledOnce();
 });
 
 it.each([

@@ -4,27 +4,27 @@ import type { Duration } from '../store/types.ts';
 import { milliseconds } from './duration.ts';
 import { misused, typeOf, wrongArgument } from './error.ts';
 
-type Check = (value: unknown, name: string) => void;
+type Validator = (value: unknown, name: string) => void;
 
-const isInteger = (min: number): Check => {
+const requireInteger = (min: number): Validator => {
   return (value, name) => {
     if (Number.isSafeInteger(value) && (value as number) >= min) return;
     throw misused(`${name} is ${String(value)}. Use an integer of at least ${min}.`);
   };
 };
-export const is = (type: string): Check => {
+export const requireType = (type: string): Validator => {
   return (value, name) => {
     if (typeof value !== type)
       throw misused(`${name} is ${String(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
   };
 };
-export const isSignal: Check = (value, name) => {
+export const requireSignal: Validator = (value, name) => {
   if (!(value instanceof AbortSignal)) throw misused(`${name} must be an AbortSignal.`);
 };
-const isDuration: Check = (value, name) => void milliseconds(value as Duration, name);
+const requireDuration: Validator = (value, name) => void milliseconds(value as Duration, name);
 
 /** Accepts an object whose fields are strings and have the allowed names. */
-function hasStringFields(allowed: readonly string[]): Check {
+function requireStringFields(allowed: readonly string[]): Validator {
   return (value, name) => {
     const entries = typeof value === 'object' && value !== null ? Object.entries(value) : [['', null] as const];
     const isValid = ([key, text]: readonly [string, unknown]): boolean =>
@@ -35,34 +35,34 @@ function hasStringFields(allowed: readonly string[]): Check {
 }
 
 /** The validators of shared options. An option has the same meaning in every call. */
-const OPTIONS = {
-  signal: isSignal,
-  timeout: isDuration,
-  ttl: isDuration,
-  after: isDuration,
-  every: isDuration,
-  per: isDuration,
-  revision: isInteger(1),
-  from: isInteger(1),
-  limit: isInteger(1),
-  concurrency: isInteger(1),
-  attempts: isInteger(1),
-  holders: isInteger(1),
-  allowStale: is('boolean'),
-  previous: is('boolean'),
-  once: is('boolean'),
-  isBackground: is('boolean'),
-  isRenewed: is('boolean'),
-  id: is('string'),
-  fromId: is('string'),
-  key: is('string'),
-  value: is('string'),
-  prefix: is('string'),
-  parse: is('function'),
-  onInvalid: is('function'),
-  onError: is('function'),
-  retry: is('function'),
-  onEnd: is('function'),
+const SHARED_VALIDATORS = {
+  signal: requireSignal,
+  timeout: requireDuration,
+  ttl: requireDuration,
+  after: requireDuration,
+  every: requireDuration,
+  per: requireDuration,
+  revision: requireInteger(1),
+  from: requireInteger(1),
+  limit: requireInteger(1),
+  concurrency: requireInteger(1),
+  attempts: requireInteger(1),
+  holders: requireInteger(1),
+  allowStale: requireType('boolean'),
+  previous: requireType('boolean'),
+  once: requireType('boolean'),
+  isBackground: requireType('boolean'),
+  isRenewed: requireType('boolean'),
+  id: requireType('string'),
+  fromId: requireType('string'),
+  key: requireType('string'),
+  value: requireType('string'),
+  prefix: requireType('string'),
+  parse: requireType('function'),
+  onInvalid: requireType('function'),
+  onError: requireType('function'),
+  retry: requireType('function'),
+  onEnd: requireType('function'),
   lease: (value, name) => {
     if (typeof (value as { readonly id?: unknown } | null)?.id !== 'bigint') {
       throw misused(`${name} must be a lease, such as the result of \`await store.lease(…)\`.`);
@@ -73,15 +73,15 @@ const OPTIONS = {
   transaction: () => undefined,
   priority: () => undefined,
   tls: (value, name) => {
-    if (typeof value !== 'function') hasStringFields(['ca', 'cert', 'key'])(value, name);
+    if (typeof value !== 'function') requireStringFields(['ca', 'cert', 'key'])(value, name);
   },
-  user: hasStringFields(['name', 'password']),
-  onConnection: is('function'),
+  user: requireStringFields(['name', 'password']),
+  onConnection: requireType('function'),
   /** The queue page validates this one. */
   queues: () => undefined,
-} satisfies Record<string, Check>;
+} satisfies Record<string, Validator>;
 
-type OptionName = keyof typeof OPTIONS;
+type OptionName = keyof typeof SHARED_VALIDATORS;
 
 /** The deprecated names of options, each with the name that replaces it. */
 const ALIASES = new Map<string, OptionName>([
@@ -96,28 +96,31 @@ const ALIASES = new Map<string, OptionName>([
  * that browsers need not load them.
  */
 export function checkOptions<Options extends object>(
-  call: string,
+  functionName: string,
   options: Options,
-  shared: readonly OptionName[],
-  callChecks?: Readonly<Record<string, Check>>,
+  sharedOptionNames: readonly OptionName[],
+  callChecks?: Readonly<Record<string, Validator>>,
 ): Options {
-  const allowed: readonly string[] = callChecks === undefined ? shared : [...shared, ...Object.keys(callChecks)];
+  const allowed: readonly string[] =
+    callChecks === undefined ? sharedOptionNames : [...sharedOptionNames, ...Object.keys(callChecks)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // Only the type is shown, because a string may contain a password.
-    throw misused(`The options of ${call} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`);
+    throw misused(
+      `The options of ${functionName} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`,
+    );
   }
   let resolved = options;
   for (const [passedName, value] of Object.entries(options)) {
     const name = ALIASES.get(passedName) ?? passedName;
     if (!allowed.includes(name)) {
       const hint = allowed.length === 0 ? 'It takes no options.' : `Its options are ${allowed.join(', ')}.`;
-      throw misused(`${call} has no option "${passedName}". ${hint}`);
+      throw misused(`${functionName} has no option "${passedName}". ${hint}`);
     }
     if (value === undefined) continue;
-    (callChecks?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${passedName} of ${call}`);
+    (callChecks?.[name] ?? SHARED_VALIDATORS[name as OptionName])(value, `The option ${passedName} of ${functionName}`);
     if (name === passedName) continue;
     if (Reflect.get(options, name) !== undefined) {
-      throw misused(`${call} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`);
+      throw misused(`${functionName} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`);
     }
     resolved = { ...resolved, [name]: value };
   }

@@ -39,22 +39,29 @@ test('each attempt has a span linked to the producer span, and is recorded in me
   );
 
   const spans = exporter.getFinishedSpans();
-  const [failed, done] = spans.filter(({ name }) => name === 'process mail');
-  expect(failed).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'RangeError' } });
-  expect(done?.attributes).toMatchObject({ 'messaging.message.id': 'A', 'messaging.destination.name': 'mail' });
-  const sent = spans.find(({ name }) => name === 'send mail');
-  expect(sent).toMatchObject({ kind: SpanKind.PRODUCER, parentSpanContext: { spanId: request.spanContext().spanId } });
-  expect(sent?.attributes).toEqual({
+  const [failedSpan, successSpan] = spans.filter(({ name }) => name === 'process mail');
+  expect(failedSpan).toMatchObject({
+    status: { code: SpanStatusCode.ERROR },
+    attributes: { 'error.type': 'RangeError' },
+  });
+  expect(successSpan?.attributes).toMatchObject({ 'messaging.message.id': 'A', 'messaging.destination.name': 'mail' });
+  const sendSpan = spans.find(({ name }) => name === 'send mail');
+  expect(sendSpan).toMatchObject({
+    kind: SpanKind.PRODUCER,
+    parentSpanContext: { spanId: request.spanContext().spanId },
+  });
+  expect(sendSpan?.attributes).toEqual({
     'messaging.system': 'polder',
     'messaging.destination.name': 'mail',
     'messaging.operation.name': 'send',
     'messaging.operation.type': 'send',
     'messaging.message.id': 'A',
   });
-  for (const attempt of [failed, done]) expect(attempt?.links[0]?.context.spanId).toBe(sent?.spanContext().spanId);
-  expect(spans.find(({ name }) => name === 'send')?.parentSpanContext?.spanId).toBe(done?.spanContext().spanId);
-  const all = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap((scope) => scope.metrics);
-  const getDataPoints = (name: string) => all.find(({ descriptor }) => descriptor.name === name)?.dataPoints;
+  for (const attempt of [failedSpan, successSpan])
+    expect(attempt?.links[0]?.context.spanId).toBe(sendSpan?.spanContext().spanId);
+  expect(spans.find(({ name }) => name === 'send')?.parentSpanContext?.spanId).toBe(successSpan?.spanContext().spanId);
+  const allMetrics = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap((scope) => scope.metrics);
+  const getDataPoints = (name: string) => allMetrics.find(({ descriptor }) => descriptor.name === name)?.dataPoints;
   expect(getDataPoints('messaging.process.duration')).toMatchObject([
     { attributes: { 'polder.job.outcome': 'again', 'error.type': 'RangeError' }, value: { count: 1 } },
     { attributes: { 'polder.job.outcome': 'done' }, value: { count: 1 } },
@@ -77,8 +84,8 @@ test('each `add` or `addAll` has one producer span, which records errors and is 
   ]);
   await expect(queue.add(1, { id: '' })).rejects.toMatchObject({ code: 'Misused' });
   const stop = new AbortController();
-  let left = 3;
-  await queue.work(() => void (--left === 0 && stop.abort()), { signal: stop.signal });
+  let remainingJobs = 3;
+  await queue.work(() => void (--remainingJobs === 0 && stop.abort()), { signal: stop.signal });
 
   const sends = spansNamed('send mail');
   expect(sends).toHaveLength(3);

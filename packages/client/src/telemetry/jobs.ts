@@ -19,7 +19,10 @@ export interface SendSpan {
   setJobCount(count: number): void;
 }
 
-const histograms = new WeakMap<MeterProvider, { readonly took: Histogram; readonly waited: Histogram }>();
+const histograms = new WeakMap<
+  MeterProvider,
+  { readonly processDuration: Histogram; readonly waitDuration: Histogram }
+>();
 
 /**
  * Runs `add` or `addAll` in a producer span. The span is active meanwhile, so `activeTrace` returns it as the creation context that is
@@ -81,10 +84,14 @@ async function runAndEnd<T>(span: Span, run: () => Promise<T>, errorType: (error
 export function recordJobEnd(queue: string, { outcome, error, tookMs, waitedMs }: JobEnd<unknown>): void {
   const { metrics } = openTelemetry();
   if (metrics === undefined) return;
-  const { took, waited } = getHistograms(metrics);
+  const { processDuration, waitDuration } = getHistograms(metrics);
   const failure = error === undefined ? {} : { 'error.type': errorTypeName(error) };
-  took.record(tookMs / 1_000, { ...messagingAttributes(queue, 'process'), 'polder.job.outcome': outcome, ...failure });
-  waited.record(waitedMs / 1_000, messagingAttributes(queue, 'process'));
+  processDuration.record(tookMs / 1_000, {
+    ...messagingAttributes(queue, 'process'),
+    'polder.job.outcome': outcome,
+    ...failure,
+  });
+  waitDuration.record(waitedMs / 1_000, messagingAttributes(queue, 'process'));
 }
 
 function messagingAttributes(queue: string, operation: 'send' | 'process'): Readonly<Record<string, string>> {
@@ -95,7 +102,10 @@ function errorTypeName(error: unknown): string {
   return error instanceof Error ? error.name : '_OTHER';
 }
 
-function getHistograms(metrics: MeterProvider): { readonly took: Histogram; readonly waited: Histogram } {
+function getHistograms(metrics: MeterProvider): {
+  readonly processDuration: Histogram;
+  readonly waitDuration: Histogram;
+} {
   const cached = histograms.get(metrics);
   if (cached !== undefined) return cached;
   const create = (name: string, description: string): Histogram =>
@@ -103,8 +113,8 @@ function getHistograms(metrics: MeterProvider): { readonly took: Histogram; read
       .getMeter('@polder/client')
       .createHistogram(name, { unit: 's', description, advice: { explicitBucketBoundaries: BUCKETS_SECONDS } });
   const created = {
-    took: create('messaging.process.duration', 'How long the attempts of jobs take.'),
-    waited: create('polder.job.wait.duration', 'How long jobs that could begin wait for a worker.'),
+    processDuration: create('messaging.process.duration', 'How long the attempts of jobs take.'),
+    waitDuration: create('polder.job.wait.duration', 'How long jobs that could begin wait for a worker.'),
   };
   histograms.set(metrics, created);
   return created;

@@ -31,12 +31,12 @@ test('each RPC span is a child of the caller’s span and the parent of the memb
     exporter.getFinishedSpans().find((span) => span.name === name);
   await expect.poll(() => findSpan('polder.propose')).toBeDefined();
   const put = findSpan('etcdserverpb.KV/Put');
-  const failed = findSpan('etcdserverpb.KV/Range');
+  const failedSpan = findSpan('etcdserverpb.KV/Range');
   expect(put?.parentSpanContext?.spanId).toBe(program.spanContext().spanId);
   expect(findSpan('polder.propose')?.parentSpanContext?.spanId).toBe(put?.spanContext().spanId);
   expect(put?.spanContext().traceId).toBe(program.spanContext().traceId);
   const address = { 'server.address': '127.0.0.1', 'server.port': Number(new URL(member.clientUrl ?? '').port) };
   expect(put?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });
-  expect(failed?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 11 });
-  expect(failed).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Reset' } });
+  expect(failedSpan?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 11 });
+  expect(failedSpan).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Reset' } });
 });

@@ -1,13 +1,13 @@
 /** A program that connects and never closes its store. argv: an address, and whether it also waits for a change. */
 import { connect } from '../transport/grpc/connect.ts';
 
-const [address = '', waits = ''] = process.argv.slice(2);
+const [address = '', mode = ''] = process.argv.slice(2);
 const store = await connect([address], { timeout: '60s' });
 const lease = await store.lease({ ttl: '60s' });
 await store.put('fixture', '', { lease });
 await store.register('fixture', 'one', {});
 console.log('ready');
-if (waits === 'waits') {
+if (mode === 'waits') {
   for await (const change of store.watch('awaited')) {
     console.log(change.key);
     break;

@@ -34,7 +34,7 @@ export class ScriptedServer {
   readonly passwords: string[] = [];
   readonly #server: Http2Server;
   readonly #sessions = new Set<ServerHttp2Session>();
-  connections = 0;
+  connectionCount = 0;
   /** The entries that every read returns. */
   kvs: KeyValue[] = [];
   /** Number of responses that carried a non-empty member list. */
@@ -48,7 +48,7 @@ export class ScriptedServer {
   private constructor(server: Http2Server) {
     this.#server = server;
     server.on('session', (session) => {
-      this.connections++;
+      this.connectionCount++;
       this.#sessions.add(session);
     });
     server.on('stream', (stream: ServerHttp2Stream, headers) => {

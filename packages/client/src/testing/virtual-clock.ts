@@ -49,8 +49,8 @@ export class VirtualClock implements TimerClock {
   #wallMs = START_WALL_MS;
   #seed: number;
   #order = 0;
-  #fired = 0;
-  #isDriven = false;
+  #firedCount = 0;
+  #isTickScheduled = false;
   #isStopped = false;
   readonly #timers = new Set<Timer>();
 
@@ -82,7 +82,7 @@ export class VirtualClock implements TimerClock {
   after(ms: number, wake: () => void): () => void {
     const timer = { dueMs: this.#monotonicMs + Math.max(1, Math.trunc(ms)), order: this.#order++, wake };
     this.#timers.add(timer);
-    this.#drive();
+    this.#scheduleTick();
     return () => void this.#timers.delete(timer);
   }
 
@@ -104,26 +104,26 @@ export class VirtualClock implements TimerClock {
   }
 
   /** Fires timers one at a time, each after all consequences of the previous one have run. */
-  #drive(): void {
-    if (this.#isDriven || this.#isStopped || this.#timers.size === 0) return;
-    this.#isDriven = true;
+  #scheduleTick(): void {
+    if (this.#isTickScheduled || this.#isStopped || this.#timers.size === 0) return;
+    this.#isTickScheduled = true;
     const fire = (): void => {
-      this.#isDriven = false;
-      const next = this.#next();
+      this.#isTickScheduled = false;
+      const next = this.#findEarliestTimer();
       if (next !== null) {
         this.#timers.delete(next);
         this.jump(Math.max(0, next.dueMs - this.#monotonicMs));
         next.wake();
       }
-      this.#drive();
+      this.#scheduleTick();
     };
     // A `nextTick` from a microtask runs after all microtasks, and is faster than an event-loop iteration. The
     // occasional iteration lets the test runner stop a test that never ends.
-    if (++this.#fired % TIMERS_PER_ITERATION === 0) setImmediate(fire);
+    if (++this.#firedCount % TIMERS_PER_ITERATION === 0) setImmediate(fire);
     else queueMicrotask(() => process.nextTick(fire));
   }
 
-  #next(): Timer | null {
+  #findEarliestTimer(): Timer | null {
     let next: Timer | null = null;
     for (const timer of this.#timers) {
       if (next === null || timer.dueMs < next.dueMs || (timer.dueMs === next.dueMs && timer.order < next.order)) {

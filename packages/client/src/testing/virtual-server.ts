@@ -30,7 +30,7 @@ export class VirtualServer {
   #index = 0;
   #term = 1;
   /** When leases are next checked for expiry. */
-  #checkUs = Number.POSITIVE_INFINITY;
+  #nextLeaseCheckUs = Number.POSITIVE_INFINITY;
 
   constructor(clock: TimerClock) {
     this.#clock = clock;
@@ -89,10 +89,10 @@ export class VirtualServer {
 
   #scheduleLeaseCheck(): void {
     const { dueUs } = this.#lessor;
-    if (dueUs >= this.#checkUs || dueUs === Number.POSITIVE_INFINITY) return;
-    this.#checkUs = dueUs;
+    if (dueUs >= this.#nextLeaseCheckUs || dueUs === Number.POSITIVE_INFINITY) return;
+    this.#nextLeaseCheckUs = dueUs;
     void this.#clock.sleep(Math.ceil((dueUs - this.#nowUs()) / 1_000)).then(() => {
-      this.#checkUs = Number.POSITIVE_INFINITY;
+      this.#nextLeaseCheckUs = Number.POSITIVE_INFINITY;
       this.#checkLeases();
     });
   }
@@ -127,7 +127,7 @@ export class VirtualProcess implements EmbeddedMember {
   #isKilled = false;
   #faultyCalls = 0;
   /** Resolves when the partition heals. It is null while the process is connected. */
-  #cut: PromiseWithResolvers<void> | null = null;
+  #partition: PromiseWithResolvers<void> | null = null;
 
   constructor(server: VirtualServer, clock: TimerClock) {
     this.#server = server;
@@ -169,16 +169,16 @@ export class VirtualProcess implements EmbeddedMember {
 
   /** Whether the process is paused or partitioned, or has a request with an injected fault in flight. */
   get isImpaired(): boolean {
-    return this.#pause !== null || this.#cut !== null || this.#faultyCalls > 0;
+    return this.#pause !== null || this.#partition !== null || this.#faultyCalls > 0;
   }
 
   cut(): void {
-    this.#cut ??= Promise.withResolvers();
+    this.#partition ??= Promise.withResolvers();
   }
 
   heal(): void {
-    this.#cut?.resolve();
-    this.#cut = null;
+    this.#partition?.resolve();
+    this.#partition = null;
   }
 
   propose(request: MemberRequest, limits: Limits = {}): Promise<MemberResult> {
@@ -193,40 +193,41 @@ export class VirtualProcess implements EmbeddedMember {
     return this.#call({ type: 'leaseRevoke', id: 0n }, limits, () => this.#server.keepAlive(id));
   }
 
-  watch(...[which, options]: Parameters<EmbeddedMember['watch']>): AsyncIterable<MemberEvent> {
+  watch(...[keyOrSpan, options]: Parameters<EmbeddedMember['watch']>): AsyncIterable<MemberEvent> {
     const { fromRevision = this.#server.revision + 1, previous = false, signal } = options;
-    const isKey = typeof which === 'string' || which instanceof Uint8Array;
-    const from = bytes(isKey ? which : which.from);
-    const rangeEnd = isKey ? undefined : which.to === undefined ? new Uint8Array([0]) : bytes(which.to);
+    const isKey = typeof keyOrSpan === 'string' || keyOrSpan instanceof Uint8Array;
+    const from = bytes(isKey ? keyOrSpan : keyOrSpan.from);
+    const rangeEnd = isKey ? undefined : keyOrSpan.to === undefined ? new Uint8Array([0]) : bytes(keyOrSpan.to);
     const keys = { from, to: upperBound(from, rangeEnd) };
-    const news = new WakeUpSignal();
-    const watch = this.#server.watches.open({ keys, fromRevision, withPrevious: previous }, news.notify);
-    return this.#events(watch, news, signal);
+    const wakeUp = new WakeUpSignal();
+    const watch = this.#server.watches.open({ keys, fromRevision, withPrevious: previous }, wakeUp.notify);
+    return this.#events(watch, wakeUp, signal);
   }
 
   async *#events(
     watch: ReturnType<Watches['open']>,
-    change: WakeUpSignal,
+    wakeUp: WakeUpSignal,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<MemberEvent, void, void> {
     const aborted = Promise.withResolvers<void>();
     const onAbort = (): void => {
-      change.notify();
+      wakeUp.notify();
       aborted.resolve();
     };
     signal?.addEventListener('abort', onAbort);
     try {
       while (!isAborted(signal)) {
-        const news = watch.read();
-        if (news.type === 'compacted') throw injectedError('Compacted', 'notApplied', { fromRevision: news.from });
+        const batch = watch.read();
+        if (batch.type === 'compacted') throw injectedError('Compacted', 'notApplied', { fromRevision: batch.from });
         await this.#simulateLatency();
-        while (this.#cut !== null && !isAborted(signal)) await Promise.race([this.#cut.promise, aborted.promise]);
+        while (this.#partition !== null && !isAborted(signal))
+          await Promise.race([this.#partition.promise, aborted.promise]);
         while (this.#pause !== null) await this.#pause;
-        for (const [index, event] of news.events.entries()) {
+        for (const [index, event] of batch.events.entries()) {
           if (isAborted(signal)) return;
-          yield { ...event, isLast: news.events[index + 1]?.revision !== event.revision };
+          yield { ...event, isLast: batch.events[index + 1]?.revision !== event.revision };
         }
-        if (!news.more) await change.wait();
+        if (!batch.more) await wakeUp.wait();
       }
     } finally {
       signal?.removeEventListener('abort', onAbort);
@@ -238,17 +239,17 @@ export class VirtualProcess implements EmbeddedMember {
     // Code that has killed its own process keeps running until it blocks here.
     if (this.#isKilled) await this.#pause;
     if (signal?.aborted === true) throw injectedError('Aborted', 'notApplied');
-    const { promise: ended, reject } = Promise.withResolvers<never>();
+    const { promise: interruption, reject } = Promise.withResolvers<never>();
     const onAbort = (): void => reject(injectedError('Aborted', 'unknown'));
     signal?.addEventListener('abort', onAbort);
-    const stop = this.#clock.after(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
+    const cancelTimeout = this.#clock.after(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
     const fault = this.chooseFault(request);
     if (fault !== 'none') this.#faultyCalls++;
     try {
-      return await Promise.race([this.#transfer(fault, execute), ended]);
+      return await Promise.race([this.#transfer(fault, execute), interruption]);
     } finally {
       if (fault !== 'none') this.#faultyCalls--;
-      stop();
+      cancelTimeout();
       signal?.removeEventListener('abort', onAbort);
       while (this.#pause !== null) await this.#pause;
     }
@@ -271,7 +272,7 @@ export class VirtualProcess implements EmbeddedMember {
   }
 
   async #waitUntilConnected(): Promise<void> {
-    while (this.#cut !== null) await this.#cut.promise;
+    while (this.#partition !== null) await this.#partition.promise;
   }
 
   async #simulateLatency(): Promise<void> {

@@ -3,7 +3,7 @@ import type { World } from '@polder/test-support/contracts/world';
 import type { ProxiedServer } from '@polder/test-support/proxied-server';
 import { withRecipes } from '../recipes/index.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
-import { openCalls } from '../transport/grpc/connect.ts';
+import { connectBasicStore } from '../transport/grpc/connect.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';
@@ -36,7 +36,7 @@ export async function virtualWorld(): Promise<World> {
 /** A test environment with a real server, reached over the network through a proxy. */
 export async function remoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
   const server = await start();
-  const connectWithClock = (clock: Clock) => openCalls([server.proxy.address], { timeout: '60s' }, clock);
+  const connectWithClock = (clock: Clock) => connectBasicStore([server.proxy.address], { timeout: '60s' }, clock);
   const adminStore = await connectWithClock(systemClock);
   return {
     clock: systemClock,

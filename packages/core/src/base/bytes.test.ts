@@ -42,14 +42,14 @@ test('bytes returned by take() do not change while the next message is written a
   fc.assert(
     fc.property(fc.nat(200), fc.array(bytes, { maxLength: 20 }), (capacity, messages) => {
       const writer = new ByteWriter(capacity);
-      const taken = messages.map((message) => {
+      const results = messages.map((message) => {
         writer.raw(utf8('discarded'));
         writer.clear();
         writer.raw(message);
         expect(writer.length).toBe(message.length);
         return writer.take();
       });
-      expect(taken.map((each) => [...each])).toEqual(messages.map((message) => [...message]));
+      expect(results.map((each) => [...each])).toEqual(messages.map((message) => [...message]));
       expect(writer.length).toBe(0);
     }),
   );
@@ -70,17 +70,17 @@ function isRejected(read: () => unknown): boolean {
 test('everything that is written can be read, in order', () => {
   fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
-      const read = readAll(new ByteReader(write(fields)), fields);
-      expect(read).toEqual(fields.map(({ value }) => value));
+      const values = readAll(new ByteReader(write(fields)), fields);
+      expect(values).toEqual(fields.map(({ value }) => value));
     }),
   );
 });
 
 test('a message that is incomplete, or a byte too long, is rejected', () => {
   fc.assert(
-    fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, where) => {
+    fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, cutOffset) => {
       const written = write(fields);
-      const truncated = written.slice(0, where % written.length);
+      const truncated = written.slice(0, cutOffset % written.length);
       expect(isRejected(() => readAll(new ByteReader(truncated), fields))).toBe(true);
       expect(isRejected(() => readAll(new ByteReader(new Uint8Array([...written, 0])), fields))).toBe(true);
     }),
@@ -89,8 +89,8 @@ test('a message that is incomplete, or a byte too long, is rejected', () => {
 
 test('arbitrary bytes are either read or rejected with MalformedBytes', () => {
   fc.assert(
-    fc.property(bytes, fc.array(field, { maxLength: 8 }), (hostile, fields) => {
-      isRejected(() => readAll(new ByteReader(hostile), fields));
+    fc.property(bytes, fc.array(field, { maxLength: 8 }), (arbitraryBytes, fields) => {
+      isRejected(() => readAll(new ByteReader(arbitraryBytes), fields));
     }),
     { numRuns: 1000 },
   );
@@ -158,10 +158,10 @@ test('equalBytes finds one differing byte anywhere in a long array', () => {
   const copy = new Uint8Array(1_010).subarray(5, 1_008);
   copy.set(bytes);
   expect(equalBytes(bytes, copy)).toBe(true);
-  for (let at = 0; at < bytes.length; at += 17) {
-    copy[at] = (copy[at] as number) ^ 0x80;
+  for (let offset = 0; offset < bytes.length; offset += 17) {
+    copy[offset] = (copy[offset] as number) ^ 0x80;
     expect(equalBytes(bytes, copy)).toBe(false);
-    copy[at] = bytes[at] as number;
+    copy[offset] = bytes[offset] as number;
   }
   expect(equalBytes(bytes, copy.subarray(1))).toBe(false);
 });

@@ -58,11 +58,11 @@ const MIN_DATA_VIEW_BYTES = 256;
 
 /** Compares eight bytes at a time, which is five times as fast for large values. */
 function equalWords(a: Uint8Array, b: Uint8Array): boolean {
-  const one = new DataView(a.buffer, a.byteOffset, a.length);
-  const other = new DataView(b.buffer, b.byteOffset, b.length);
-  const words = a.length - (a.length % 8);
-  for (let i = 0; i < words; i += 8) if (one.getBigInt64(i) !== other.getBigInt64(i)) return false;
-  return compareBytes(a.subarray(words), b.subarray(words)) === 0;
+  const viewA = new DataView(a.buffer, a.byteOffset, a.length);
+  const viewB = new DataView(b.buffer, b.byteOffset, b.length);
+  const wordsEnd = a.length - (a.length % 8);
+  for (let i = 0; i < wordsEnd; i += 8) if (viewA.getBigInt64(i) !== viewB.getBigInt64(i)) return false;
+  return compareBytes(a.subarray(wordsEnd), b.subarray(wordsEnd)) === 0;
 }
 
 /** Maximum length of strings on the ASCII fast path. Their length prefix fits in one byte. */
@@ -181,15 +181,15 @@ export class ByteWriter {
    * with similar lifetimes: they share one buffer, which is freed only when all of them are unreachable.
    */
   take(): Uint8Array {
-    const taken = this.#bytes.subarray(this.#start, this.#end);
+    const message = this.#bytes.subarray(this.#start, this.#end);
     this.#start = this.#end;
-    return taken;
+    return message;
   }
 
-  #reserve(more: number): void {
-    if (this.#end + more <= this.#bytes.length) return;
+  #reserve(extraBytes: number): void {
+    if (this.#end + extraBytes <= this.#bytes.length) return;
     const { length } = this;
-    const grown = new Uint8Array(Math.max(this.#capacity, length + more + HEADROOM_BYTES, length * 2));
+    const grown = new Uint8Array(Math.max(this.#capacity, length + extraBytes + HEADROOM_BYTES, length * 2));
     grown.set(this.#start === 0 ? this.#bytes : this.#bytes.subarray(this.#start, this.#end));
     this.#bytes = grown;
     this.#start = 0;
@@ -202,7 +202,7 @@ const MAX_POOLED_BYTES = 64 * 1_024;
 let pooledWriter: ByteWriter | null = null;
 
 /** Returns the bytes that `write` writes. Reuses a writer, which is faster than creating one for each call. */
-export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
+export function encodeToBytes(write: (writer: ByteWriter) => void): Uint8Array {
   const writer = pooledWriter ?? new ByteWriter(1_024);
   // If `write` calls `encodeToBytes` itself, the inner call gets another writer.
   pooledWriter = null;

@@ -29,12 +29,12 @@ describe('crc32c', () => {
   it('gives the same checksum for a large array whole or in chunks, at any offset, length and initial value', () => {
     const bytes = Uint8Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24).subarray(3);
     // Tests lengths near the threshold for folding and near block boundaries.
-    for (const around of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
-      for (let length = around - 9; length <= around + 17; length++) {
+    for (const boundary of [8_192, 16_384 + 1_672, 2 * 16_384 + 1_672, 65_536]) {
+      for (let length = boundary - 9; length <= boundary + 17; length++) {
         const [start, previous] = [length % 11, length % 2 === 0 ? 0 : Math.imul(length, 0x85ebca6b) >>> 0];
         let crc = previous;
-        for (let at = 0; at < length; at += 200)
-          crc = crc32c(bytes, start + at, start + Math.min(at + 200, length), crc);
+        for (let offset = 0; offset < length; offset += 200)
+          crc = crc32c(bytes, start + offset, start + Math.min(offset + 200, length), crc);
         expect(crc32c(bytes, start, start + length, previous), `${length} bytes`).toBe(crc);
       }
     }

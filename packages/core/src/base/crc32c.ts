@@ -58,10 +58,10 @@ export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length,
 function fold(bytes: Uint8Array, start: number, end: number, previous: number): Uint8Array {
   const quotientEnd = end - REMAINDER_BYTES;
   windowBytes.fill(0, 0, REMAINDER_BYTES);
-  for (let at = start; at < quotientEnd; at += BLOCK_BYTES) {
-    const length = Math.min(BLOCK_BYTES, quotientEnd - at);
-    windowBytes.set(bytes.subarray(at, at + length), REMAINDER_BYTES);
-    if (at === start)
+  for (let offset = start; offset < quotientEnd; offset += BLOCK_BYTES) {
+    const length = Math.min(BLOCK_BYTES, quotientEnd - offset);
+    windowBytes.set(bytes.subarray(offset, offset + length), REMAINDER_BYTES);
+    if (offset === start)
       windowView.setInt32(REMAINDER_BYTES, windowView.getInt32(REMAINDER_BYTES, true) ^ ~previous, true);
     divide(length / WORD_BYTES);
     windowBytes.copyWithin(0, length, length + REMAINDER_BYTES);
@@ -91,7 +91,7 @@ export function crc32(bytes: Uint8Array, start: number, end: number, previous: n
   return checksum(IEEE, bytes, start, end, previous);
 }
 
-function checksum(at: number, bytes: Uint8Array, start: number, end: number, previous: number): number {
+function checksum(tableOffset: number, bytes: Uint8Array, start: number, end: number, previous: number): number {
   let crc = ~previous;
   let i = start;
   if (end - start >= MIN_DATA_VIEW_BYTES) {
@@ -101,7 +101,11 @@ function checksum(at: number, bytes: Uint8Array, start: number, end: number, pre
       const b = view.getInt32(i + 4, true);
       const c = view.getInt32(i + 8, true);
       const d = view.getInt32(i + 12, true);
-      crc = lookUpWord(a, at + 3072) ^ lookUpWord(b, at + 2048) ^ lookUpWord(c, at + 1024) ^ lookUpWord(d, at);
+      crc =
+        lookUpWord(a, tableOffset + 3072) ^
+        lookUpWord(b, tableOffset + 2048) ^
+        lookUpWord(c, tableOffset + 1024) ^
+        lookUpWord(d, tableOffset);
     }
   }
   for (; i + 4 <= end; i += 4) {
@@ -110,18 +114,18 @@ function checksum(at: number, bytes: Uint8Array, start: number, end: number, pre
       ((bytes[i + 1] as number) << 8) |
       ((bytes[i + 2] as number) << 16) |
       ((bytes[i + 3] as number) << 24);
-    crc = lookUpWord(crc ^ word, at);
+    crc = lookUpWord(crc ^ word, tableOffset);
   }
-  for (; i < end; i++) crc = (crc >>> 8) ^ (tables[at + ((crc ^ (bytes[i] as number)) & 0xff)] as number);
+  for (; i < end; i++) crc = (crc >>> 8) ^ (tables[tableOffset + ((crc ^ (bytes[i] as number)) & 0xff)] as number);
   return ~crc >>> 0;
 }
 
 /** Looks up four bytes in the four tables that start at `tableOffset`. */
-function lookUpWord(word: number, at: number): number {
+function lookUpWord(word: number, tableOffset: number): number {
   return (
-    (tables[at + 768 + (word & 0xff)] as number) ^
-    (tables[at + 512 + ((word >>> 8) & 0xff)] as number) ^
-    (tables[at + 256 + ((word >>> 16) & 0xff)] as number) ^
-    (tables[at + (word >>> 24)] as number)
+    (tables[tableOffset + 768 + (word & 0xff)] as number) ^
+    (tables[tableOffset + 512 + ((word >>> 8) & 0xff)] as number) ^
+    (tables[tableOffset + 256 + ((word >>> 16) & 0xff)] as number) ^
+    (tables[tableOffset + (word >>> 24)] as number)
   );
 }

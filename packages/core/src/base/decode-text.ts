@@ -23,10 +23,10 @@ const UNSUPPORTED_FORMATS: readonly (readonly [string, string])[] = [
  */
 export function decodeText(source: Uint8Array | string): string {
   const text = typeof source === 'string' ? source : decodeBytes(source);
-  const start = text.startsWith('\ufeff') ? text.slice(1) : text;
-  if (!start.includes('\r')) return start;
+  const withoutBom = text.startsWith('\ufeff') ? text.slice(1) : text;
+  if (!withoutBom.includes('\r')) return withoutBom;
   // Classic Mac OS files end lines with \r and contain no \n. In any other file, a lone \r is not a line ending.
-  return start.includes('\n') ? start.replaceAll('\r\n', '\n') : start.replaceAll('\r', '\n');
+  return withoutBom.includes('\n') ? withoutBom.replaceAll('\r\n', '\n') : withoutBom.replaceAll('\r', '\n');
 }
 
 const COLOUR = /\p{Cc}\[[\d;]*m/gu;
@@ -37,10 +37,10 @@ export function withoutColours(text: string): string {
 }
 
 function decodeBytes(bytes: Uint8Array): string {
-  const start = hex(bytes.subarray(0, 4));
-  const unsupported = UNSUPPORTED_FORMATS.find(([magic]) => start.startsWith(magic));
+  const leadingHex = hex(bytes.subarray(0, 4));
+  const unsupported = UNSUPPORTED_FORMATS.find(([magic]) => leadingHex.startsWith(magic));
   if (unsupported !== undefined) throw unreadableError(unsupported[1]);
-  const encoding = detectEncoding(bytes, start);
+  const encoding = detectEncoding(bytes, leadingHex);
   try {
     return new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
@@ -49,9 +49,9 @@ function decodeBytes(bytes: Uint8Array): string {
   }
 }
 
-function detectEncoding(bytes: Uint8Array, start: string): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (start.startsWith('fffe')) return 'utf-16le';
-  if (start.startsWith('feff')) return 'utf-16be';
+function detectEncoding(bytes: Uint8Array, leadingHex: string): 'utf-8' | 'utf-16le' | 'utf-16be' {
+  if (leadingHex.startsWith('fffe')) return 'utf-16le';
+  if (leadingHex.startsWith('feff')) return 'utf-16be';
   // In UTF-16 every other byte of an ASCII character is 0. UTF-8 text has no such bytes.
   const zeros = [0, 0];
   const sample = bytes.subarray(0, SAMPLE_BYTES);

@@ -4,7 +4,7 @@
  */
 
 /** Converts digits, with or without a sign, to an integer of any size. */
-export function integerOf(digits: string): unknown {
+export function parseExactInteger(digits: string): unknown {
   const value = Number(digits);
   // Adding 0 turns -0 into 0.
   return Number.isSafeInteger(value) ? value + 0 : JSON.rawJSON(String(BigInt(digits)));
@@ -22,11 +22,11 @@ export function parseExactJson(json: string): unknown {
   return JSON.parse(json, (_key: string, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source;
     const isInteger = typeof value === 'number' && source !== undefined && /^-?\d+$/.test(source);
-    return isInteger ? integerOf(source) : value;
+    return isInteger ? parseExactInteger(source) : value;
   });
 }
 
 /** Rounds an exact integer to a number, for values whose last digits do not matter, such as a time in nanoseconds. */
-export function roughNumber(value: unknown): unknown {
+export function toApproximateNumber(value: unknown): unknown {
   return JSON.isRawJSON(value) ? Number(value.rawJSON) : value;
 }

@@ -35,22 +35,22 @@ test('changing any argument, or the high bits of the counter, flips about half o
     ['n', (i) => [7, 11, 13, 17 + i]],
     ['n above 2^32', (i) => [7, 11, 13, 17 + i * 0x100000000]],
   ];
-  for (const [name, move] of variations) {
-    let changed = 0;
+  for (const [name, vary] of variations) {
+    let flippedBits = 0;
     for (let i = 1; i <= 1000; i++) {
-      for (let x = (draw(...base) ^ draw(...move(i))) >>> 0; x !== 0; x >>>= 1) changed += x & 1;
+      for (let x = (draw(...base) ^ draw(...vary(i))) >>> 0; x !== 0; x >>>= 1) flippedBits += x & 1;
     }
-    expect(changed / 1000, name).toBeGreaterThan(15);
-    expect(changed / 1000, name).toBeLessThan(17);
+    expect(flippedBits / 1000, name).toBeGreaterThan(15);
+    expect(flippedBits / 1000, name).toBeLessThan(17);
   }
 });
 
 test('neighbouring streams are independent (D1)', () => {
-  let equal = 0;
+  let matchCount = 0;
   for (let n = 0; n < 10_000; n++) {
-    if (scaled(draw(1, 1, 1, n), 2) === scaled(draw(1, 1, 2, n), 2)) equal++;
+    if (scaled(draw(1, 1, 1, n), 2) === scaled(draw(1, 1, 2, n), 2)) matchCount++;
   }
-  expect(Math.abs(equal - 5000)).toBeLessThan(250);
+  expect(Math.abs(matchCount - 5000)).toBeLessThan(250);
 });
 
 test('the values of one stream are uniformly distributed', () => {

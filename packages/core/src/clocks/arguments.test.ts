@@ -13,9 +13,9 @@ function recordConversation() {
   const alice = new EventRecorder({ process: 'alice', sink });
   const bob = new EventRecorder({ process: 'bob', sink });
   const sent = alice.send('greets');
-  const alone = bob.local('waits');
+  const concurrentEvent = bob.local('waits');
   const received = bob.receive(sent.clock, 'hears');
-  return { alice, bob, events, sent, alone, received, log: EventLog.from(events) };
+  return { alice, bob, events, sent, alone: concurrentEvent, received, log: EventLog.from(events) };
 }
 
 describe('an invalid argument is rejected with a usage example', () => {
@@ -26,15 +26,15 @@ describe('an invalid argument is rejected with a usage example', () => {
   const calls: [problem: string, call: () => unknown][] = [
     ['new VectorClock() takes no arguments', () => new VectorClock(untyped('a'), untyped(['a', 'b']))],
     ['entries must be a list, and is an object', () => VectorClock.from(untyped({ a: 1 }))],
-    ['An entry must be [id, count], and is "a"', () => VectorClock.from(untyped(['a', 'b']))],
+    ['An entry must be [id, count], but is "a"', () => VectorClock.from(untyped(['a', 'b']))],
     ['The member id must be a well-formed string', () => clock.tick(untyped())],
     ['bytes, and is 1.', () => clock.tick(untyped(1))],
     ['id must be a string', () => clock.get(untyped(1))],
     ['value must be a plain object', () => VectorClock.fromJson(new Map([['a', 1]]))],
     ['value must be a plain object', () => VectorClock.fromJson(Promise.resolve({ a: 1 }))],
     ['merge takes one clock', () => Reflect.apply(clock.merge.bind(clock), null, [clock, clock])],
-    ['other must be a VectorClock, and is an object', () => clock.merge(untyped({ a: 1 }))],
-    ['other must be a VectorClock, and is missing', () => clock.compare(untyped())],
+    ['other must be a VectorClock, but is an object', () => clock.merge(untyped({ a: 1 }))],
+    ['other must be a VectorClock, but is missing', () => clock.compare(untyped())],
     ['json must be a string', () => clocks.parseVectorClock(untyped({ a: 1 }))],
     ['bytes must be a Uint8Array', () => clocks.decodeVectorClock(untyped('a'))],
     ['time must be a whole number', () => new LamportClock(untyped('a'))],
@@ -81,8 +81,8 @@ it('a vector clock is empty without arguments, and shows its counts in the conso
 });
 
 it('log queries accept a recorded event as well as its id', () => {
-  const { log, sent, alone, received } = recordConversation();
-  expect([sent, alone, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
+  const { log, sent, alone: concurrentEvent, received } = recordConversation();
+  expect([sent, concurrentEvent, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
   expect([...log.past(received).events()]).toEqual([0, 1]);
   expect([...log.future(log.event(0)).events()]).toEqual([2]);
   expect([...log.concurrent(sent).events()]).toEqual([1]);

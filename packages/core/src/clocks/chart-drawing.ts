@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.ts';
 
 /** The characters of a text drawing. Each is one column wide. */
-export interface Strokes {
+export interface Glyphs {
   readonly lane: string;
   /** The character that replaces `lane` during each type of span. */
   readonly spans: { readonly [type in ChartSpan['type']]?: string };
@@ -26,22 +26,22 @@ export interface ChartText {
 const MAX_NAME_LENGTH = 16;
 
 /** Draws the lanes for a terminal. An arrow is drawn in the row where it ends. */
-export function chartText(chart: Chart, columns: readonly number[], strokes: Strokes): ChartText {
+export function chartText(chart: Chart, laneWidths: readonly number[], glyphs: Glyphs): ChartText {
   const pad = (text: string, lane: number): string =>
-    text + ' '.repeat(Math.max(0, (columns[lane] as number) - Array.from(text).length));
+    text + ' '.repeat(Math.max(0, (laneWidths[lane] as number) - Array.from(text).length));
   const names = chart.lanes.map(({ name }, lane) => pad(truncate(name, MAX_NAME_LENGTH), lane));
   const arrows = new Map(chart.arrows.map((arrow) => [arrow.endX, arrow]));
   const labelled = chart.marks.filter(({ label }) => label !== '');
   const rows = labelled.map((mark) => {
-    const cells = chart.lanes.map(() => strokes.lane);
+    const cells = chart.lanes.map(() => glyphs.lane);
     for (const { lane, x, endX, type } of chart.spans) {
-      if (x <= mark.x && mark.x < endX) cells[lane] = strokes.spans[type] ?? strokes.lane;
+      if (x <= mark.x && mark.x < endX) cells[lane] = glyphs.spans[type] ?? glyphs.lane;
     }
-    if (strokes.mark !== null) cells[mark.lane] = strokes.mark;
+    if (glyphs.mark !== null) cells[mark.lane] = glyphs.mark;
     const lanes = cells.map(pad).join('');
     const arrow = arrows.get(mark.x);
-    if (arrow === undefined || strokes.arrows === null) return { mark, lanes };
-    return { mark, lanes: drawArrow(Array.from(lanes), arrow, columns, strokes.arrows) };
+    if (arrow === undefined || glyphs.arrows === null) return { mark, lanes };
+    return { mark, lanes: drawArrow(Array.from(lanes), arrow, laneWidths, glyphs.arrows) };
   });
   return { header: names.join('').trimEnd(), rows };
 }
@@ -49,17 +49,17 @@ export function chartText(chart: Chart, columns: readonly number[], strokes: Str
 function drawArrow(
   row: string[],
   { lane, toLane, type }: ChartArrow,
-  columns: readonly number[],
-  strokes: NonNullable<Strokes['arrows']>,
+  laneWidths: readonly number[],
+  glyphs: NonNullable<Glyphs['arrows']>,
 ): string {
   assert(lane >= 0 && toLane >= 0 && lane !== toLane, 'a message goes from one drawn member to another');
-  const startColumn = (each: number): number => columns.slice(0, each).reduce((sum, width) => sum + width, 0);
+  const startColumn = (each: number): number => laneWidths.slice(0, each).reduce((sum, width) => sum + width, 0);
   const [start, end] = [startColumn(lane), startColumn(toLane)];
   const step = end > start ? 1 : -1;
   // The arrow of a lost message stops halfway.
   const last = type === 'lost' ? start + step * Math.max(2, Math.abs(end - start) >> 1) : end - step;
-  for (let column = start + step; column !== last; column += step) row[column] = strokes.line;
-  row[last] = type === 'lost' ? strokes.lost : step > 0 ? strokes.right : strokes.left;
+  for (let column = start + step; column !== last; column += step) row[column] = glyphs.line;
+  row[last] = type === 'lost' ? glyphs.lost : step > 0 ? glyphs.right : glyphs.left;
   return row.join('');
 }
 
@@ -109,23 +109,23 @@ export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }
   const width = Math.max(labelPx + estimateMaxWidthPx(labels), estimateMaxWidthPx(notes) + 16) + 16;
   const height = rowY(length + notes.length) + 12;
   const parts = [
-    ...names.map((name, lane) => text('name', laneX(lane), 20, name)),
+    ...names.map((name, lane) => textSvg('name', laneX(lane), 20, name)),
     ...lanes.map((_, lane) => `<path d="M${laneX(lane)} ${rowY(-1)}V${rowY(length)}"/>`),
     ...chart.spans.map(
       ({ lane, x, endX, type }) => `<path class="span ${type}" d="M${laneX(lane)} ${rowY(x)}V${rowY(endX)}"/>`,
     ),
     ...chart.bars.map((bar) => barSvg(bar, laneX(bar.lane), marks[bar.from] as ChartMark)),
     ...chart.arrows.map((arrow) => arrowSvg(arrow, laneX(arrow.lane), laneX(arrow.toLane))),
-    ...times.flatMap((time, row) => (time === times[row - 1] ? [] : text('time', leftPx - 8, rowY(row), time))),
+    ...times.flatMap((time, row) => (time === times[row - 1] ? [] : textSvg('time', leftPx - 8, rowY(row), time))),
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
       const [x, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
       const id = anchor === undefined || mark.id < 0 ? '' : ` id="${anchor}-${mark.id}"`;
-      const words =
-        label === '' ? '' : `<path class="guide" d="M${x} ${y}H${labelPx - 6}"/>${text('label', labelPx, y, label)}`;
-      return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${words}<circle cx="${x}" cy="${y}" r="4"/></g>`;
+      const labelSvg =
+        label === '' ? '' : `<path class="guide" d="M${x} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
+      return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${x}" cy="${y}" r="4"/></g>`;
     }),
-    ...notes.map((note, i) => text('note', 16, rowY(length + 1 + i), note)),
+    ...notes.map((note, i) => textSvg('note', 16, rowY(length + 1 + i), note)),
   ];
   return `<svg xmlns="http://www.w3.org/2000/svg" class="chart" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
 <title>${escapeMarkup(title)}</title>
@@ -149,8 +149,8 @@ function arrowSvg({ x, endX, type }: ChartArrow, fromPx: number, toPx: number): 
   return `<path class="lost" d="${start}L${px} ${y}"/><path class="cross" d="M${px - 4} ${y - 4}l8 8m0 -8l-8 8"/>`;
 }
 
-function text(css: string, x: number, y: number, words: string): string {
-  return `<text class="${css}" x="${x}" y="${y + 4}">${escapeMarkup(words)}</text>`;
+function textSvg(className: string, x: number, y: number, content: string): string {
+  return `<text class="${className}" x="${x}" y="${y + 4}">${escapeMarkup(content)}</text>`;
 }
 
 function rowY(row: number): number {
@@ -164,9 +164,9 @@ function estimateMaxWidthPx(texts: readonly string[]): number {
 }
 
 /** Truncates a string to at most `length` code points. */
-export function truncate(words: string, length: number): string {
-  const characters = Array.from(words);
-  return characters.length <= length ? words : `${characters.slice(0, length - 1).join('')}…`;
+export function truncate(value: string, length: number): string {
+  const characters = Array.from(value);
+  return characters.length <= length ? value : `${characters.slice(0, length - 1).join('')}…`;
 }
 
 const ENTITIES: Readonly<Record<string, string>> = {
@@ -178,8 +178,8 @@ const ENTITIES: Readonly<Record<string, string>> = {
 };
 
 /** Escapes a string for SVG and HTML. XML 1.0 allows neither control characters nor lone surrogates. */
-export function escapeMarkup(words: string): string {
-  return words
-    .replace(/[&<>"']/g, (found) => ENTITIES[found] ?? found)
+export function escapeMarkup(value: string): string {
+  return value
+    .replace(/[&<>"']/g, (character) => ENTITIES[character] ?? character)
     .replace(/[^\t\n\P{Cc}]|\p{Bidi_Control}|\p{Surrogate}|[\ufffe\uffff]/gu, '\ufffd');
 }

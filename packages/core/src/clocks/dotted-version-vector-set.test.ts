@@ -31,10 +31,10 @@ class CausalHistoryModel {
   }
 
   sync(other: CausalHistoryModel): void {
-    const kept = new Map<string, number>();
-    for (const [dot, value] of this.live) if (other.live.has(dot) || !other.seen.has(dot)) kept.set(dot, value);
-    for (const [dot, value] of other.live) if (!this.seen.has(dot)) kept.set(dot, value);
-    this.live = kept;
+    const survivors = new Map<string, number>();
+    for (const [dot, value] of this.live) if (other.live.has(dot) || !other.seen.has(dot)) survivors.set(dot, value);
+    for (const [dot, value] of other.live) if (!this.seen.has(dot)) survivors.set(dot, value);
+    this.live = survivors;
     for (const dot of other.seen) this.seen.add(dot);
   }
 }
@@ -42,14 +42,14 @@ class CausalHistoryModel {
 const IDS = ['a#1', '__proto__', '10'];
 const step = fc.record({
   type: fc.constantFrom('write', 'read', 'sync'),
-  at: fc.nat(2),
-  from: fc.nat(2),
+  processIndex: fc.nat(2),
+  senderIndex: fc.nat(2),
   client: fc.nat(2),
 });
 
 const sorted = (values: Iterable<number>): number[] => [...values].sort((x, y) => x - y);
 
-function run(steps: readonly { type: string; at: number; from: number; client: number }[]): {
+function run(steps: readonly { type: string; processIndex: number; senderIndex: number; client: number }[]): {
   sets: NumberSet[];
   models: CausalHistoryModel[];
 } {
@@ -57,17 +57,21 @@ function run(steps: readonly { type: string; at: number; from: number; client: n
   const models = IDS.map(() => new CausalHistoryModel());
   const contexts = IDS.map(() => ({ clock: VectorClock.empty, dots: new Set<string>() as ReadonlySet<string> }));
   let value = 0;
-  for (const { type, at, from, client } of steps) {
-    const [set, model, context] = [sets[at] as NumberSet, models[at] as CausalHistoryModel, contexts[client]];
+  for (const { type, processIndex, senderIndex, client } of steps) {
+    const [set, model, context] = [
+      sets[processIndex] as NumberSet,
+      models[processIndex] as CausalHistoryModel,
+      contexts[client],
+    ];
     if (context === undefined) throw new Error('a client has a context');
     if (type === 'write') {
       value++;
-      sets[at] = set.update(context.clock, IDS[at] as string, value);
-      model.write(context.dots, IDS[at] as string, value);
+      sets[processIndex] = set.update(context.clock, IDS[processIndex] as string, value);
+      model.write(context.dots, IDS[processIndex] as string, value);
     } else if (type === 'read') contexts[client] = { clock: set.join(), dots: new Set(model.seen) };
     else {
-      sets[at] = set.sync(sets[from] as NumberSet);
-      model.sync((models[from] as CausalHistoryModel).copy());
+      sets[processIndex] = set.sync(sets[senderIndex] as NumberSet);
+      model.sync((models[senderIndex] as CausalHistoryModel).copy());
     }
   }
   return { sets, models };
@@ -123,10 +127,10 @@ describe('dotted version vector sets', () => {
           const writer = new ByteWriter();
           set.write(writer, (value) => writer.varint(value));
           const reader = new ByteReader(writer.finish());
-          const read = DottedVersionVectorSet.read(reader, () => reader.varint());
+          const decoded = DottedVersionVectorSet.read(reader, () => reader.varint());
           reader.end();
-          expect(read.dots()).toEqual(set.dots());
-          expect(read.join().compare(set.join())).toBe('equal');
+          expect(decoded.dots()).toEqual(set.dots());
+          expect(decoded.join().compare(set.join())).toBe('equal');
         }
       }),
     );
@@ -143,26 +147,26 @@ describe('dotted version vector sets', () => {
   });
 
   test('malformed bytes, too many values and too many ids are rejected with an error code (DV5)', () => {
-    const read = (...numbers: (number | string)[]): (() => unknown) => {
+    const read = (...fields: (number | string)[]): (() => unknown) => {
       const writer = new ByteWriter();
-      for (const each of numbers) {
+      for (const each of fields) {
         if (typeof each === 'string') writer.string(each);
         else writer.varint(each);
       }
       const reader = new ByteReader(writer.finish());
       return () => DottedVersionVectorSet.read(reader, () => reader.varint());
     };
-    const code = (expected: string): unknown => expect.objectContaining({ code: expected });
+    const errorWithCode = (expected: string): unknown => expect.objectContaining({ code: expected });
     expect(read(1, 'a', 2, 1, 7)).not.toThrow();
-    expect(read(1, 'a', 1, 2, 7, 7)).toThrow(code('MalformedClock'));
-    expect(read(1, 'a', 0, 0)).toThrow(code('MalformedClock'));
-    expect(read(2, 'b', 1, 0, 'a', 1, 0)).toThrow(code('MalformedClock'));
-    expect(read(1, '', 1, 0)).toThrow(code('InvalidMemberId'));
-    expect(read(1_000_000)).toThrow(code('ClockLimit'));
-    expect(read(1, 'a', 1_000_000, 1_000_000)).toThrow(code('SiblingLimit'));
+    expect(read(1, 'a', 1, 2, 7, 7)).toThrow(errorWithCode('MalformedClock'));
+    expect(read(1, 'a', 0, 0)).toThrow(errorWithCode('MalformedClock'));
+    expect(read(2, 'b', 1, 0, 'a', 1, 0)).toThrow(errorWithCode('MalformedClock'));
+    expect(read(1, '', 1, 0)).toThrow(errorWithCode('InvalidMemberId'));
+    expect(read(1_000_000)).toThrow(errorWithCode('ClockLimit'));
+    expect(read(1, 'a', 1_000_000, 1_000_000)).toThrow(errorWithCode('SiblingLimit'));
     let set = DottedVersionVectorSet.empty<number>();
     for (let i = 0; i < MAX_SIBLINGS_PER_ID; i++) set = set.update(VectorClock.empty, 'a', i);
-    expect(() => set.update(VectorClock.empty, 'a', 0)).toThrow(code('SiblingLimit'));
+    expect(() => set.update(VectorClock.empty, 'a', 0)).toThrow(errorWithCode('SiblingLimit'));
     expect(set.update(set.join(), 'a', 0).values()).toEqual([0]);
   });
 });

@@ -6,14 +6,14 @@
  * An id stands for one incarnation of a member. A member that lost its state needs a new id. Otherwise it would reuse its
  * dots, and one of two values with the same dot would disappear (zoo rule G6).
  */
-import { checkArgument, invalidArgument, kind } from '../base/argument-checks.ts';
+import { checkArgument, createValidator, invalidArgument } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
 import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
-const SET = kind((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
+const SET = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
 
 /** Maximum number of concurrent values per id. Otherwise a client that never reads could add values forever. */
 export const MAX_SIBLINGS_PER_ID = 1024;
@@ -52,8 +52,8 @@ export class DottedVersionVectorSet<Value> {
   update(context: VectorClock, id: string, value: Value): DottedVersionVectorSet<Value> {
     checkArgument(CLOCK, context, 'context', "set.update(set.join(), 'alice', value)");
     checkMemberId(id);
-    const seen = this.discard(context);
-    const { count, values } = seen.#entry(id);
+    const pruned = this.discard(context);
+    const { count, values } = pruned.#entry(id);
     if (count === Number.MAX_SAFE_INTEGER) {
       throw new PolderError('ClockOverflow', `the dots of ${id} are used up: give the member a new incarnation`);
     }
@@ -63,21 +63,21 @@ export class DottedVersionVectorSet<Value> {
         `${id} holds ${values.length} concurrent values: read, then write with the context of that read`,
       );
     }
-    const written: Entry<Value> = { id, count: count + 1, values: [value, ...values] };
-    return new DottedVersionVectorSet(join(seen.#entries, [written], (_, added) => added));
+    const newEntry: Entry<Value> = { id, count: count + 1, values: [value, ...values] };
+    return new DottedVersionVectorSet(mergeSortedEntries(pruned.#entries, [newEntry], (_, added) => added));
   }
 
   /** Merges two replicas. A value is dropped only if one of the replicas knows that it was superseded. */
   sync(other: DottedVersionVectorSet<Value>): DottedVersionVectorSet<Value> {
     checkArgument(SET, other, 'other', 'set.sync(other)');
-    return new DottedVersionVectorSet(join(this.#entries, other.#entries, syncEntries));
+    return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, other.#entries, syncEntries));
   }
 
   /** Returns the set without the values that `context` covers. The result's version vector includes `context`. */
   discard(context: VectorClock): DottedVersionVectorSet<Value> {
     checkArgument(CLOCK, context, 'context', 'set.discard(other.join())');
     const covered = context.entries().map(([id, count]): Entry<Value> => ({ id, count, values: [] }));
-    return new DottedVersionVectorSet(join(this.#entries, covered, syncEntries));
+    return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, covered, syncEntries));
   }
 
   /** Whether this set knows everything in `other`, so that merging would change nothing. */
@@ -119,7 +119,7 @@ export class DottedVersionVectorSet<Value> {
   /** Throws `MalformedBytes`, `MalformedClock`, `InvalidMemberId`, `ClockLimit` or `SiblingLimit`. */
   static read<Value>(reader: ByteReader, readValue: () => Value): DottedVersionVectorSet<Value> {
     const size = reader.varint();
-    checkMembers(size);
+    checkMemberCount(size);
     const entries: Entry<Value>[] = [];
     let previousId = '';
     for (let i = 0; i < size; i++) {
@@ -134,7 +134,10 @@ export class DottedVersionVectorSet<Value> {
         );
       }
       if (length > MAX_SIBLINGS_PER_ID)
-        throw new PolderError('SiblingLimit', `cannot decode a set with ${length} values for one id: too many siblings`);
+        throw new PolderError(
+          'SiblingLimit',
+          `cannot decode a set with ${length} values for one id: too many siblings`,
+        );
       entries.push({ id, count, values: Array.from({ length }, readValue) });
       previousId = id;
     }
@@ -158,7 +161,7 @@ function syncEntries<Value>(a: Entry<Value>, b: Entry<Value>): Entry<Value> {
 }
 
 /** Merges two lists ordered by id. `mergeEntries` merges the elements of an id that is in both lists. */
-function join<Value>(
+function mergeSortedEntries<Value>(
   a: readonly Entry<Value>[],
   b: readonly Entry<Value>[],
   mergeEntries: (a: Entry<Value>, b: Entry<Value>) => Entry<Value>,
@@ -181,11 +184,11 @@ function join<Value>(
       j++;
     }
   }
-  checkMembers(joined.length);
+  checkMemberCount(joined.length);
   return joined;
 }
 
-function checkMembers(count: number): void {
+function checkMemberCount(count: number): void {
   if (count <= MAX_CLOCK_MEMBERS) return;
   throw new PolderError('ClockLimit', `a version set holds at most ${MAX_CLOCK_MEMBERS} ids: retire old incarnations`);
 }

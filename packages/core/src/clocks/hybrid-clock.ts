@@ -5,15 +5,18 @@
  * One wrong clock must not move the whole cluster into the future (zoo rule G10). So the clock rejects, and counts,
  * every received or new time that would put it too far ahead of its own physical time.
  */
-import { COUNT, checkArgument, kind, openFields } from '../base/argument-checks.ts';
+import { COUNT, checkArgument, createValidator, openFields } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 const OPTIONS = openFields({ maxDriftMs: COUNT }, 'maxDriftMs');
-const TIME = kind((value) => isHybridTime(value as HybridTime), 'a hybrid time, { physicalMs, logical }');
-const PHYSICAL_MS = kind((value) => isPhysicalMs(value as number), 'a whole number of milliseconds below 2^48');
-const PACKED = kind((value) => typeof value === 'bigint', 'a bigint');
+const TIME = createValidator((value) => isHybridTime(value as HybridTime), 'a hybrid time, { physicalMs, logical }');
+const PHYSICAL_MS = createValidator(
+  (value) => isPhysicalMs(value as number),
+  'a whole number of milliseconds below 2^48',
+);
+const PACKED = createValidator((value) => typeof value === 'bigint', 'a bigint');
 
 /** A hybrid timestamp: 48 bits of milliseconds (enough until the year 10889) and a 16-bit logical counter. */
 export interface HybridTime {
@@ -46,8 +49,8 @@ export type HybridReading = { readonly type: 'time'; readonly time: HybridTime }
 export class HybridClock {
   readonly #maxDriftMs: number;
   #last: HybridTime = HYBRID_TIME_ZERO;
-  #refusedSends = 0;
-  #refusedReceives = 0;
+  #rejectedSends = 0;
+  #rejectedReceives = 0;
 
   constructor(options: HybridClockOptions) {
     checkArgument(OPTIONS, options, 'options', 'new HybridClock({ maxDriftMs: 500 })');
@@ -61,18 +64,18 @@ export class HybridClock {
 
   /** Number of rejected local and send events. They are rejected after physical time has jumped back too far. */
   get refusedSends(): number {
-    return this.#refusedSends;
+    return this.#rejectedSends;
   }
 
   /** Number of rejected received times, which were too far ahead of this member's physical time. */
   get refusedReceives(): number {
-    return this.#refusedReceives;
+    return this.#rejectedReceives;
   }
 
   /** Returns the time of a local or send event, later than all before it. `physicalMs`: the current wall time. */
   send(physicalMs: number): HybridReading {
     const reading = this.#advance(this.#last, physicalMs);
-    if (reading.type === 'drift') this.#refusedSends++;
+    if (reading.type === 'drift') this.#rejectedSends++;
     return reading;
   }
 
@@ -81,20 +84,20 @@ export class HybridClock {
     checkArgument(TIME, remote, 'remote', 'clock.receive(reading.time, Date.now())');
     const latest = compareHybridTimes(remote, this.#last) > 0 ? remote : this.#last;
     const reading = this.#advance(latest, physicalMs);
-    if (reading.type === 'drift') this.#refusedReceives++;
+    if (reading.type === 'drift') this.#rejectedReceives++;
     return reading;
   }
 
   save(writer: ByteWriter): void {
     writeHybridTime(writer, this.#last);
-    writer.varint(this.#refusedSends);
-    writer.varint(this.#refusedReceives);
+    writer.varint(this.#rejectedSends);
+    writer.varint(this.#rejectedReceives);
   }
 
   load(reader: ByteReader): void {
     this.#last = readHybridTime(reader);
-    this.#refusedSends = reader.varint();
-    this.#refusedReceives = reader.varint();
+    this.#rejectedSends = reader.varint();
+    this.#rejectedReceives = reader.varint();
   }
 
   /**
@@ -122,7 +125,10 @@ export function successorOf(time: HybridTime): HybridTime {
   checkArgument(TIME, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };
   if (time.physicalMs === MAX_PHYSICAL_MS) {
-    throw new PolderError('ClockOverflow', 'the maximum hybrid time has no successor: reject the message that carries it');
+    throw new PolderError(
+      'ClockOverflow',
+      'the maximum hybrid time has no successor: reject the message that carries it',
+    );
   }
   return { physicalMs: time.physicalMs + 1, logical: 0 };
 }
@@ -145,7 +151,10 @@ export function packHybridTime(time: HybridTime): bigint {
 export function unpackHybridTime(packed: bigint): HybridTime {
   checkArgument(PACKED, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
   if (packed < 0n || packed > 0xffff_ffff_ffff_ffffn) {
-    throw new PolderError('MalformedHybridTime', `${packed} is not an unsigned 64-bit integer: pass the result of packHybridTime`);
+    throw new PolderError(
+      'MalformedHybridTime',
+      `${packed} is not an unsigned 64-bit integer: pass the result of packHybridTime`,
+    );
   }
   return { physicalMs: Number(packed >> 16n), logical: Number(packed & 0xffffn) };
 }
@@ -159,11 +168,11 @@ export function writeHybridTime(writer: ByteWriter, time: HybridTime): void {
   writeU32BigEndian(writer, low);
 }
 
-function writeU32BigEndian(writer: ByteWriter, half: number): void {
-  writer.u8(half >>> 24);
-  writer.u8((half >>> 16) & 0xff);
-  writer.u8((half >>> 8) & 0xff);
-  writer.u8(half & 0xff);
+function writeU32BigEndian(writer: ByteWriter, value: number): void {
+  writer.u8(value >>> 24);
+  writer.u8((value >>> 16) & 0xff);
+  writer.u8((value >>> 8) & 0xff);
+  writer.u8(value & 0xff);
 }
 
 /** Any eight bytes are a valid time. Throws `MalformedBytes` if fewer are left. */

@@ -5,24 +5,28 @@ import { LamportClock } from './lamport-clock.ts';
 import { VectorClock } from './vector-clock.ts';
 
 test('a cause has a smaller time than its effects in every run (LC1)', () => {
-  const step = fc.record({ at: fc.nat(2), from: fc.nat(2), type: fc.constantFrom('local', 'message') });
+  const step = fc.record({
+    processIndex: fc.nat(2),
+    senderIndex: fc.nat(2),
+    type: fc.constantFrom('local', 'message'),
+  });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const lamport = [0, 1, 2].map(() => new LamportClock());
       const vector = [VectorClock.empty, VectorClock.empty, VectorClock.empty];
       const events: { time: number; clock: VectorClock }[] = [];
-      const log = (at: number, time: number): void => {
-        const clock = (vector[at] as VectorClock).tick(`p${at}`);
-        vector[at] = clock;
+      const log = (processIndex: number, time: number): void => {
+        const clock = (vector[processIndex] as VectorClock).tick(`p${processIndex}`);
+        vector[processIndex] = clock;
         events.push({ time, clock });
       };
-      for (const { at, from, type } of steps) {
-        const sender = lamport[from] as LamportClock;
-        if (type === 'local') log(at, (lamport[at] as LamportClock).tick());
+      for (const { processIndex, senderIndex, type } of steps) {
+        const sender = lamport[senderIndex] as LamportClock;
+        if (type === 'local') log(processIndex, (lamport[processIndex] as LamportClock).tick());
         else {
-          log(from, sender.tick());
-          vector[at] = (vector[at] as VectorClock).merge(vector[from] as VectorClock);
-          log(at, (lamport[at] as LamportClock).receive(sender.time));
+          log(senderIndex, sender.tick());
+          vector[processIndex] = (vector[processIndex] as VectorClock).merge(vector[senderIndex] as VectorClock);
+          log(processIndex, (lamport[processIndex] as LamportClock).receive(sender.time));
         }
       }
       for (const a of events)
@@ -33,8 +37,8 @@ test('a cause has a smaller time than its effects in every run (LC1)', () => {
 
 test('an invalid or maximal time is rejected and leaves the clock unchanged (LC2)', () => {
   const clock = new LamportClock(5);
-  for (const hostile of [Number.MAX_SAFE_INTEGER, -1, 1.5, Number.NaN, 1e300]) {
-    expect(() => clock.receive(hostile)).toThrow(expect.objectContaining({ code: 'ClockOverflow' }));
+  for (const invalidTime of [Number.MAX_SAFE_INTEGER, -1, 1.5, Number.NaN, 1e300]) {
+    expect(() => clock.receive(invalidTime)).toThrow(expect.objectContaining({ code: 'ClockOverflow' }));
   }
   expect(clock.time).toBe(5);
   expect(() => new LamportClock(-1)).toThrow(expect.objectContaining({ code: 'ClockOverflow' }));

@@ -1,4 +1,4 @@
-import { shown } from '../base/argument-checks.ts';
+import { describeArgument } from '../base/argument-checks.ts';
 import { utf8 } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
@@ -20,6 +20,6 @@ export function checkMemberId(id: string): void {
   if (isMemberId(id)) return;
   throw new PolderError(
     'InvalidMemberId',
-    `The member id must be a well-formed string of 1 to ${MAX_MEMBER_ID_BYTES} bytes, and is ${shown(id)}. Usage: clock.tick('alice')`,
+    `The member id must be a well-formed string of 1 to ${MAX_MEMBER_ID_BYTES} bytes, and is ${describeArgument(id)}. Usage: clock.tick('alice')`,
   );
 }

@@ -7,15 +7,15 @@ import { utf8 } from '../base/bytes.ts';
 export class Membership {
   readonly ids: readonly string[];
   /** The ids in UTF-8, encoded on first use, so that reading and writing clocks needs no string conversion. */
-  #encoded: readonly Uint8Array[] | null = null;
+  #encodedIds: readonly Uint8Array[] | null = null;
 
   constructor(ids: readonly string[]) {
     this.ids = ids;
   }
 
   get encodedIds(): readonly Uint8Array[] {
-    this.#encoded ??= this.ids.map(utf8);
-    return this.#encoded;
+    this.#encodedIds ??= this.ids.map(utf8);
+    return this.#encodedIds;
   }
 
   equals(other: Membership): boolean {

@@ -31,8 +31,8 @@ export function readVectorClock(reader: ByteReader): VectorClock {
   if (size > MAX_CLOCK_MEMBERS) {
     throw new PolderError('ClockLimit', `received a clock with ${size} members; the limit is ${MAX_CLOCK_MEMBERS}`);
   }
-  const last = recentMemberships[size % recentMemberships.length];
-  const cached = last?.ids.length === size ? last : EMPTY_MEMBERSHIP;
+  const recent = recentMemberships[size % recentMemberships.length];
+  const cached = recent?.ids.length === size ? recent : EMPTY_MEMBERSHIP;
   /** Stays null while all ids match those of a recently read clock. */
   let ids: string[] | null = null;
   const counts: number[] = [];
@@ -63,13 +63,13 @@ const EMPTY_MEMBERSHIP = new Membership([]);
 
 /** `ids` must be sorted. Throws `InvalidMemberId`. */
 function internMembership(ids: readonly string[]): Membership {
-  const read = new Membership(ids);
+  const membership = new Membership(ids);
   const slot = ids.length % recentMemberships.length;
-  const known = recentMemberships[slot];
-  if (known?.equals(read) === true) return known;
+  const cached = recentMemberships[slot];
+  if (cached?.equals(membership) === true) return cached;
   for (const id of ids) checkMemberId(id);
-  recentMemberships[slot] = read;
-  return read;
+  recentMemberships[slot] = membership;
+  return membership;
 }
 
 export function encodeVectorClock(clock: VectorClock): Uint8Array {

@@ -6,7 +6,7 @@ import { type Causality, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.t
 import { decodeVectorClock, encodeVectorClock, MAX_CLOCK_TEXT_LENGTH, parseVectorClock } from './vector-clock-codec.ts';
 
 /** Ordinary ids, numeric ids, and ids that are unsafe as object keys. */
-const HOSTILE = [
+const TRICKY_IDS = [
   '__proto__',
   'constructor',
   'clock',
@@ -20,11 +20,11 @@ const HOSTILE = [
   '\ufeffx',
   ' ',
 ];
-const id = fc.constantFrom(...HOSTILE);
+const id = fc.constantFrom(...TRICKY_IDS);
 const anyModel = fc.uniqueArray(fc.tuple(id, fc.nat(4)), { selector: ([key]) => key, maxLength: 6 });
 /** Clocks that mostly have the same members, so that many pairs differ only in their counts. */
 const similarModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, maxLength: 3 }).map((counts) => {
-  return counts.map((count, i): [string, number] => [HOSTILE[i] as string, count]);
+  return counts.map((count, i): [string, number] => [TRICKY_IDS[i] as string, count]);
 });
 const model = fc.oneof(anyModel, similarModel).map((pairs) => new Map(pairs));
 type Model = Map<string, number>;
@@ -32,7 +32,7 @@ type Model = Map<string, number>;
 /** Builds half of the clocks by ticks, so that pairs with and without a shared membership occur. */
 const clock = fc
   .tuple(model, fc.boolean())
-  .map(([counts, ticked]) => [counts, ticked ? buildByTicks(counts) : VectorClock.from(counts)] as const);
+  .map(([counts, useTicks]) => [counts, useTicks ? buildByTicks(counts) : VectorClock.from(counts)] as const);
 
 function buildByTicks(counts: Model): VectorClock {
   let built = VectorClock.empty;
@@ -126,7 +126,7 @@ describe('merge and tick', () => {
       fc.property(clock, id, ([counts, built], key) => {
         const ticked = built.tick(key);
         expect(built.compare(ticked)).toBe('before');
-        for (const each of HOSTILE) expect(ticked.get(each)).toBe((counts.get(each) ?? 0) + (each === key ? 1 : 0));
+        for (const each of TRICKY_IDS) expect(ticked.get(each)).toBe((counts.get(each) ?? 0) + (each === key ? 1 : 0));
       }),
     );
   });
@@ -156,9 +156,9 @@ describe('merge and tick', () => {
 
 describe('hostile and impossible input', () => {
   test('ids such as __proto__ are ordinary ids in every encoding, and pollute no prototype (C3)', () => {
-    const built = buildByTicks(new Map(HOSTILE.map((key, i) => [key, i + 1])));
-    HOSTILE.forEach((key, i) => expect(built.get(key)).toBe(i + 1));
-    expect(built.size).toBe(HOSTILE.length);
+    const built = buildByTicks(new Map(TRICKY_IDS.map((key, i) => [key, i + 1])));
+    TRICKY_IDS.forEach((key, i) => expect(built.get(key)).toBe(i + 1));
+    expect(built.size).toBe(TRICKY_IDS.length);
     for (const copy of [
       decodeVectorClock(encodeVectorClock(built)),
       parseVectorClock(built.toString()),
@@ -184,7 +184,7 @@ describe('hostile and impossible input', () => {
   });
 
   test('malformed bytes are rejected with a code (VC7)', () => {
-    const bytes = (...pairs: [string, number][]): Uint8Array => {
+    const encodePairs = (...pairs: [string, number][]): Uint8Array => {
       const writer = new ByteWriter();
       writer.varint(pairs.length);
       for (const [key, count] of pairs) {
@@ -193,16 +193,16 @@ describe('hostile and impossible input', () => {
       }
       return writer.finish();
     };
-    expect(decodeVectorClock(bytes(['a', 1], ['b', 2])).toString()).toBe('{"a":1,"b":2}');
-    expect(catchCode(() => decodeVectorClock(bytes(['b', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(bytes(['a', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(bytes(['a', 0])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(bytes(['', 1])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(bytes(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
+    expect(decodeVectorClock(encodePairs(['a', 1], ['b', 2])).toString()).toBe('{"a":1,"b":2}');
+    expect(catchCode(() => decodeVectorClock(encodePairs(['b', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(encodePairs(['a', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(encodePairs(['a', 0])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(encodePairs(['', 1])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(encodePairs(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
     expect(catchCode(() => decodeVectorClock(Uint8Array.of(0, 0)))).toBe('MalformedBytes');
-    const many = new ByteWriter();
-    many.varint(MAX_CLOCK_MEMBERS + 1);
-    expect(catchCode(() => decodeVectorClock(many.finish()))).toBe('ClockLimit');
+    const oversized = new ByteWriter();
+    oversized.varint(MAX_CLOCK_MEMBERS + 1);
+    expect(catchCode(() => decodeVectorClock(oversized.finish()))).toBe('ClockLimit');
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (hostile) => {
         const code = catchCode(() => decodeVectorClock(hostile));
@@ -213,7 +213,7 @@ describe('hostile and impossible input', () => {
   });
 
   test('passing a known clock as a hint never changes the decoded result, even for hostile bytes (VC7)', () => {
-    const outcome = (bytes: Uint8Array, known?: VectorClock): string => {
+    const decodeOrErrorCode = (bytes: Uint8Array, known?: VectorClock): string => {
       try {
         return decodeVectorClock(bytes, known).toString();
       } catch (error) {
@@ -221,16 +221,16 @@ describe('hostile and impossible input', () => {
       }
     };
     fc.assert(
-      fc.property(clock, clock, fc.nat(), fc.nat(255), ([, x], [, y], where, byte) => {
+      fc.property(clock, clock, fc.nat(), fc.nat(255), ([, x], [, y], position, byte) => {
         const bytes = encodeVectorClock(x);
-        expect(outcome(bytes, y)).toBe(x.toString());
-        expect(outcome(bytes, x)).toBe(x.toString());
-        const other = bytes.slice();
-        other[where % other.length] = byte;
-        expect(outcome(other, x)).toBe(outcome(other));
-        const truncated = bytes.slice(0, where % bytes.length);
-        expect(outcome(truncated, x)).toBe(outcome(truncated));
-        expect(outcome(new Uint8Array([...bytes, byte]), x)).toBe('MalformedBytes');
+        expect(decodeOrErrorCode(bytes, y)).toBe(x.toString());
+        expect(decodeOrErrorCode(bytes, x)).toBe(x.toString());
+        const corrupted = bytes.slice();
+        corrupted[position % corrupted.length] = byte;
+        expect(decodeOrErrorCode(corrupted, x)).toBe(decodeOrErrorCode(corrupted));
+        const truncated = bytes.slice(0, position % bytes.length);
+        expect(decodeOrErrorCode(truncated, x)).toBe(decodeOrErrorCode(truncated));
+        expect(decodeOrErrorCode(new Uint8Array([...bytes, byte]), x)).toBe('MalformedBytes');
       }),
       { numRuns: 1000 },
     );

@@ -3,7 +3,14 @@
  * array of counts in the same order. Counts of zero are not stored, so equal clocks have equal arrays. No object has
  * ids as keys, so ids such as `__proto__` cause no problems.
  */
-import { checkArgument, ITERABLE, invalidArgument, objectWith, STRING, shown } from '../base/argument-checks.ts';
+import {
+  checkArgument,
+  describeArgument,
+  ITERABLE,
+  invalidArgument,
+  objectWith,
+  STRING,
+} from '../base/argument-checks.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
 import { Membership } from './membership.ts';
@@ -52,7 +59,7 @@ export class VectorClock {
     checkArgument(ITERABLE, entries, 'entries', FROM_USAGE);
     for (const entry of entries) {
       if (!Array.isArray(entry))
-        throw invalidArgument(`An entry must be [id, count], but is ${shown(entry)}`, CREATE_USAGE);
+        throw invalidArgument(`An entry must be [id, count], but is ${describeArgument(entry)}`, CREATE_USAGE);
       checkCount(entry[0], entry[1]);
       checkMemberId(entry[0]);
       if (entry[1] > 0) nonZero.push(entry);
@@ -178,7 +185,7 @@ export class VectorClock {
   #sharesMembership(other: VectorClock): boolean {
     if (!(other instanceof VectorClock)) {
       const usage = 'clock.compare(other) or clock.merge(other); VectorClock.fromJson({ alice: 2 }) converts an object';
-      throw invalidArgument(`other must be a VectorClock, but is ${shown(other)}`, usage);
+      throw invalidArgument(`other must be a VectorClock, but is ${describeArgument(other)}`, usage);
     }
     if (this.#membership === other.#membership) return true;
     if (!this.#membership.equals(other.#membership)) return false;
@@ -214,8 +221,8 @@ export class VectorClock {
 
   #mergeSlow(other: VectorClock): VectorClock {
     const [larger, smaller] = this.size >= other.size ? [this, other] : [other, this];
-    const covering = larger.#tryMergeSubset(smaller);
-    if (covering !== null) return covering;
+    const fastResult = larger.#tryMergeSubset(smaller);
+    if (fastResult !== null) return fastResult;
     const merged = new Map(this.entries());
     for (const [id, count] of other.entries()) merged.set(id, Math.max(merged.get(id) ?? 0, count));
     return VectorClock.from(merged);
@@ -248,8 +255,8 @@ function findFirstDifferentSlot(mine: readonly number[], theirs: readonly number
 }
 
 /** Returns the first slot at or after `start` in which `mine` is lower, or one past the last slot. */
-function findFirstLowerSlot(mine: readonly number[], theirs: readonly number[], from: number): number {
-  let slot = from;
+function findFirstLowerSlot(mine: readonly number[], theirs: readonly number[], start: number): number {
+  let slot = start;
   while (slot < mine.length && (mine[slot] as number) >= (theirs[slot] as number)) slot++;
   return slot;
 }

@@ -89,7 +89,7 @@ export abstract class Bench<Message extends Typed> {
     return this.step({ type: 'tick' });
   }
 
-  persisted(mark = this.lastMark): Effect<Message>[] {
+  confirmPersisted(mark = this.lastMark): Effect<Message>[] {
     return this.step({ type: 'persisted', mark });
   }
 
@@ -122,7 +122,7 @@ export abstract class Bench<Message extends Typed> {
   }
 
   /** Returns all messages of this type that the replica has sent, optionally only those sent to member `to`. */
-  sent<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
+  sentMessages<T extends Message['type']>(type: T, to?: number): Extract<Message, { type: T }>[] {
     return sendEffects(this.effects, type, to).map((send) => send.message);
   }
 

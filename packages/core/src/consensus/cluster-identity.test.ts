@@ -28,7 +28,7 @@ interface StartOptions {
 
 /** The replica under test: member 1 of a three-member cluster, running either protocol. */
 interface Subject {
-  readonly bench: { advanceClock(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
+  readonly bench: { advanceClock(us: number): unknown; confirmPersisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
   /** Delivers a leader's message with entries from the start of the log. */
   receiveFromLeader(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
@@ -37,11 +37,12 @@ interface Subject {
 
 function startRaft({ directories, entries = [], registered = true, snapshotIndex = 0 }: StartOptions): Subject {
   const bench = new RaftBench({ directories, entries, registered, snapshotIndex });
-  const claim = { type: 'append', previousIndex: 0, previousTerm: 0, commitIndex: 0, round: 1 } as const;
+  const baseMessage = { type: 'append', previousIndex: 0, previousTerm: 0, commitIndex: 0, round: 1 } as const;
   return {
     bench,
     effects: bench.effects,
-    receiveFromLeader: (from, term, sent, cluster) => bench.receive(from, { ...claim, term, entries: sent }, cluster),
+    receiveFromLeader: (from, term, sentEntries, cluster) =>
+      bench.receive(from, { ...baseMessage, term, entries: sentEntries }, cluster),
     receive: (from, message, cluster) => bench.receive(from, message, cluster),
   };
 }
@@ -50,12 +51,12 @@ function startPaxos({ directories, entries = [], registered = true, snapshotInde
   const accepted = entries.map((entry) => ({ ballot: entry.term, entry }));
   const term = entries.at(-1)?.term ?? 0;
   const bench = new PaxosBench({ recovered: { directories, accepted, term, registered, snapshotIndex } });
-  const claim = { type: 'accept', chosenIndex: 0, round: 1 } as const;
+  const baseMessage = { type: 'accept', chosenIndex: 0, round: 1 } as const;
   return {
     bench,
     effects: bench.effects,
-    receiveFromLeader: (from, ballot, sent, cluster) =>
-      bench.receive(from, { ...claim, ballot, entries: sent }, cluster),
+    receiveFromLeader: (from, ballot, sentEntries, cluster) =>
+      bench.receive(from, { ...baseMessage, ballot, entries: sentEntries }, cluster),
     receive: (from, message, cluster) => bench.receive(from, message, cluster),
   };
 }
@@ -83,7 +84,7 @@ describe.each([
     start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
   const startBlank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
     start({ directories, registered: false });
-  const registered = (): Subject => start({ directories: new Map(BINDINGS) });
+  const startRegistered = (): Subject => start({ directories: new Map(BINDINGS) });
 
   it('rejects and warns about a leader of another cluster, even one with the same members (RI36, PI22)', () => {
     const { ours, another } = tentativeIds([1, 2, 3]);
@@ -122,7 +123,7 @@ describe.each([
 
   it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {
     const { ours, another } = tentativeIds([1, 2, 3]);
-    const subject = registered();
+    const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
     const records = effectsOfType(subject.effects, 'persist').map(({ record }) => record);
     const identityRecordIndex = records.findIndex(({ type }) => type === 'directory');
@@ -136,7 +137,7 @@ describe.each([
   });
 
   it('ignores a bootstrap with a different member list once it has an entry (RI36, PI22)', () => {
-    const subject = registered();
+    const subject = startRegistered();
     subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ours);
     subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ours);
     expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
@@ -149,10 +150,13 @@ describe.each([
     const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
     for (const waiting of [subject, startBlank(new Map(records))]) {
       expect(effectsOfType(waiting.effects, 'waits')).toHaveLength(1);
-      const before = waiting.effects.length;
+      const effectCountBefore = waiting.effects.length;
       for (let i = 0; i < 50; i++) waiting.bench.advanceClock(HEARTBEAT_US);
-      waiting.bench.persisted();
-      expect(effectsOfType(waiting.effects.slice(before), 'send'), 'a waiting member sends no messages').toEqual([]);
+      waiting.bench.confirmPersisted();
+      expect(
+        effectsOfType(waiting.effects.slice(effectCountBefore), 'send'),
+        'a waiting member sends no messages',
+      ).toEqual([]);
       expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
       waiting.receiveFromLeader(2, 3, [], 8);
       expect(waiting.bench.status().leader, 'the leader of a third cluster').toBe(0);
@@ -162,8 +166,8 @@ describe.each([
   });
 
   it('does not wait for another cluster if it has data, or if the reply was for an earlier directory (RI37, PI23)', () => {
-    const late = startBlank();
-    expect(late.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
+    const blankMember = startBlank();
+    expect(blankMember.receive(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = startMember(8);
     expect(effectsOfType(subject.receive(2, notAMember, 7), 'waits')).toEqual([]);
     subject.bench.advanceClock(ELECTION_US);

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { encoded } from '../base/bytes.ts';
+import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { type Archive, Archived, list, sortedSet, varint } from './codecs.ts';
 import { isUnclaimed, memberOf } from './configuration.ts';
@@ -47,7 +47,7 @@ export interface ClusterIdentityOptions {
   /** Whether this member and the peer are both initial members, according to the local configuration. */
   readonly isInitialPeer: (peer: number) => boolean;
   /** Called when this member must wait to be added to a cluster. */
-  readonly onWaits: () => void;
+  readonly onAwaitingJoin: () => void;
 }
 
 /**
@@ -81,16 +81,16 @@ export class ClusterIdentity extends Archived {
   recover(directories: ReadonlyMap<number, number>): void {
     this.#persistedId = directories.get(CLUSTER_RECORD) ?? 0;
     // A bootstrap attempt is void if its first entry was lost.
-    const isVoid = this.#persistedId >= TENTATIVE && !this.waits && !this.#isBootstrapped;
+    const isVoid = this.#persistedId >= TENTATIVE && !this.isAwaitingJoin && !this.#isBootstrapped;
     this.#cluster = isVoid ? 0 : this.#persistedId % ID_RANGE;
     // A single-member cluster from an earlier release can still get an id, because no peer has its entries.
     if (this.#cluster === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
       this.generate();
-    if (this.waits) this.#startWaiting(0, 0);
+    if (this.isAwaitingJoin) this.#startWaiting(0, 0);
   }
 
   /** Whether this member was started to bootstrap a cluster that already exists, and waits to be added to it. */
-  get waits(): boolean {
+  get isAwaitingJoin(): boolean {
     return this.#persistedId >= AWAITED && !this.#isBootstrapped;
   }
 
@@ -99,7 +99,7 @@ export class ClusterIdentity extends Archived {
   }
 
   /** The cluster id that this member sends in its frames, with the TENTATIVE flag. 0 if it has none yet. */
-  get name(): number {
+  get advertisedId(): number {
     if (!this.#isBootstrapped) return 0;
     return this.#cluster === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
   }
@@ -146,14 +146,14 @@ export class ClusterIdentity extends Archived {
   followSnapshot(senderCluster: number | undefined): void {
     this.follow(senderCluster);
     // A waiting member must still wait after a restart if the snapshot transfer never completes.
-    if (!this.waits) this.record();
+    if (!this.isAwaitingJoin) this.persistId();
   }
 
   /**
    * Persists the cluster id. Must be called before each entry is written, so that a recovered entry always has its
    * cluster id.
    */
-  record(): void {
+  persistId(): void {
     if (this.#cluster !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
   }
 
@@ -198,12 +198,12 @@ export class ClusterIdentity extends Archived {
       this.#cluster = senderCluster % ID_RANGE;
       this.#write(this.#cluster + AWAITED);
       this.#startWaiting(from, number);
-    } else if (isBootstrapping || areDifferentClusters(senderCluster, this.name)) this.#warnOnce(from);
+    } else if (isBootstrapping || areDifferentClusters(senderCluster, this.advertisedId)) this.#warnOnce(from);
   }
 
-  #startWaiting(told: number, number: number): void {
-    this.#options.onWaits();
-    this.#context.emit({ type: 'waits', told, number });
+  #startWaiting(informedBy: number, memberId: number): void {
+    this.#options.onAwaitingJoin();
+    this.#context.emit({ type: 'waits', told: informedBy, number: memberId });
   }
 
   /** Warns about a member of another cluster, once. */
@@ -222,7 +222,7 @@ export class ClusterIdentity extends Archived {
 
 function memberListChecksum(members: readonly number[]): number {
   return crc32c(
-    encoded((writer) =>
+    encodeToBytes((writer) =>
       list(varint).encode(
         writer,
         [...members].sort((a, b) => a - b),

@@ -76,12 +76,12 @@ export function oneOf<const T extends string | null>(names: readonly (T | undefi
 }
 
 /** Encodes a number or one sentinel value, such as null or Infinity. */
-export function varintOr<const T>(other: T): Codec<number | T> {
+export function varintOr<const T>(sentinel: T): Codec<number | T> {
   return {
-    encode: (writer, value) => writer.varint(value === other ? 0 : (value as number) + 1),
+    encode: (writer, value) => writer.varint(value === sentinel ? 0 : (value as number) + 1),
     decode: (reader) => {
       const value = reader.varint();
-      return value === 0 ? other : value - 1;
+      return value === 0 ? sentinel : value - 1;
     },
   };
 }
@@ -171,7 +171,7 @@ export function pair<First, Second>(first: Codec<First>, second: Codec<Second>):
 export function map<Key, Value>(key: Codec<Key>, value: Codec<Value>): Codec<Map<Key, Value>> {
   const entries = list(pair(key, value));
   return {
-    encode: (writer, saved) => entries.encode(writer, [...saved]),
+    encode: (writer, source) => entries.encode(writer, [...source]),
     decode: (reader) => new Map(entries.decode(reader)),
   };
 }
@@ -180,7 +180,7 @@ export function map<Key, Value>(key: Codec<Key>, value: Codec<Value>): Codec<Map
 export function set<T>(item: Codec<T>): Codec<Set<T>> {
   const items = list(item);
   return {
-    encode: (writer, saved) => items.encode(writer, [...saved]),
+    encode: (writer, source) => items.encode(writer, [...source]),
     decode: (reader) => new Set(items.decode(reader)),
   };
 }
@@ -189,7 +189,7 @@ export function set<T>(item: Codec<T>): Codec<Set<T>> {
 export function mapBy<Key, Value>(keyOf: (value: Value) => Key, value: Codec<Value>): Codec<Map<Key, Value>> {
   const values = list(value);
   return {
-    encode: (writer, saved) => values.encode(writer, [...saved.values()]),
+    encode: (writer, source) => values.encode(writer, [...source.values()]),
     decode: (reader) => new Map(values.decode(reader).map((each) => [keyOf(each), each])),
   };
 }
@@ -198,8 +198,8 @@ export function mapBy<Key, Value>(keyOf: (value: Value) => Key, value: Codec<Val
 export function sortedMap<Value>(value: Codec<Value>): Codec<Map<number, Value>> {
   const entries = list(pair(varint, value));
   return {
-    encode: (writer, saved) => {
-      const ascending = [...saved].sort(([a], [b]) => a - b);
+    encode: (writer, source) => {
+      const ascending = [...source].sort(([a], [b]) => a - b);
       entries.encode(writer, ascending);
     },
     decode: (reader) => new Map(entries.decode(reader)),
@@ -314,7 +314,7 @@ export function loadingFrom(reader: ByteReader): Archive {
 /** The codec of an object with its own `save` and `load`. `create` returns the instance to load into. */
 export function part<Part extends Pick<Archived, 'save' | 'load'>>(create: () => Part): Codec<Part> {
   return {
-    encode: (writer, saved) => saved.save(writer),
+    encode: (writer, instance) => instance.save(writer),
     decode: (reader) => {
       const loaded = create();
       loaded.load(reader);

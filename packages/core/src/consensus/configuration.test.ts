@@ -32,8 +32,8 @@ describe('a membership change', () => {
   });
 
   it('needs a majority of both the old and the new voters if it changes the voters (R14)', () => {
-    const learner = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
-    const joint = applyChanges(learner, [promote(4), remove(1)]);
+    const withLearner = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
+    const joint = applyChanges(withLearner, [promote(4), remove(1)]);
     expect(votingSets(joint)).toEqual([
       [2, 3, 4],
       [1, 2, 3],
@@ -50,19 +50,19 @@ describe('a membership change', () => {
   });
 
   it('never reuses a member ID, even if its member was removed (R26)', () => {
-    const grown = applyChanges(initialConfiguration([1, 2, 3]), [add(7)]);
-    const afterRemoval = applyChanges(grown, [remove(7)]);
+    const afterAddition = applyChanges(initialConfiguration([1, 2, 3]), [add(7)]);
+    const afterRemoval = applyChanges(afterAddition, [remove(7)]);
     expect(wasRemoved(afterRemoval, 7)).toBe(true);
     expect(wasRemoved(afterRemoval, 8)).toBe(false);
     expect(() => applyChanges(afterRemoval, [add(7)])).toThrow('at least 8');
   });
 
   it('changes only the member’s context when updating an address', () => {
-    const first = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
-    const next = applyChanges(first, [readdress(2, CONTEXT)]);
+    const initial = initialConfiguration([1, 2, 3], (id) => Uint8Array.of(id));
+    const next = applyChanges(initial, [readdress(2, CONTEXT)]);
     expect(next.joint).toBe(false);
-    expect(memberOf(next, 2)).toEqual({ ...memberOf(first, 2), context: CONTEXT });
-    expect([memberOf(next, 1), memberOf(next, 3)]).toEqual([memberOf(first, 1), memberOf(first, 3)]);
+    expect(memberOf(next, 2)).toEqual({ ...memberOf(initial, 2), context: CONTEXT });
+    expect([memberOf(next, 1), memberOf(next, 3)]).toEqual([memberOf(initial, 1), memberOf(initial, 3)]);
     expect(decodeConfiguration(encodeConfiguration(next))).toEqual(next);
   });
 

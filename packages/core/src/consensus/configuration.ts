@@ -5,7 +5,7 @@
  */
 
 import { assert, unreachable } from '../base/assert.ts';
-import { ByteReader, encoded } from '../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { bool, bytes, list, record, varint } from './codecs.ts';
 import { LIST_MAX } from './entry-codec.ts';
@@ -43,8 +43,8 @@ export function memberOf(configuration: Configuration, id: number): ConfiguredMe
 /** Returns the other initial members, if this member is one of them. */
 export function initialPeers(configuration: Configuration, id: number): readonly number[] {
   const isInitial = memberOf(configuration, id)?.directory === 0;
-  const first = configuration.members.filter((member) => isInitial && member.directory === 0 && member.id !== id);
-  return first.map((member) => member.id);
+  const peers = configuration.members.filter((member) => isInitial && member.directory === 0 && member.id !== id);
+  return peers.map((member) => member.id);
 }
 
 /** Whether the member ID is reserved and no process has claimed it yet (see `RESERVED_FOR_VOTER`). */
@@ -65,8 +65,8 @@ export function applyChanges(configuration: Configuration, changes: readonly Mem
   assert(!configuration.joint, 'no change starts during a joint configuration');
   if (changes.length === 0 || changes.length > CHANGES_MAX)
     throw invalidChangeError(`1 to ${CHANGES_MAX} changes are allowed per request`);
-  const touched = new Set(changes.map(({ id }) => id));
-  if (touched.size !== changes.length) throw invalidChangeError('one member is changed twice');
+  const changedIds = new Set(changes.map(({ id }) => id));
+  if (changedIds.size !== changes.length) throw invalidChangeError('one member is changed twice');
   let next = configuration;
   for (const change of changes) next = applyChange(next, change);
   if (!next.members.some(({ votes, leaves }) => votes && !leaves)) throw invalidChangeError('no voter would be left');
@@ -167,7 +167,7 @@ const MEMBER = record<ConfiguredMember>({
 const CONFIGURATION = record<Configuration>({ joint: bool, nextMember: varint, members: list(MEMBER, LIST_MAX) });
 
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  return encoded((writer) => CONFIGURATION.encode(writer, configuration));
+  return encodeToBytes((writer) => CONFIGURATION.encode(writer, configuration));
 }
 
 /** Decodes and validates a configuration. Throws `MalformedBytes`. */
@@ -176,8 +176,8 @@ export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const configuration = CONFIGURATION.decode(reader);
   const { members, nextMember } = configuration;
   reader.end();
-  const ascending = members.every(({ id }, i) => id > (members[i - 1]?.id ?? 0) && id < nextMember);
-  if (!ascending || members.length > CONFIGURED_MEMBERS_MAX) {
+  const hasValidIds = members.every(({ id }, i) => id > (members[i - 1]?.id ?? 0) && id < nextMember);
+  if (!hasValidIds || members.length > CONFIGURED_MEMBERS_MAX) {
     throw new PolderError('MalformedBytes', 'the configuration is inconsistent, or not in this version’s format');
   }
   return configuration;

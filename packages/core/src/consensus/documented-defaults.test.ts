@@ -1,9 +1,10 @@
 import { tableRows } from '@polder/test-support/markdown';
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { DEFAULT_TIMING } from './timing.ts';
 
 test.each(Object.entries(DEFAULT_TIMING))('docs/CONFIGURATION.md has the default of timing.%s', (field, value) => {
-  const [, , documented] = tableRows(text('docs/CONFIGURATION.md')).find(([name]) => name === `\`${field}\``) ?? [];
+  const [, , documented] =
+    tableRows(readRepoFile('docs/CONFIGURATION.md')).find(([name]) => name === `\`${field}\``) ?? [];
   expect(documented).toBe(value.toLocaleString('en-US'));
 });

@@ -3,21 +3,25 @@ import { encodeConfiguration, initialConfiguration, RESERVED_FOR_VOTER } from '.
 import { applyEpochChange, encodeEpochChange, initialMembership, type Membership } from './epochs.ts';
 import type { Configuration, ConfiguredMember } from './replica.ts';
 
-const first = [1, 2, 3];
+const initialMembers = [1, 2, 3];
 
 function makeConfiguration(
   voters: readonly number[],
   overrides: Partial<Record<number, Partial<ConfiguredMember>>> = {},
 ) {
-  const all = initialConfiguration([...voters, ...Object.keys(overrides).map(Number)]);
-  const members = all.members.map((member) => {
-    return { ...member, directory: first.includes(member.id) ? 0 : 7, ...overrides[member.id] };
+  const base = initialConfiguration([...voters, ...Object.keys(overrides).map(Number)]);
+  const members = base.members.map((member) => {
+    return { ...member, directory: initialMembers.includes(member.id) ? 0 : 7, ...overrides[member.id] };
   });
-  return { ...all, members };
+  return { ...base, members };
 }
 
-function advance(current: Membership | null, configuration: Configuration, voting = [1, 2, 3], epoch = 0) {
-  return applyEpochChange(current, encodeEpochChange({ epoch, first, voting }), encodeConfiguration(configuration));
+function advance(current: Membership | null, configuration: Configuration, caughtUpVoters = [1, 2, 3], epoch = 0) {
+  return applyEpochChange(
+    current,
+    encodeEpochChange({ epoch, first: initialMembers, voting: caughtUpVoters }),
+    encodeConfiguration(configuration),
+  );
 }
 
 describe('a store that follows the cluster’s members', () => {
@@ -28,7 +32,7 @@ describe('a store that follows the cluster’s members', () => {
     });
     expect(advance(null, configuration)).toEqual({
       epoch: 1,
-      first,
+      first: initialMembers,
       members: [2, 3, 4],
       voters: [2, 3],
       before: [1, 2, 3],
@@ -36,14 +40,14 @@ describe('a store that follows the cluster’s members', () => {
   });
 
   it('promotes one voter per epoch (K23)', () => {
-    const all = makeConfiguration([1, 2, 3, 4, 5]);
-    const next = advance(null, all);
+    const fiveVoters = makeConfiguration([1, 2, 3, 4, 5]);
+    const next = advance(null, fiveVoters);
     expect(next).toMatchObject({ epoch: 1, members: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4] });
-    expect(advance(next, all, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
+    expect(advance(next, fiveVoters, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
   });
 
   it('ignores a proposal from an earlier epoch (K23)', () => {
-    const current = { ...initialMembership(first), epoch: 1 };
+    const current = { ...initialMembership(initialMembers), epoch: 1 };
     expect(advance(current, makeConfiguration([2, 3]))).toBe(current);
   });
 

@@ -5,7 +5,7 @@
  *
  *   the configuration changes ──► enough voters are ready ──► a voter proposes an `EpochChange` ──► next epoch
  */
-import { ByteReader, encoded } from '../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../base/bytes.ts';
 import { list, record, varint } from './codecs.ts';
 import { CONFIGURED_MEMBERS_MAX, decodeConfiguration, isUnclaimed } from './configuration.ts';
 import type { Codec } from './replica.ts';
@@ -72,7 +72,7 @@ export function mayAdvanceEpoch(
 }
 
 export function encodeEpochChange(change: EpochChange): Uint8Array {
-  return encoded((writer) => {
+  return encodeToBytes((writer) => {
     writer.u8(EPOCH_CHANGE);
     epochChangeCodec.encode(writer, change);
   });
@@ -92,16 +92,16 @@ export function applyEpochChange(
   reader.u8();
   const { epoch, first, voting } = epochChangeCodec.decode(reader);
   reader.end();
-  const before = current ?? initialMembership(first);
-  if (epoch !== before.epoch || configuration.length === 0) return current;
+  const membership = current ?? initialMembership(first);
+  if (epoch !== membership.epoch || configuration.length === 0) return current;
   const decoded = decodeConfiguration(configuration);
   // The proposer may have been started with a wrong member list. Only the initial members have directory 0.
   const hasSameInitialMembers = decoded.members.every(
-    ({ id, directory }) => (directory === 0) === before.first.includes(id),
+    ({ id, directory }) => (directory === 0) === membership.first.includes(id),
   );
   if (!hasSameInitialMembers) return current;
-  const next = nextMembership(before, decoded);
-  return next !== null && mayAdvanceEpoch(before, voting, next) ? next : current;
+  const next = nextMembership(membership, decoded);
+  return next !== null && mayAdvanceEpoch(membership, voting, next) ? next : current;
 }
 
 /**
@@ -113,11 +113,11 @@ export function nextMembership(
   configuration: Pick<ReturnType<typeof decodeConfiguration>, 'joint' | 'members'>,
 ): Membership | null {
   if (configuration.joint) return null;
-  const current = configuration.members.filter((member) => !isUnclaimed(member));
-  const next = current.map(({ id }) => id);
-  const targetVoters = current.filter(({ votes }) => votes).map(({ id }) => id);
+  const claimedMembers = configuration.members.filter((member) => !isUnclaimed(member));
+  const nextMembers = claimedMembers.map(({ id }) => id);
+  const targetVoters = claimedMembers.filter(({ votes }) => votes).map(({ id }) => id);
   const newVoter = targetVoters.find((id) => !voters.includes(id));
   const nextVoters = targetVoters.filter((id) => voters.includes(id) || id === newVoter);
-  if (String(next) === String(members) && String(nextVoters) === String(voters)) return null;
-  return { epoch: epoch + 1, first, members: next, voters: nextVoters, before: voters };
+  if (String(nextMembers) === String(members) && String(nextVoters) === String(voters)) return null;
+  return { epoch: epoch + 1, first, members: nextMembers, voters: nextVoters, before: voters };
 }

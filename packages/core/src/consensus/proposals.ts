@@ -24,7 +24,7 @@ export interface Proposal {
   readonly command: Uint8Array;
 }
 
-interface Pending {
+interface PendingProposal {
   readonly sequence: number;
   readonly command: Uint8Array;
   readonly deadlineUs: number;
@@ -35,14 +35,20 @@ interface Pending {
 }
 
 /** A committed proposal. Its client gets a response once this member has applied it. */
-interface Committed {
+interface CommittedProposal {
   readonly sequence: number;
   readonly index: number;
   readonly deadlineUs: number;
 }
 
-const PENDING = record<Pending>({ sequence: varint, command: bytes, deadlineUs: varint, sent: bool, sendUs: varint });
-const COMMITTED = record<Committed>({ sequence: varint, index: varint, deadlineUs: varint });
+const PENDING = record<PendingProposal>({
+  sequence: varint,
+  command: bytes,
+  deadlineUs: varint,
+  sent: bool,
+  sendUs: varint,
+});
+const COMMITTED = record<CommittedProposal>({ sequence: varint, index: varint, deadlineUs: varint });
 
 /**
  * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
@@ -50,11 +56,11 @@ const COMMITTED = record<Committed>({ sequence: varint, index: varint, deadlineU
  */
 export class Proposals extends Archived {
   readonly #context: ReplicaContext<SharedMessage>;
-  #pending = new Map<number, Pending>();
+  #pending = new Map<number, PendingProposal>();
   /** Size of the pending commands. */
   #pendingBytes = 0;
   /** Sorted by index. */
-  #committed: Committed[] = [];
+  #committed: CommittedProposal[] = [];
   #highestSequence = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
@@ -81,11 +87,11 @@ export class Proposals extends Archived {
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
     if (leader === 0 || this.#pending.size === 0) return;
     const { member, boot, nowUs, timing } = this.#context;
-    const dueProposals: Pending[] = [];
+    const dueProposals: PendingProposal[] = [];
     for (const pending of this.#pending.values()) if (pending.sendUs <= nowUs) dueProposals.push(pending);
     if (dueProposals.length === 0) return;
     const acknowledgedThrough = this.#acknowledgedThrough;
-    const toProposal = ({ sequence, command }: Pending): Proposal => {
+    const toProposal = ({ sequence, command }: PendingProposal): Proposal => {
       const origin: Origin = { member, boot, sequence, acknowledgedThrough };
       return { origin, command };
     };
@@ -93,8 +99,8 @@ export class Proposals extends Archived {
       let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes;
       const firstExcess = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
       // A command above the limit is sent alone.
-      const isAlone = firstExcess === 0 && this.#inFlightBytes === 0;
-      if (firstExcess !== -1) dueProposals.length = isAlone ? 1 : firstExcess;
+      const isSentAlone = firstExcess === 0 && this.#inFlightBytes === 0;
+      if (firstExcess !== -1) dueProposals.length = isSentAlone ? 1 : firstExcess;
       for (const proposals of splitIntoMessages(dueProposals.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
       for (const pending of dueProposals) markSent(pending, nowUs + timing.electionTimeoutUs);
@@ -115,7 +121,7 @@ export class Proposals extends Archived {
     return bytes;
   }
 
-  #remove({ sequence, command }: Pending): void {
+  #remove({ sequence, command }: PendingProposal): void {
     this.#pending.delete(sequence);
     this.#pendingBytes -= command.length;
   }
@@ -181,12 +187,12 @@ export class Proposals extends Archived {
    * Called when a snapshot has replaced the state. The proposals in it were applied, but this member does not know
    * their results.
    */
-  onSnapshotInstalled(isContained: (sequence: number) => boolean): void {
+  onSnapshotInstalled(isInSnapshot: (sequence: number) => boolean): void {
     const unapplied = this.#committed.map(({ sequence }) => sequence);
     this.#committed = [];
-    const contained = [...this.#pending.values()].filter(({ sequence }) => isContained(sequence));
-    for (const pending of contained) this.#remove(pending);
-    for (const sequence of [...unapplied, ...contained.map((pending) => pending.sequence)])
+    const inSnapshot = [...this.#pending.values()].filter(({ sequence }) => isInSnapshot(sequence));
+    for (const pending of inSnapshot) this.#remove(pending);
+    for (const sequence of [...unapplied, ...inSnapshot.map((pending) => pending.sequence)])
       this.#context.reject(sequence, 'Unknown');
   }
 
@@ -196,8 +202,8 @@ export class Proposals extends Archived {
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
     const isThrottled = canSend && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
-      const isDue = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
-      deadline = Math.min(deadline, pending.deadlineUs, isDue ? pending.sendUs : deadline);
+      const needsSendTimer = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
+      deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.sendUs : deadline);
     }
     for (const { deadlineUs } of this.#committed) deadline = Math.min(deadline, deadlineUs);
     return deadline;
@@ -211,7 +217,7 @@ export class Proposals extends Archived {
   }
 }
 
-function markSent(pending: Pending, retransmitUs: number): void {
+function markSent(pending: PendingProposal, retransmitUs: number): void {
   pending.sent = true;
   pending.sendUs = retransmitUs;
 }

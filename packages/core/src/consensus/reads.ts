@@ -87,7 +87,7 @@ export class Reads extends Archived {
   // ── at a follower ─────────────────────────────────────────────────────────────────────────────────────────
 
   /** Sends the leader one request for all reads that are due. */
-  ask(leader: number): void {
+  requestReadIndex(leader: number): void {
     if (this.#localReads.size === 0) return;
     const { nowUs, timing, boot } = this.#context;
     const dueReads = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.sendAtUs <= nowUs);
@@ -118,7 +118,7 @@ export class Reads extends Archived {
 
   /** Answers the reads that a majority has confirmed, and begins a round for new ones. */
   confirm(leader: ReadLeader): void {
-    this.#addLocal();
+    this.#enqueueLocalReads();
     if (this.#unconfirmed.length === 0) return;
     if (leader.mayServeReads) {
       const hasNewReads = this.#unconfirmed.some((read) => read.round === 0);
@@ -141,7 +141,7 @@ export class Reads extends Archived {
   }
 
   /** The leader's own reads need the same confirmation as those of its peers. */
-  #addLocal(): void {
+  #enqueueLocalReads(): void {
     for (const read of this.#localReads.values()) {
       if (read.sendAtUs > this.#context.nowUs) continue;
       read.sendAtUs = Number.MAX_SAFE_INTEGER;

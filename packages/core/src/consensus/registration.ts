@@ -18,7 +18,7 @@ export interface RegistrationOptions {
    */
   readonly peers: () => readonly number[];
   /** Whether this member is connected to the peer. */
-  readonly reaches: (peer: number) => boolean;
+  readonly isConnectedTo: (peer: number) => boolean;
   readonly onRejected: () => void;
   readonly onRegistered: () => void;
 }
@@ -37,11 +37,11 @@ const GRACE_TIMEOUTS = 3;
 export class Registration<Message extends { readonly type: string }> extends Archived {
   readonly #context: ReplicaContext<RegistrationMessage>;
   readonly #options: RegistrationOptions;
-  registered = false;
+  isRegistered = false;
   /** The directory that this member has bound to each peer's ID. */
   #bindings = new Map<number, number>();
   /** The peers that have bound this member's directory. */
-  #acknowledged = new Set<number>();
+  #ackedPeers = new Set<number>();
   /** When the required number of peers had acknowledged, or 0 if they have not yet. */
   #quorumReachedUs = 0;
   /** Write sequence number of the `registered` record. 0 before it is written. */
@@ -55,9 +55,9 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     this.#options = options;
   }
 
-  recover(bound: ReadonlyMap<number, number>, registered: boolean): void {
-    this.#bindings = new Map(bound);
-    this.registered = registered;
+  recover(bindings: ReadonlyMap<number, number>, registered: boolean): void {
+    this.#bindings = new Map(bindings);
+    this.isRegistered = registered;
   }
 
   /** The number of other members that must bind this directory. */
@@ -82,52 +82,52 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * replied.
    */
   announce(): void {
-    for (const peer of this.#unansweredPeers) this.#context.send(peer, { type: 'register' });
+    for (const peer of this.#pendingPeers) this.#context.send(peer, { type: 'register' });
     this.#maybePersistRegistered();
   }
 
-  get #unansweredPeers(): readonly number[] {
-    return this.#options.peers().filter((peer) => !this.#acknowledged.has(peer));
+  get #pendingPeers(): readonly number[] {
+    return this.#options.peers().filter((peer) => !this.#ackedPeers.has(peer));
   }
 
   #maybePersistRegistered(): void {
-    if (this.registered || this.#recordMark !== 0 || this.#acknowledged.size < this.requiredAcks) return;
+    if (this.isRegistered || this.#recordMark !== 0 || this.#ackedPeers.size < this.requiredAcks) return;
     const { nowUs, timing } = this.#context;
     if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
     const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
-    if (this.#unansweredPeers.some((peer) => isInGracePeriod || this.#options.reaches(peer))) return;
+    if (this.#pendingPeers.some((peer) => isInGracePeriod || this.#options.isConnectedTo(peer))) return;
     this.#recordMark = this.#context.persist({ type: 'registered' });
   }
 
   /** Whether some peer has not answered yet, or this member has not recorded its own registration. */
   get isInProgress(): boolean {
-    return !this.registered || this.#unansweredPeers.length > 0;
+    return !this.isRegistered || this.#pendingPeers.length > 0;
   }
 
   /** Handles registration messages. Returns any other message if its sender may take part, and otherwise null. */
   admit(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
     const isPeer = this.#options.peers().includes(from);
-    const bound = isPeer ? this.#bindings.get(from) : undefined;
-    if (bound !== undefined && bound !== directory) {
+    const boundDirectory = isPeer ? this.#bindings.get(from) : undefined;
+    if (boundDirectory !== undefined && boundDirectory !== directory) {
       // An initial member that lost its disk may try to rejoin under its old ID without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
     }
-    if (!isRegistration(message)) return this.registered && this.acceptsDirectory(from, directory) ? message : null;
+    if (!isRegistration(message)) return this.isRegistered && this.acceptsDirectory(from, directory) ? message : null;
     switch (message.type) {
       case 'register':
         // The configuration names the directories of members that were added later.
         if (!isPeer) return null;
-        if (bound === undefined) {
+        if (boundDirectory === undefined) {
           this.#bind(from, directory);
           // The peer has just started, so it missed earlier requests.
-          if (!this.#acknowledged.has(from)) this.#context.send(from, { type: 'register' });
+          if (!this.#ackedPeers.has(from)) this.#context.send(from, { type: 'register' });
         }
         this.#context.send(from, { type: 'registered', directory }, this.#bindMark);
         return null;
       case 'registered':
         if (message.directory !== this.#options.directory) return null;
-        this.#acknowledged.add(from);
+        this.#ackedPeers.add(from);
         this.#maybePersistRegistered();
         return null;
       case 'refused':
@@ -144,18 +144,18 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   onPersisted(mark: Mark): void {
-    if (this.registered || this.#recordMark === 0 || mark < this.#recordMark) return;
-    this.registered = true;
+    if (this.isRegistered || this.#recordMark === 0 || mark < this.#recordMark) return;
+    this.isRegistered = true;
     this.#options.onRegistered();
   }
 
   archive(field: Archive): void {
-    this.registered = field(bool, this.registered);
+    this.isRegistered = field(bool, this.isRegistered);
     this.#recordMark = field(varint, this.#recordMark);
     this.#bindMark = field(varint, this.#bindMark);
     this.#quorumReachedUs = field(varint, this.#quorumReachedUs);
     this.#bindings = field(sortedMap(varint), this.#bindings);
-    this.#acknowledged = field(sortedSet, this.#acknowledged);
+    this.#ackedPeers = field(sortedSet, this.#ackedPeers);
   }
 }
 

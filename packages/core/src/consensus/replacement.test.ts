@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
+import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { directoryOf, ELECTION_US, persistEffects } from './bench.test-support.ts';
 import { applyChanges, initialConfiguration, leaveJoint, memberOf, wasRemoved } from './configuration.ts';
 import { RaftBench } from './raft/raft-bench.test-support.ts';
@@ -22,8 +22,8 @@ function leaderStatus(configuration: Configuration, overrides: Partial<Replaceme
   return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...overrides };
 }
 
-function applicant(former: number) {
-  return { former, directory: 1_000 + former, context: CONTEXT, isSameVersion: true };
+function applicant(formerId: number) {
+  return { former: formerId, directory: 1_000 + formerId, context: CONTEXT, isSameVersion: true };
 }
 
 function applyFully(configuration: Configuration, changes: MembershipChange[] | string): Configuration {
@@ -71,11 +71,13 @@ describe('the leader', () => {
   });
 
   it('starts no other replacement until the newcomer is a voter (RI40)', () => {
-    const next = new Replacements();
-    next.observe(0, leaderStatus(ADMITTED));
-    expect(next.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
-    expect(next.nextSteps(0, leaderStatus(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
-    expect(voterIds(applyFully(PROMOTED, next.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
+    const replacements = new Replacements();
+    replacements.observe(0, leaderStatus(ADMITTED));
+    expect(replacements.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
+    expect(replacements.nextSteps(0, leaderStatus(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
+    expect(voterIds(applyFully(PROMOTED, replacements.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([
+      1, 2, 5, 6,
+    ]);
   });
 
   it('promotes the second replacement if the first one is lost before its promotion (RI40)', () => {
@@ -98,7 +100,7 @@ describe('the leader', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
     follower.observe(10, leaderStatus(ADMITTED, { role: 'follower' }));
     follower.observe(HOUR_US, leaderStatus(PROMOTED));
-    restarted.load(new ByteReader(encoded((writer) => follower.save(writer))));
+    restarted.load(new ByteReader(encodeToBytes((writer) => follower.save(writer))));
     for (const each of [follower, restarted]) {
       expect(each.admit(HOUR_US + 9, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
       expect(each.admit(HOUR_US + 10, leaderStatus(PROMOTED), applicant(6))).toHaveLength(2);
@@ -146,7 +148,7 @@ describe('a replacement notice (RI42)', () => {
 
 it('a context that begins with a length-prefixed name is never mistaken for a replacement stage', () => {
   for (let length = 0; length <= 255; length++) {
-    const context = encoded((writer) => writer.string('\0'.repeat(length)));
+    const context = encodeToBytes((writer) => writer.string('\0'.repeat(length)));
     expect(replacementStageOf(context)).toBeNull();
     expect(withReplacementStage(withReplacementStage(context, 'recent'), null)).toEqual(context);
   }
@@ -154,10 +156,10 @@ it('a context that begins with a length-prefixed name is never mistaken for a re
 
 it('an empty member that may replace itself waits for unreachable peers before registering (RI43)', () => {
   const reaches = (): boolean => REPLACEMENT_RULES.awaits(false);
-  const fresh = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
-  for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });
-  for (let i = 0; i < 20; i++) fresh.advanceClock(ELECTION_US);
-  expect(persistEffects(fresh.effects, 'registered')).toEqual([]);
-  fresh.receive(5, { type: 'registered', directory: directoryOf(1) });
-  expect(persistEffects(fresh.effects, 'registered')).toHaveLength(1);
+  const emptyMember = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
+  for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+  for (let i = 0; i < 20; i++) emptyMember.advanceClock(ELECTION_US);
+  expect(persistEffects(emptyMember.effects, 'registered')).toEqual([]);
+  emptyMember.receive(5, { type: 'registered', directory: directoryOf(1) });
+  expect(persistEffects(emptyMember.effects, 'registered')).toHaveLength(1);
 });

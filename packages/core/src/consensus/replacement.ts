@@ -5,7 +5,7 @@
  *
  *   admitted ──► catchingUp ── promoted ──► recent ── an hour after the admission ──► no stage
  */
-import { encoded } from '../base/bytes.ts';
+import { encodeToBytes } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';
 import { type Archive, Archived, bool, record, sortedMap, varint } from './codecs.ts';
 import { isUnclaimed, memberOf } from './configuration.ts';
@@ -36,7 +36,7 @@ export function replacementStageOf(context: Uint8Array): ReplacementStage | null
 export function withReplacementStage(context: Uint8Array, stage: ReplacementStage | null): Uint8Array {
   const hostContext = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
   if (stage === null) return hostContext;
-  return encoded((writer) => {
+  return encodeToBytes((writer) => {
     writer.raw(Uint8Array.of(...PREFIX, STAGES.indexOf(stage)));
     writer.raw(hostContext);
   });
@@ -51,7 +51,7 @@ export interface ReplacementRules {
   /** Whether the configuration can no longer be undone, so that a newcomer may act on it (RI39). */
   readonly isFinal: (status: ReplacementStatus) => boolean;
   /** Whether a replacement may start while this many other newcomers are catching up (RI40). */
-  readonly mayStart: (catchingUp: number) => boolean;
+  readonly mayStart: (catchingUpCount: number) => boolean;
   /** Whether a member may be replaced again, `elapsedUs` after its previous replacement was first observed (RI41). */
   readonly isDue: (elapsedUs: number, intervalUs: number) => boolean;
   /**
@@ -65,7 +65,7 @@ export const REPLACEMENT_RULES: ReplacementRules = {
   numberOf: ({ nextMember }) => nextMember,
   isFinal: ({ configuration, configurationIndex, commitIndex }) =>
     !configuration.joint && configurationIndex > 0 && configurationIndex <= commitIndex,
-  mayStart: (catchingUp) => catchingUp === 0,
+  mayStart: (catchingUpCount) => catchingUpCount === 0,
   isDue: (elapsedUs, intervalUs) => elapsedUs >= intervalUs,
   awaits: () => true,
 };
@@ -223,14 +223,11 @@ export interface NoticeReceiver {
  * Interprets a notice on the newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID.
  * `superseded`: this directory can never take part, so its member must be replaced.
  */
-export function interpretNotice(
-  notice: ReplacementNotice,
-  hostContext: NoticeReceiver,
-): 'admitted' | 'superseded' | null {
-  if (notice.directory === hostContext.directory) return hostContext.member === null ? 'admitted' : null;
-  if (hostContext.member === null || areDifferentClusters(notice.cluster, hostContext.cluster)) return null;
+export function interpretNotice(notice: ReplacementNotice, receiver: NoticeReceiver): 'admitted' | 'superseded' | null {
+  if (notice.directory === receiver.directory) return receiver.member === null ? 'admitted' : null;
+  if (receiver.member === null || areDifferentClusters(notice.cluster, receiver.cluster)) return null;
   // A lower ID may come from a peer that has missed this member's admission.
-  if (notice.member < hostContext.member) return null;
-  if (notice.member > hostContext.member || notice.directory !== 0) return 'superseded';
-  return hostContext.isFounding && !notice.isOriginal ? 'superseded' : null;
+  if (notice.member < receiver.member) return null;
+  if (notice.member > receiver.member || notice.directory !== 0) return 'superseded';
+  return receiver.isFounding && !notice.isOriginal ? 'superseded' : null;
 }

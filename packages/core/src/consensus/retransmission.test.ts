@@ -16,7 +16,7 @@ describe('large data that a peer has not acknowledged', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1, LARGE_COMMAND);
     leader.propose(2);
-    leader.persisted();
+    leader.confirmPersisted();
     const conflict = {
       type: 'conflict',
       term: leader.term,
@@ -27,19 +27,19 @@ describe('large data that a peer has not acknowledged', () => {
     } as const;
     expect(sendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
     const retransmitted = sumOverHeartbeats(() => {
-      leader.appended(2);
+      leader.ackFrom(2);
       return sendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
         .length;
     });
     expect(retransmitted).toBe(0);
-    expect(sendEffects(leader.appended(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(sendEffects(leader.ackFrom(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
     const leader = new PaxosBench().leadAndCommit();
-    const through = leader.lastIndex;
+    const ackedIndex = leader.lastIndex;
     leader.propose(1, LARGE_COMMAND);
-    leader.persisted();
+    leader.confirmPersisted();
     const heartbeat = (): number => {
       leader.acceptedBy(2);
       return sendEffects(leader.advanceClock(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries)
@@ -47,7 +47,7 @@ describe('large data that a peer has not acknowledged', () => {
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {
-      leader.acceptedBy(3, through);
+      leader.acceptedBy(3, ackedIndex);
       return heartbeat();
     };
     expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);
@@ -56,17 +56,17 @@ describe('large data that a peer has not acknowledged', () => {
   it('is read from the snapshot again only while the peer responds', () => {
     const leader = new RaftBench({ snapshotIndex: 4, entries: [], term: 1 }).lead();
     const { term } = leader;
-    leader.persisted();
+    leader.confirmPersisted();
     leader.receive(3, { type: 'conflict', term, round: 0, previousIndex: 4, hintTerm: 0, hintIndex: 1 });
     const data = new Uint8Array(256 * 1024);
     leader.step({ type: 'snapshotRead', to: 3, index: 4, term: 1, offset: 0, data, sizeBytes: 10_000_000 });
     const heartbeat = (): number => {
-      leader.appended(2);
+      leader.ackFrom(2);
       return effectsOfType(leader.advanceClock(HEARTBEAT_US), 'readSnapshot').length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {
-      leader.appended(3, 0);
+      leader.ackFrom(3, 0);
       return heartbeat();
     };
     expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { isUnclaimed } from './configuration.ts';
 import type { ReplicaStatus } from './replica.ts';
-import { encodeRaise, type Rules } from './rules-version.ts';
+import { encodeVersionUpgrade, type Rules } from './rules-version.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { Timekeeper } from './timekeeper.ts';
 
@@ -35,9 +35,9 @@ export interface RulesUpgradeOptions<Result, Query, Answer> {
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
   /** When to retry the last version upgrade if it has not taken effect. */
-  #retryUs = 0;
+  #retryAtUs = 0;
   /** The agreed version at the last driver iteration, or null before the first one. */
-  #agreed: number | null = null;
+  #lastAgreedVersion: number | null = null;
 
   constructor(options: RulesUpgradeOptions<Result, Query, Answer>) {
     this.#options = options;
@@ -56,13 +56,13 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     const { stateMachine, peers } = this.#options;
     const rules = stateMachine.rules ?? NO_RULES;
     const { agreed, supported } = rules;
-    if (this.#agreed !== null && agreed > this.#agreed) peers.onAgreed?.(agreed);
-    this.#agreed = agreed;
-    if (agreed === supported || status.role !== 'leader' || nowUs < this.#retryUs) return commands;
+    if (this.#lastAgreedVersion !== null && agreed > this.#lastAgreedVersion) peers.onAgreed?.(agreed);
+    this.#lastAgreedVersion = agreed;
+    if (agreed === supported || status.role !== 'leader' || nowUs < this.#retryAtUs) return commands;
     const version = this.#supportedByAll(status, rules);
     if (version <= agreed) return commands;
-    this.#retryUs = nowUs + RETRY_US;
-    return [...commands, encodeRaise(version)];
+    this.#retryAtUs = nowUs + RETRY_US;
+    return [...commands, encodeVersionUpgrade(version)];
   }
 
   #supportedByAll({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
@@ -80,12 +80,12 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   }
 
   save(writer: ByteWriter): void {
-    writer.varint(this.#retryUs);
+    writer.varint(this.#retryAtUs);
     this.#options.timekeeper?.save(writer);
   }
 
   load(reader: ByteReader): void {
-    this.#retryUs = reader.varint();
+    this.#retryAtUs = reader.varint();
     this.#options.timekeeper?.load(reader);
   }
 }

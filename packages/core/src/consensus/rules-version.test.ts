@@ -2,21 +2,21 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { ReplicaStatus } from './replica.ts';
 import { RulesUpgrade } from './rules-upgrade.ts';
-import { encodeRaise, RulesVersion, readFormat, writeFormat } from './rules-version.ts';
+import { encodeVersionUpgrade, RulesVersion, readFormat, writeFormat } from './rules-version.ts';
 
 describe('the rules version', () => {
   it('is raised by a log entry, and never decreases', () => {
     const rules = new RulesVersion(3);
     expect(rules.agreed).toBe(0);
-    expect(rules.raise(encodeRaise(2))).toBe(true);
-    expect(rules.raise(encodeRaise(1))).toBe(true);
+    expect(rules.raise(encodeVersionUpgrade(2))).toBe(true);
+    expect(rules.raise(encodeVersionUpgrade(1))).toBe(true);
     expect(rules.agreed).toBe(2);
     expect(rules.raise(new Uint8Array([2, 1]))).toBe(false);
   });
 
   it('stays unchanged and throws UnsupportedRules if this release does not support the new version', () => {
     const rules = new RulesVersion(1);
-    expect(() => rules.raise(encodeRaise(2))).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
+    expect(() => rules.raise(encodeVersionUpgrade(2))).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
     expect(() => rules.adopt(2)).toThrow('the newer program that the others run');
     expect(rules.agreed).toBe(0);
   });
@@ -46,10 +46,10 @@ describe('a rules version upgrade', () => {
 
   function setUpUpgrade(support: Record<number, number | null>) {
     const rules = new RulesVersion(2);
-    const raised: number[] = [];
+    const agreedVersions: number[] = [];
     const peers = {
       supportOf: (id: number) => support[id] ?? null,
-      onAgreed: (version: number) => raised.push(version),
+      onAgreed: (version: number) => agreedVersions.push(version),
     };
     const upgrader = new RulesUpgrade({ stateMachine: { rules }, peers });
     const members = [1, ...Object.keys(support).map(Number)].map((id) => member(id, id < 4));
@@ -59,13 +59,13 @@ describe('a rules version upgrade', () => {
         { role, leader: 1, configuration: { members, joint: false, nextMember: 9 } } as unknown as ReplicaStatus,
         { query: () => null },
       );
-    return { rules, raised, turn: tick };
+    return { rules, raised: agreedVersions, tick };
   }
 
   it('is proposed only by the leader, and immediately if it is the only member', () => {
-    const { rules, raised, turn: tick } = setUpUpgrade({});
+    const { rules, raised, tick } = setUpUpgrade({});
     expect(tick(1, 'follower')).toEqual([]);
-    expect(tick(2)).toEqual([encodeRaise(2)]);
+    expect(tick(2)).toEqual([encodeVersionUpgrade(2)]);
     rules.adopt(2);
     expect(tick(3)).toEqual([]);
     expect(raised).toEqual([2]);
@@ -73,16 +73,16 @@ describe('a rules version upgrade', () => {
 
   it('waits for every member, including learners, and goes to the newest version that all support', () => {
     const support: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
-    const { turn: tick } = setUpUpgrade(support);
+    const { tick } = setUpUpgrade(support);
     expect(tick(1)).toEqual([]);
     support[3] = 2;
     expect(tick(2)).toEqual([]);
     support[4] = 1;
-    expect(tick(3)).toEqual([encodeRaise(1)]);
+    expect(tick(3)).toEqual([encodeVersionUpgrade(1)]);
   });
 
   it('is retried only after a delay', () => {
-    const { turn: tick } = setUpUpgrade({});
+    const { tick } = setUpUpgrade({});
     expect(tick(0)).toHaveLength(1);
     expect(tick(2 * SECOND)).toEqual([]);
     expect(tick(3 * SECOND)).toHaveLength(1);

@@ -11,7 +11,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
 /** First byte of a command that raises the version. The state machine's own commands never begin with it. */
-const RAISE_COMMAND_TAG = 0xff;
+const UPGRADE_COMMAND_TAG = 0xff;
 /** Flag in the format byte of a saved state: a rules version follows. */
 const HAS_RULES_VERSION = 0x80;
 
@@ -44,7 +44,7 @@ export class RulesVersion {
    * if the version is too new.
    */
   raise(command: Uint8Array): boolean {
-    if (!isRaise(command)) return false;
+    if (!isVersionUpgrade(command)) return false;
     const reader = new ByteReader(command);
     reader.u8();
     const version = reader.varint();
@@ -72,13 +72,13 @@ export class RulesVersion {
 export type Rules = Pick<RulesVersion, 'first' | 'agreed' | 'supported'>;
 
 /** Whether the command raises the rules version. The encoding is the same for every state machine. */
-export function isRaise(command: Uint8Array): boolean {
-  return command[0] === RAISE_COMMAND_TAG;
+export function isVersionUpgrade(command: Uint8Array): boolean {
+  return command[0] === UPGRADE_COMMAND_TAG;
 }
 
-export function encodeRaise(version: number): Uint8Array {
+export function encodeVersionUpgrade(version: number): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(RAISE_COMMAND_TAG);
+  writer.u8(UPGRADE_COMMAND_TAG);
   writer.varint(version);
   return writer.finish();
 }

@@ -33,7 +33,7 @@ export class SnapshotSender<Message> extends Archived {
    * during the transfer.
    */
   #requestedMinIndex = new Map<number, number>();
-  #lagging = new Map<number, LaggingPeer>();
+  #laggingPeers = new Map<number, LaggingPeer>();
 
   constructor(
     context: ReplicaContext<Message>,
@@ -55,7 +55,7 @@ export class SnapshotSender<Message> extends Archived {
    * Starts a transfer to a peer that needs compacted entries, or reuses a transfer that the peer has already requested.
    */
   start(peer: number): void {
-    this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, lastResponseUs: Number.NEGATIVE_INFINITY });
+    this.#laggingPeers.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, lastResponseUs: Number.NEGATIVE_INFINITY });
     if (!this.#requestedMinIndex.delete(peer)) this.#begin(peer);
   }
 
@@ -73,17 +73,17 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /** If a transfer has stalled for an election timeout, retransmits from the peer's offset. */
-  resume(peer: number): void {
+  resumeIfStalled(peer: number): void {
     const { nowUs, timing } = this.#context;
     const transfer = this.#transfers.get(peer);
     if (transfer?.rewindIfStalled(nowUs, timing.electionTimeoutUs) === true) this.#readNextChunks(peer, transfer);
   }
 
   #readNextChunks(peer: number, transfer: SnapshotTransfer): void {
-    const chunks = transfer.index === 0 ? [transfer.first()] : transfer.nextChunks();
+    const chunks = transfer.index === 0 ? [transfer.firstChunk()] : transfer.nextChunks();
     const minIndex = this.#requestedMinIndex.get(peer);
-    const to = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
-    for (const chunk of chunks) this.#context.emit({ type: 'readSnapshot', ...to, ...chunk });
+    const target = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
+    for (const chunk of chunks) this.#context.emit({ type: 'readSnapshot', ...target, ...chunk });
   }
 
   onRead(chunk: SnapshotRead): void {
@@ -91,7 +91,7 @@ export class SnapshotSender<Message> extends Archived {
     const transfer = this.#transfers.get(to);
     const end = offset + data.length;
     if (transfer?.onRead(index, sizeBytes, offset, end) !== true) return;
-    const lagging = this.#lagging.get(to);
+    const lagging = this.#laggingPeers.get(to);
     if (lagging !== undefined) lagging.sizeBytes = sizeBytes;
     this.#context.send(to, this.#buildMessage(chunk, end === sizeBytes));
     this.#readNextChunks(to, transfer);
@@ -103,7 +103,7 @@ export class SnapshotSender<Message> extends Archived {
    */
   onResponse(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
-    const lagging = this.#lagging.get(peer);
+    const lagging = this.#laggingPeers.get(peer);
     if (lagging === undefined) return;
     const index = this.#transfers.get(peer)?.index ?? 0;
     if (this.#isAbsent(lagging) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
@@ -129,7 +129,7 @@ export class SnapshotSender<Message> extends Archived {
    * Ends the transfer, because the log has all entries that the peer lacks. A transfer that the peer requested
    * continues.
    */
-  onLogSuffices(peer: number): void {
+  endUnlessRequested(peer: number): void {
     if (this.isSendingTo(peer)) this.end(peer);
   }
 
@@ -147,15 +147,18 @@ export class SnapshotSender<Message> extends Archived {
    * entries may be retained. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`.
    * Entries are worth retaining while they are smaller than the snapshot that would replace them.
    */
-  needs(through: number, getMatchIndex: (peer: number) => number | undefined): { index: number; maxBytes: number } {
+  computeRetention(
+    through: number,
+    getMatchIndex: (peer: number) => number | undefined,
+  ): { index: number; maxBytes: number } {
     const { heldBytes } = this.#options;
     let [index, maxBytes] = [through, heldBytes];
-    for (const [peer, lagging] of this.#lagging) {
+    for (const [peer, lagging] of this.#laggingPeers) {
       const neededIndex = this.isSendingTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
       if (neededIndex !== undefined && neededIndex < through) {
         index = Math.min(index, neededIndex);
         if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
-      } else if (!this.isSendingTo(peer)) this.#lagging.delete(peer);
+      } else if (!this.isSendingTo(peer)) this.#laggingPeers.delete(peer);
     }
     return { index, maxBytes: Math.min(maxBytes, MAX_HELD_FACTOR * heldBytes) };
   }
@@ -164,6 +167,6 @@ export class SnapshotSender<Message> extends Archived {
     const transfer = part(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transfer), this.#transfers);
     this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);
-    this.#lagging = field(map(varint, LAGGING_PEER), this.#lagging);
+    this.#laggingPeers = field(map(varint, LAGGING_PEER), this.#laggingPeers);
   }
 }

@@ -57,7 +57,7 @@ export class SnapshotTransfer extends Archived {
     return this.#index;
   }
 
-  first(): ChunkRequest {
+  firstChunk(): ChunkRequest {
     return { index: 0, offset: 0, lengthMax: this.#options.chunkBytes };
   }
 

@@ -59,10 +59,10 @@ test('a checkpoint that fails with ENOSPC is retried after a second', () => {
   const { machine, checkpoints, complete } = startCheckpoint();
   complete(failure('ENOSPC'));
   checkpoints.maybeBegin(SECOND_US - 1, 2);
-  expect([checkpoints.full, checkpoints.isBusy, machine.durable.index]).toEqual([true, false, 0]);
+  expect([checkpoints.isDiskFull, checkpoints.isBusy, machine.durable.index]).toEqual([true, false, 0]);
   checkpoints.maybeBegin(SECOND_US, 2);
   complete(DONE);
-  expect([checkpoints.full, machine.durable.index]).toEqual([false, 3]);
+  expect([checkpoints.isDiskFull, machine.durable.index]).toEqual([false, 3]);
 });
 
 test('any other failure of a checkpoint stops the member', () => {

@@ -9,7 +9,7 @@ import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
 import type { Recovered } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
-import { REPLACE_MEMBER } from '../log/index.ts';
+import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import { diskError, SNAPSHOT_NAME_OR_NULL, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
 import { isDamage } from './store-repair.ts';
@@ -82,18 +82,18 @@ export class Checkpoints extends Archived {
 
   constructor(
     machine: DiskBackedStateMachine<unknown, unknown, unknown>,
-    token: () => number,
+    nextToken: () => number,
     { checkpointUs = CHECKPOINT_US, checkpointBytes = CHECKPOINT_BYTES }: CheckpointOptions,
   ) {
     super();
     this.#machine = machine;
-    this.#nextToken = token;
+    this.#nextToken = nextToken;
     this.#intervalUs = checkpointUs;
     this.#thresholdBytes = checkpointBytes;
   }
 
   /** Whether the last checkpoint failed because the disk was full. */
-  get full(): boolean {
+  get isDiskFull(): boolean {
     return this.#isDiskFull;
   }
 
@@ -102,7 +102,7 @@ export class Checkpoints extends Archived {
   }
 
   /** Token of the checkpoint that is being written, or 0. */
-  get writing(): number {
+  get activeWriteToken(): number {
     return this.#job === 'writing' ? this.#pendingToken : 0;
   }
 
@@ -117,7 +117,7 @@ export class Checkpoints extends Archived {
   }
 
   /** The peer's snapshot if it is durable, otherwise null. */
-  get staged(): SnapshotName | null {
+  get stagedSnapshot(): SnapshotName | null {
     return this.#isPeerSnapshotDurable ? this.#peerSnapshot : null;
   }
 
@@ -158,8 +158,8 @@ export class Checkpoints extends Archived {
   maybeBegin(nowUs: number, term: number): void {
     const machine = this.#machine;
     // Compaction can change the store without an entry.
-    const isWritten = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
-    if (this.isBusy || this.hasPeerSnapshot || isWritten) return;
+    const isClean = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
+    if (this.isBusy || this.hasPeerSnapshot || isClean) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
     const isOverLimit = !this.#isDiskFull && machine.overlayBytes >= this.#thresholdBytes;
     if (nowUs < this.#dueUs && !isOverLimit) return;
@@ -240,7 +240,7 @@ export class Checkpoints extends Archived {
 
   /** Replaces the state with the staged one, which the log now records. */
   adopt(): void {
-    assert(this.staged !== null, 'only a durable snapshot is adopted');
+    assert(this.stagedSnapshot !== null, 'only a durable snapshot is adopted');
     this.#machine.adopt();
     this.#clearPeerSnapshot();
     this.#dueUs = Number.POSITIVE_INFINITY;
@@ -300,4 +300,4 @@ export class Checkpoints extends Archived {
   }
 }
 
-const MISSING_ENTRIES_ADVICE = `Without the missing entries the cluster could lose acknowledged writes, so this member does not start. ${REPLACE_MEMBER}`;
+const MISSING_ENTRIES_ADVICE = `Without the missing entries the cluster could lose acknowledged writes, so this member does not start. ${REPLACE_MEMBER_ADVICE}`;

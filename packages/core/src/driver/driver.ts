@@ -90,9 +90,9 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       submit: (operation) => this.#submit(operation),
       status: () => this.#replica.status(),
       step: (event) => this.#step(event),
-      drain: () => this.#runEffects(),
+      runEffects: () => this.#runEffects(),
       apply: () => this.#apply(),
-      recovered: () => this.#log.recovered,
+      getRecoveredLog: () => this.#log.recovered,
       startReplica: (event) => {
         this.#phase = 'running';
         this.#step(event);
@@ -184,7 +184,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       ...this.#replica.status(),
       phase: this.#phase,
       appliedIndex: this.#options.stateMachine.appliedIndex(),
-      storeIsFull: this.#stateKeeper.checkpoints?.full ?? false,
+      storeIsFull: this.#stateKeeper.checkpoints?.isDiskFull ?? false,
       isDiskStalled: this.#health.isDiskStalled,
       isRepairing: this.#stateKeeper.isRepairing,
       snapshotIndex: this.#stateKeeper.snapshotIndex,
@@ -246,10 +246,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const waitsForStore = !this.#applier.isEmpty && durable?.mayApply === false;
     const waits = {
       log: this.#log.busy ? this.#health.logProgress : 0,
-      checkpoint: this.#stateKeeper.checkpoints?.writing ?? 0,
+      checkpoint: this.#stateKeeper.checkpoints?.activeWriteToken ?? 0,
       apply: waitsForStore ? appliedIndex + 1 : 0,
     };
-    const isStoreFull = this.#stateKeeper.checkpoints?.full ?? false;
+    const isStoreFull = this.#stateKeeper.checkpoints?.isDiskFull ?? false;
     this.#health.observe(world.clock.monotonicUs(), {
       waits,
       replica: this.#replica.status(),
@@ -432,7 +432,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#options.observer?.onDurable();
       this.#step({ type: 'persisted', mark: group.mark });
     }
-    if (group.snapshot !== null) this.#stateKeeper.onRecordedInLog(group.snapshot.snapshot, group.snapshot.purpose);
+    if (group.snapshot !== null) this.#stateKeeper.onRecordedInLog(group.snapshot.snapshot, group.snapshot.origin);
   }
 
   /** Opens the current state as a snapshot. The caller must close its source. */

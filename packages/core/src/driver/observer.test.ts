@@ -7,7 +7,7 @@ import type { DriverObserver } from './options.ts';
 
 interface Observation {
   readonly member: number;
-  readonly what: string;
+  readonly event: string;
   readonly value: number;
   readonly timeUs: number;
 }
@@ -16,8 +16,8 @@ function createRecorder(
   observations: Observation[],
 ): (member: number, nowUs: () => number) => DriverObserver<RaftMessage> {
   return (member, nowUs) => {
-    const record = (what: string, value: number): void =>
-      void observations.push({ member, what, value, timeUs: nowUs() });
+    const record = (event: string, value: number): void =>
+      void observations.push({ member, event, value, timeUs: nowUs() });
     return {
       onProposed: (id) => record('proposed', id),
       onMessage: (from) => record('message', from),
@@ -53,17 +53,19 @@ describe('an observer', () => {
     const index = cluster.member(leader).status()?.lastIndex ?? 0;
     for (const member of [1, 2, 3]) {
       const memberEvents = observations.filter((each) => each.member === member);
-      const findEvent = (what: string): number =>
-        memberEvents.findIndex((each) => each.what === what && each.value === index);
-      const durable = memberEvents.findIndex((each, i) => each.what === 'durable' && i > findEvent('appended'));
+      const findEvent = (event: string): number =>
+        memberEvents.findIndex((each) => each.event === event && each.value === index);
+      const durablePosition = memberEvents.findIndex(
+        (each, i) => each.event === 'durable' && i > findEvent('appended'),
+      );
       expect(findEvent('appended')).toBeGreaterThanOrEqual(0);
-      expect(durable).toBeGreaterThan(findEvent('appended'));
-      expect(durable).toBeLessThan(findEvent('applied'));
-      expect(memberEvents.slice(findEvent('appended'), durable).map(({ what }) => what)).toContain('writing');
-      expect(memberEvents[findEvent('applied') - 1]?.what).toBe('applying');
+      expect(durablePosition).toBeGreaterThan(findEvent('appended'));
+      expect(durablePosition).toBeLessThan(findEvent('applied'));
+      expect(memberEvents.slice(findEvent('appended'), durablePosition).map(({ event }) => event)).toContain('writing');
+      expect(memberEvents[findEvent('applied') - 1]?.event).toBe('applying');
       expect(findEvent('committed')).toBeGreaterThan(findEvent('appended'));
       expect(findEvent('committed')).toBeLessThan(findEvent('applied'));
-      expect(memberEvents.filter((each) => each.what === 'proposed').length).toBe(member === leader ? 1 : 0);
+      expect(memberEvents.filter((each) => each.event === 'proposed').length).toBe(member === leader ? 1 : 0);
       expect(memberEvents.map((each) => each.timeUs)).toEqual(
         memberEvents.map((each) => each.timeUs).sort((a, b) => a - b),
       );

@@ -23,7 +23,7 @@ export interface ClientPort<Result, Answer> {
    * Called when this member starts waiting to be added to a cluster. `informedBy` is the peer that reported this, and
    * `memberId` is the lowest member ID that can be added. 0 means unknown.
    */
-  onWaits?(told: number, number: number): void;
+  onWaits?(informedBy: number, memberId: number): void;
   /** Reports an event for the log and for metrics. */
   onEvent?(event: DriverEvent): void;
   /** The member has stopped, because of a disk failure or a failed internal check. */

@@ -156,7 +156,7 @@ export interface ChunkRequest {
 }
 
 /** A chunk that has been read from disk, as it is passed to the replica. */
-export type ReadChunk = Omit<Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>, 'type'>;
+export type LoadedChunk = Omit<Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>, 'type'>;
 
 interface PendingRead {
   readonly token: number;
@@ -203,7 +203,7 @@ export class SnapshotReads extends Archived {
     return this.#reads.some(({ snapshot }) => snapshot.index === index);
   }
 
-  wait(request: ChunkRequest): void {
+  waitForNewest(request: ChunkRequest): void {
     this.#waiting.set(request.to, request);
   }
 
@@ -225,7 +225,7 @@ export class SnapshotReads extends Archived {
   }
 
   /** Returns null if the token belongs to another component. Throws `CorruptSnapshot`. */
-  onDisk(token: number, result: DiskResult): ReadChunk | null {
+  onDisk(token: number, result: DiskResult): LoadedChunk | null {
     const read = this.#reads.find((each) => each.token === token);
     if (read === undefined) return null;
     assert(result.type === 'bytes', 'a read returns bytes');

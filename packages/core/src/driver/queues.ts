@@ -35,14 +35,14 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
 export interface Group {
   records: LogRecord[];
   mark: Mark;
-  snapshot: { readonly snapshot: SnapshotName; readonly purpose: SnapshotOrigin } | null;
+  snapshot: { readonly snapshot: SnapshotName; readonly origin: SnapshotOrigin } | null;
 }
 
 /** Encodes `Group.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
 const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
   pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
-  (recorded) => [recorded?.snapshot ?? null, recorded?.purpose ?? 'peer'],
-  ([snapshot, purpose]) => (snapshot === null ? null : { snapshot, purpose }),
+  (recorded) => [recorded?.snapshot ?? null, recorded?.origin ?? 'peer'],
+  ([snapshot, origin]) => (snapshot === null ? null : { snapshot, origin }),
 );
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
 

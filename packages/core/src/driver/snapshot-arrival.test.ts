@@ -8,12 +8,12 @@ const STALL_US = 1_000_000;
 
 /** A sender of one-byte chunks and its receiver, joined by an ordered link like TCP. */
 class Link {
-  sent = 0;
+  sentChunkCount = 0;
   losesReplies = false;
   #nowUs = 0;
   #lastToken = 0;
   #transfer = Link.#newTransfer();
-  readonly #offsets: number[] = [];
+  readonly #inFlightOffsets: number[] = [];
   readonly #arrival = new SnapshotArrival(() => ++this.#lastToken, SNAPSHOT_RULES);
 
   static #newTransfer(): SnapshotTransfer {
@@ -27,13 +27,13 @@ class Link {
   }
 
   get isComplete(): boolean {
-    return this.#arrival.whole !== null;
+    return this.#arrival.completeSnapshot !== null;
   }
 
   /** Delivers up to `count` chunks. The receiver writes each one before the next arrives. */
   deliver(count = Number.POSITIVE_INFINITY): void {
     for (let remaining = count; remaining > 0; remaining--) {
-      const offset = this.#offsets.shift();
+      const offset = this.#inFlightOffsets.shift();
       if (offset === undefined) return;
       const chunk = { index: 9, term: 1, offset, data: Uint8Array.of(1), done: offset === CHUNKS - 1 };
       this.#reply(this.#arrival.store(chunk) ?? this.#arrival.onDisk(this.#lastToken));
@@ -47,21 +47,21 @@ class Link {
   }
 
   changeLeader(): void {
-    this.#offsets.length = 0;
+    this.#inFlightOffsets.length = 0;
     this.#transfer = Link.#newTransfer();
     this.#send();
   }
 
-  #reply(stored: StoreProgress | null): void {
-    if (stored === null || this.losesReplies) return;
-    this.#transfer.onReply(stored.index, stored.nextOffset, this.#nowUs);
+  #reply(progress: StoreProgress | null): void {
+    if (progress === null || this.losesReplies) return;
+    this.#transfer.onReply(progress.index, progress.nextOffset, this.#nowUs);
     this.#send();
   }
 
   #send(): void {
     const chunks = this.#transfer.nextChunks();
-    this.sent += chunks.length;
-    this.#offsets.push(...chunks.map(({ offset }) => offset));
+    this.sentChunkCount += chunks.length;
+    this.#inFlightOffsets.push(...chunks.map(({ offset }) => offset));
   }
 }
 
@@ -74,7 +74,7 @@ describe('a snapshot transfer', () => {
       for (let i = 0; i < stalls; i++) link.stall();
       link.deliver();
       expect(link.isComplete).toBe(true);
-      expect(link.sent).toBeLessThanOrEqual(CHUNKS + (stalls + 1) * WINDOW);
+      expect(link.sentChunkCount).toBeLessThanOrEqual(CHUNKS + (stalls + 1) * WINDOW);
     },
   );
 
@@ -97,6 +97,6 @@ describe('a snapshot transfer', () => {
     link.changeLeader();
     link.deliver();
     expect(link.isComplete).toBe(true);
-    expect(link.sent).toBeLessThanOrEqual(CHUNKS + 3 * WINDOW);
+    expect(link.sentChunkCount).toBeLessThanOrEqual(CHUNKS + 3 * WINDOW);
   });
 });

@@ -25,13 +25,13 @@ class RecordingSink {
 }
 
 function decodeSnapshot(bytes: Uint8Array, maxBytes = bytes.length): RecordingSink {
-  const stage = new RecordingSink();
-  const decoder = new SnapshotDecoder(stage);
+  const sink = new RecordingSink();
+  const decoder = new SnapshotDecoder(sink);
   for (let offset = 0; offset < bytes.length; offset += maxBytes)
     decoder.write(bytes.subarray(offset, offset + maxBytes));
   decoder.end();
   expect(decoder.name).toEqual(NAME);
-  return stage;
+  return sink;
 }
 
 describe('a snapshot file', () => {

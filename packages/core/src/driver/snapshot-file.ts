@@ -24,7 +24,7 @@ import {
   varint,
 } from '../consensus/codecs.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
-import { REPLACE_MEMBER } from '../log/index.ts';
+import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
 /** Identifies a snapshot. An index and a term determine the state uniquely. */
 export interface SnapshotName {
@@ -265,17 +265,17 @@ export const STORED_SNAPSHOT = orNull(
 /** Throws `CorruptSnapshot` if the bytes read at `offset` are not those that were written. */
 export function checkPiece(snapshot: StoredSnapshot, offset: number, bytes: Uint8Array): void {
   const { index, sizeBytes, pieceBytes, checksums } = snapshot;
-  if (bytes.length === 0 && offset < sizeBytes) throw corruptSnapshot(index);
+  if (bytes.length === 0 && offset < sizeBytes) throw corruptSnapshotError(index);
   for (let position = offset % pieceBytes === 0 ? 0 : bytes.length; position < bytes.length; position += pieceBytes) {
     const end = Math.min(position + pieceBytes, bytes.length);
     if (end - position < pieceBytes && offset + end !== sizeBytes) return;
-    if (crc32c(bytes, position, end) !== checksums[(offset + position) / pieceBytes]) throw corruptSnapshot(index);
+    if (crc32c(bytes, position, end) !== checksums[(offset + position) / pieceBytes]) throw corruptSnapshotError(index);
   }
 }
 
-export function corruptSnapshot(index: number): PolderError {
+export function corruptSnapshotError(index: number): PolderError {
   const description = `The file ${snapshotFile(index)} is damaged, so this member has lost a part of its data and stops.`;
-  return new PolderError('CorruptSnapshot', `${description} ${REPLACE_MEMBER}`);
+  return new PolderError('CorruptSnapshot', `${description} ${REPLACE_MEMBER_ADVICE}`);
 }
 
 export function diskError(code: string, message: string): PolderError {

@@ -110,7 +110,7 @@ export class SnapshotArrival extends Archived {
   }
 
   /** The incoming snapshot if it is complete, otherwise null. */
-  get whole(): SnapshotName | null {
+  get completeSnapshot(): SnapshotName | null {
     const arriving = this.#incoming;
     return arriving !== null && arriving.sizeBytes > 0 && arriving.writtenBytes === arriving.sizeBytes
       ? arriving
@@ -131,13 +131,13 @@ export class SnapshotArrival extends Archived {
    */
   store(chunk: Chunk): StoreProgress | null {
     const { index, term, offset, data, done } = chunk;
-    if (this.whole !== null) return null;
+    if (this.completeSnapshot !== null) return null;
     const isSameSnapshot = this.#incoming !== null && this.#rules.continues(this.#incoming, chunk);
     if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
     const arriving = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
-    const fits = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
-    if (!fits && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
-    if (!fits || arriving.appends.length >= MAX_PENDING_APPENDS) {
+    const isNextChunk = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
+    if (!isNextChunk && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
+    if (!isNextChunk || arriving.appends.length >= MAX_PENDING_APPENDS) {
       return { index, term, nextOffset: arriving.writtenBytes, whole: false };
     }
     const token = this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: data });
@@ -174,7 +174,7 @@ export class SnapshotArrival extends Archived {
     arriving.appends = arriving.appends.filter((each) => each !== append);
     arriving.writtenBytes = append.end;
     const { index, term } = arriving;
-    return { index, term, nextOffset: append.end, whole: this.whole !== null };
+    return { index, term, nextOffset: append.end, whole: this.completeSnapshot !== null };
   }
 
   /** Discards the incoming snapshot. The next transfer starts at offset 0. */
@@ -202,7 +202,7 @@ interface Job {
 export type LoadProgress =
   | { readonly type: 'working' }
   | { readonly type: 'loaded'; readonly snapshot: StoredSnapshot }
-  | { readonly type: 'malformed'; readonly name: SnapshotName; readonly why: string };
+  | { readonly type: 'malformed'; readonly name: SnapshotName; readonly reason: string };
 
 const WORKING: LoadProgress = { type: 'working' };
 
@@ -210,15 +210,15 @@ const WORKING: LoadProgress = { type: 'working' };
 export class SnapshotLoader extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #pieceBytes: number;
-  readonly #sink: () => SnapshotSink;
+  readonly #getSink: () => SnapshotSink;
   #job: Job | null = null;
 
   /** `getSink` returns the sink that the loader was filling when it was saved. */
-  constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, sink: () => SnapshotSink) {
+  constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, getSink: () => SnapshotSink) {
     super();
     this.#submit = submit;
     this.#pieceBytes = pieceBytes;
-    this.#sink = sink;
+    this.#getSink = getSink;
   }
 
   get isBusy(): boolean {
@@ -226,7 +226,7 @@ export class SnapshotLoader extends Archived {
   }
 
   /** Whether the loader is paused until `resume`. */
-  get pauses(): boolean {
+  get isPaused(): boolean {
     return this.#job?.token === 0;
   }
 
@@ -259,7 +259,7 @@ export class SnapshotLoader extends Archived {
       // restarts.
       if (!(error instanceof PolderError) || !['MalformedBytes', 'CorruptStore'].includes(error.code)) throw error;
       this.#job = null;
-      return { type: 'malformed', name: job.name, why: error.message };
+      return { type: 'malformed', name: job.name, reason: error.message };
     }
   }
 
@@ -270,7 +270,7 @@ export class SnapshotLoader extends Archived {
 
   /** Continues after a pause. */
   resume(): void {
-    assert(this.#job !== null && this.pauses, 'only a paused loader is resumed');
+    assert(this.#job !== null && this.isPaused, 'only a paused loader is resumed');
     this.#read(this.#job);
   }
 
@@ -299,7 +299,7 @@ export class SnapshotLoader extends Archived {
   }
 
   archive(field: Archive): void {
-    const decoder = part(() => new SnapshotDecoder(this.#sink()));
+    const decoder = part(() => new SnapshotDecoder(this.#getSink()));
     const job = record<Job>({
       name: SNAPSHOT_NAME,
       file: string,
@@ -344,7 +344,7 @@ export class SnapshotInstall extends Archived {
     return this.#stage;
   }
 
-  get loaded(): StoredSnapshot | null {
+  get loadedSnapshot(): StoredSnapshot | null {
     return this.#loaded;
   }
 
@@ -353,7 +353,7 @@ export class SnapshotInstall extends Archived {
   }
 
   /** The snapshot once its rename is durable, otherwise null. */
-  get named(): SnapshotName | null {
+  get renamedSnapshot(): SnapshotName | null {
     return this.#step === 'named' ? this.#loaded : null;
   }
 
@@ -381,7 +381,10 @@ export class SnapshotInstall extends Archived {
       this.#runStep('syncDirectory', this.#rules.syncsName() ? { type: 'syncDirectory' } : NO_OP);
       return 'working';
     }
-    assert(this.#step === 'syncDirectory' && this.#loaded?.index === name.index, 'the directory sync after the rename has completed');
+    assert(
+      this.#step === 'syncDirectory' && this.#loaded?.index === name.index,
+      'the directory sync after the rename has completed',
+    );
     this.#step = 'named';
     return 'named';
   }

@@ -143,10 +143,10 @@ it('begins no second snapshot until the log has recorded the first, so that each
 
 it('warns once for each snapshot that cannot be used (R20)', () => {
   const disk = new SimulatedDisk();
-  const waiting: DiskOperation[] = [];
+  const submittedOperations: DiskOperation[] = [];
   const snapshots = new Snapshots({
-    submit: (operation) => waiting.push(operation),
-    stage: () => new KvStateMachine().stageSnapshot(),
+    submit: (operation) => submittedOperations.push(operation),
+    createStage: () => new KvStateMachine().stageSnapshot(),
     sink: null,
     pieceBytes: 1_024,
     rules: SNAPSHOT_RULES,
@@ -161,10 +161,10 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
       done: true,
     });
     let warning: string | null = null;
-    for (let operation = waiting[token]; operation !== undefined; operation = waiting[token]) {
+    for (let operation = submittedOperations[token]; operation !== undefined; operation = submittedOperations[token]) {
       const progress: SnapshotProgress | null = snapshots.onDisk(++token, disk.execute(operation));
       if (progress?.type === 'stored' && progress.stored.whole) snapshots.install();
-      if (progress?.type === 'refused') warning = progress.why;
+      if (progress?.type === 'refused') warning = progress.warning;
     }
     return warning;
   };

@@ -14,9 +14,9 @@ import { type Archive, Archived, archivePart, varint } from '../consensus/codecs
 import type { Recovered } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
-import { type ChunkRequest, type ReadChunk, SnapshotReads, SnapshotWriter } from './own-snapshots.ts';
+import { type ChunkRequest, type LoadedChunk, SnapshotReads, SnapshotWriter } from './own-snapshots.ts';
 import {
-  corruptSnapshot,
+  corruptSnapshotError,
   diskError,
   type SnapshotName,
   type SnapshotSink,
@@ -39,7 +39,7 @@ export type SnapshotOrigin = 'own' | 'peer';
 
 export interface SnapshotsOptions {
   readonly submit: (operation: DiskOperation) => number;
-  readonly stage: () => SnapshotStage;
+  readonly createStage: () => SnapshotStage;
   /**
    * Receives a peer's snapshot if the state is in a durable store. Null for an in-memory state, which uses a
    * `SnapshotStage`.
@@ -60,7 +60,7 @@ export type SnapshotProgress =
   | { readonly type: 'started' }
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
-  | { readonly type: 'chunk'; readonly chunk: ReadChunk }
+  | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
   | { readonly type: 'stored'; readonly stored: StoreProgress }
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
@@ -68,7 +68,7 @@ export type SnapshotProgress =
    * A peer's snapshot cannot be used. `warning` is empty if the same snapshot was rejected before, because the sender
    * retries immediately and would otherwise flood the log with warnings.
    */
-  | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly why: string };
+  | { readonly type: 'refused'; readonly snapshot: SnapshotName; readonly warning: string };
 
 const WORKING: SnapshotProgress = { type: 'working' };
 const DAMAGED_SNAPSHOT = 'damaged-snapshot';
@@ -102,7 +102,7 @@ export class Snapshots extends Archived {
     this.#writer = new SnapshotWriter(submit, pieceBytes, rules);
     this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#installer.stage);
     this.#arrival = new SnapshotArrival(submit, rules);
-    this.#installer = new SnapshotInstall(submit, rules, options.stage);
+    this.#installer = new SnapshotInstall(submit, rules, options.createStage);
     this.#reads = new SnapshotReads(submit);
   }
 
@@ -117,7 +117,7 @@ export class Snapshots extends Archived {
 
   /** Whether a snapshot is being written, or a peer's is being installed. */
   get isBusy(): boolean {
-    return this.#writer.isBusy || this.#arrival.whole !== null;
+    return this.#writer.isBusy || this.#arrival.completeSnapshot !== null;
   }
 
   get isWriting(): boolean {
@@ -172,10 +172,10 @@ export class Snapshots extends Archived {
    * Makes this the newest snapshot and deletes the previous one. Call it once the log has recorded the snapshot, or
    * immediately if the file exists only for peers.
    */
-  adopt({ index }: SnapshotName, purpose: SnapshotOrigin): void {
-    const snapshot = purpose === 'own' ? this.#unrecorded : this.#installer.loaded;
+  adopt({ index }: SnapshotName, origin: SnapshotOrigin): void {
+    const snapshot = origin === 'own' ? this.#unrecorded : this.#installer.loadedSnapshot;
     assert(snapshot?.index === index, 'only a durable snapshot is adopted');
-    if (purpose === 'own') this.#unrecorded = null;
+    if (origin === 'own') this.#unrecorded = null;
     this.#replace(snapshot);
   }
 
@@ -198,7 +198,7 @@ export class Snapshots extends Archived {
   read(request: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
     const isUsable = !this.#hasDurableStore || (this.#newest !== null && this.#newest.index >= logBase);
     if (request.index > 0 || isUsable) return this.#reads.read(request, this.#newest);
-    this.#reads.wait(request);
+    this.#reads.waitForNewest(request);
     if (!this.isBusy) this.write(open());
   }
 
@@ -225,7 +225,7 @@ export class Snapshots extends Archived {
 
   /** Installs the complete snapshot. A local snapshot in progress is older, so it is cancelled. */
   install(): void {
-    assert(this.#arrival.whole !== null, 'only a complete snapshot is installed');
+    assert(this.#arrival.completeSnapshot !== null, 'only a complete snapshot is installed');
     this.#writer.cancel();
     if (!this.#hasDurableStore) this.#installer.begin();
   }
@@ -233,14 +233,14 @@ export class Snapshots extends Archived {
   /** Passes the snapshot's next bytes to the sink. */
   fillSink(): void {
     const { sink } = this.#options;
-    const name = this.#arrival.whole;
+    const name = this.#arrival.completeSnapshot;
     assert(sink !== null && name !== null, 'only a complete snapshot is passed to the sink');
     if (this.#loader.isBusy) this.#loader.resume();
     else this.#loader.begin(name, ARRIVING_FILE, sink);
   }
 
   get isFillPaused(): boolean {
-    return this.#loader.pauses;
+    return this.#loader.isPaused;
   }
 
   /** Replaces the current state with the snapshot, which is now recorded in the log. */
@@ -256,8 +256,8 @@ export class Snapshots extends Archived {
   }
 
   /** The peer's snapshot, once it is ready to be recorded in the log. */
-  get arrived(): SnapshotName | null {
-    return this.#installer.named;
+  get arrivedSnapshot(): SnapshotName | null {
+    return this.#installer.renamedSnapshot;
   }
 
   /** Discards the incoming snapshot. */
@@ -270,8 +270,9 @@ export class Snapshots extends Archived {
 
   /** Returns null if the token belongs to another component. Throws `DiskError` and `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): SnapshotProgress | null {
-    const loading = this.#arrival.whole === null ? this.#loader.findSnapshotByToken(token) : null;
-    if (loading !== null && result.type === 'error' && result.code === 'ENOENT') throw corruptSnapshot(loading.index);
+    const loading = this.#arrival.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
+    if (loading !== null && result.type === 'error' && result.code === 'ENOENT')
+      throw corruptSnapshotError(loading.index);
     const progress = this.#onDisk(token, result);
     if (progress !== null && result.type === 'error') throw diskError(result.code, result.message);
     return progress;
@@ -305,7 +306,7 @@ export class Snapshots extends Archived {
   }
 
   #onInstalling(): SnapshotProgress {
-    const name = defined(this.#arrival.whole ?? undefined, 'only a complete snapshot is installed');
+    const name = defined(this.#arrival.completeSnapshot ?? undefined, 'only a complete snapshot is installed');
     switch (this.#installer.onDisk(name)) {
       case 'working':
         return WORKING;
@@ -323,10 +324,14 @@ export class Snapshots extends Archived {
       case 'working':
         return WORKING;
       case 'malformed':
-        if (this.#arrival.whole === null) throw corruptSnapshot(progress.name.index);
+        if (this.#arrival.completeSnapshot === null) throw corruptSnapshotError(progress.name.index);
         this.#installer.drop();
         this.#arrival.drop();
-        return { type: 'refused', snapshot: progress.name, why: this.#buildWarning(progress.name, progress.why) };
+        return {
+          type: 'refused',
+          snapshot: progress.name,
+          warning: this.#buildWarning(progress.name, progress.reason),
+        };
       case 'loaded':
         return this.#onLoaded(progress.snapshot);
     }
@@ -341,7 +346,7 @@ export class Snapshots extends Archived {
   }
 
   #onLoaded(snapshot: StoredSnapshot): SnapshotProgress {
-    if (this.#arrival.whole === null) {
+    if (this.#arrival.completeSnapshot === null) {
       this.#installer.finish();
       this.#newest = snapshot;
       return { type: 'started' };

@@ -7,7 +7,7 @@ import type { Effect, Entry, Recovered, ReplicaEvent, ReplicaStatus } from '../c
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
 import type { DriverEvent, DriverOptions } from './options.ts';
-import type { ReadChunk } from './own-snapshots.ts';
+import type { LoadedChunk } from './own-snapshots.ts';
 import type { Applier, Group } from './queues.ts';
 import { Retention } from './retention.ts';
 import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
@@ -33,11 +33,11 @@ export interface DriverPort {
   status(): ReplicaStatus;
   step(event: ReplicaEvent<never>): void;
   /** Carries out the replica's effects. */
-  drain(): void;
+  runEffects(): void;
   /** Applies some committed entries. */
   apply(): void;
   /** The contents of the log until the replica has started, then null. */
-  recovered(): Recovered | null;
+  getRecoveredLog(): Recovered | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
   /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
   recordInLog(recorded: NonNullable<Group['snapshot']>, file: string): void;
@@ -76,7 +76,7 @@ export class StateKeeper extends Archived {
     this.#checkpoints = durable === undefined ? null : new Checkpoints(durable, () => port.nextToken(), checkpoints);
     this.#snapshots = new Snapshots({
       submit: (operation) => port.submit(operation),
-      stage: () => {
+      createStage: () => {
         assert('stageSnapshot' in options.stateMachine, 'a state machine without a store loads snapshots in memory');
         return options.stateMachine.stageSnapshot();
       },
@@ -86,7 +86,7 @@ export class StateKeeper extends Archived {
     });
   }
 
-  get checkpoints(): Pick<Checkpoints, 'full' | 'writing'> | null {
+  get checkpoints(): Pick<Checkpoints, 'isDiskFull' | 'activeWriteToken'> | null {
     return this.#checkpoints;
   }
 
@@ -118,7 +118,7 @@ export class StateKeeper extends Archived {
 
   #start(): void {
     const { stateMachine, durable } = this.#options;
-    const log = this.#driver.recovered();
+    const log = this.#driver.getRecoveredLog();
     assert(log !== null, 'the log is open');
     const recovered = this.#checkpoints?.reconcile(log) ?? log;
     assert(stateMachine.appliedIndex() === recovered.snapshotIndex, 'the state is at the snapshot’s index');
@@ -144,7 +144,7 @@ export class StateKeeper extends Archived {
   onDamage(damage: PolderError): void {
     if (this.isRepairing) return;
     const { repairs: isRepairEnabled = false, durable, stateMachine } = this.#options;
-    const log = this.#driver.recovered();
+    const log = this.#driver.getRecoveredLog();
     const memberCount = (log && countMembers(log)) ?? this.#driver.status().configuration.members.length;
     const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
     const willRepair = isRepairEnabled && isReplaceable && this.#repairRules.canRepair(memberCount);
@@ -226,7 +226,7 @@ export class StateKeeper extends Archived {
     this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot());
   }
 
-  #onChunkRead(chunk: ReadChunk): void {
+  #onChunkRead(chunk: LoadedChunk): void {
     const { to, index, offset, data, sizeBytes } = chunk;
     this.#report({ type: 'chunkSent', to, index, bytes: data.length, isLast: offset + data.length === sizeBytes });
     this.#driver.step({ type: 'snapshotRead', ...chunk });
@@ -290,8 +290,9 @@ export class StateKeeper extends Archived {
   #maybeRecordStore(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
     if (this.#checkpoints === null || durable === undefined || this.#driver.isRecording()) return;
-    const { staged } = this.#checkpoints;
-    if (staged !== null) return this.#recordInLog(staged, 'peer', storeName(staged.index, staged.term));
+    const { stagedSnapshot } = this.#checkpoints;
+    if (stagedSnapshot !== null)
+      return this.#recordInLog(stagedSnapshot, 'peer', storeName(stagedSnapshot.index, stagedSnapshot.term));
     if (this.isRepairing) return;
     const applied = { index: durable.appliedIndex(), term: this.appliedTerm };
     const { index, term } = checkpointRules.mayForget(durable.durable, applied);
@@ -320,8 +321,8 @@ export class StateKeeper extends Archived {
         return this.#maybeRecordArrived();
       case 'refused':
         this.#checkpoints?.discard();
-        if (progress.why !== '')
-          this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.why);
+        if (progress.warning !== '')
+          this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.warning);
         return this.#onStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
@@ -333,30 +334,30 @@ export class StateKeeper extends Archived {
    * recorded first.
    */
   #maybeRecordArrived(): void {
-    const { arrived } = this.#snapshots;
-    if (arrived !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting)
-      this.#recordInLog(arrived, 'peer');
+    const { arrivedSnapshot } = this.#snapshots;
+    if (arrivedSnapshot !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting)
+      this.#recordInLog(arrivedSnapshot, 'peer');
   }
 
   #onStored(stored: StoreProgress | null): void {
     if (stored === null) return;
     this.#driver.step({ type: 'snapshotStored', ...stored });
-    this.#driver.drain();
+    this.#driver.runEffects();
     // The replica did not request an installation, because the state is already ahead of the snapshot.
     if (stored.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
       this.#snapshots.drop();
   }
 
-  #recordInLog(snapshot: SnapshotName, purpose: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
-    this.#driver.recordInLog({ snapshot, purpose }, file);
+  #recordInLog(snapshot: SnapshotName, origin: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
+    this.#driver.recordInLog({ snapshot, origin }, file);
   }
 
   /** The snapshot's record is durable, so everything that it replaces may be deleted. */
-  onRecordedInLog(snapshot: SnapshotName, purpose: SnapshotOrigin): void {
+  onRecordedInLog(snapshot: SnapshotName, origin: SnapshotOrigin): void {
     const { index, term } = snapshot;
-    if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
+    if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, origin);
     this.#driver.compactLog(index);
-    if (purpose === 'own') {
+    if (origin === 'own') {
       this.#driver.step({ type: 'compacted', index, term, through: this.#retention.compactionLimit(index) });
     } else {
       this.#install(snapshot);
@@ -380,9 +381,9 @@ export class StateKeeper extends Archived {
     this.snapshotIndex = index;
     this.appliedTerm = term;
     const configuration = stateMachine.configuration();
-    const settled = (sequence: number) => stateMachine.contains(member, this.boot, sequence);
+    const containsProposal = (sequence: number) => stateMachine.contains(member, this.boot, sequence);
     if (keepsLog) this.#driver.step({ type: 'stateRestored', index, configuration });
-    else this.#driver.step({ type: 'snapshotInstalled', index, term, configuration, settled });
+    else this.#driver.step({ type: 'snapshotInstalled', index, term, configuration, settled: containsProposal });
     this.#report({ type: 'snapshotInstalled', index });
     if (this.isRepairing) this.#report({ type: 'repaired', index });
     this.#repair.end();

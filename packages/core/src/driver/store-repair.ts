@@ -4,7 +4,7 @@ import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, bool, string, varint } from '../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
 import type { Recovered } from '../consensus/replica.ts';
-import { REPLACE_MEMBER } from '../log/index.ts';
+import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 
 /**
  * A repair fails after this many election timeouts without a snapshot chunk. The limit is high because the leader first writes
@@ -41,7 +41,7 @@ export function countMembers({ entries, accepted = [] }: Recovered): number | nu
 /** Returns the error that stops a member whose state cannot be repaired. */
 export function unrepairableError(damage: PolderError): PolderError {
   if (damage.code !== 'CorruptStore') return damage;
-  const message = `${damage.message} No other member can provide the data, so this member stops. ${REPLACE_MEMBER}`;
+  const message = `${damage.message} No other member can provide the data, so this member stops. ${REPLACE_MEMBER_ADVICE}`;
   return new PolderError('CorruptStore', message, { cause: damage });
 }
 

@@ -158,8 +158,8 @@ function encodeRange(writer: ByteWriter, request: RangeRequest): void {
   encodeBytes(writer, request.rangeEnd ?? EMPTY_BYTES);
   encodeInteger(writer, request.limit ?? 0);
   encodeInteger(writer, request.revision ?? 0);
-  encodeName(writer, SORT_ORDERS, request.sortOrder ?? 'none');
-  encodeName(writer, SORT_TARGETS, request.sortTarget ?? 'key');
+  encodeEnum(writer, SORT_ORDERS, request.sortOrder ?? 'none');
+  encodeEnum(writer, SORT_TARGETS, request.sortTarget ?? 'key');
   writer.bool(request.serializable ?? false);
   writer.bool(request.keysOnly ?? false);
   writer.bool(request.countOnly ?? false);
@@ -182,8 +182,8 @@ function encodePut(writer: ByteWriter, request: PutRequest): void {
 function encodeCompare(writer: ByteWriter, compare: Compare): void {
   encodeBytes(writer, compare.key);
   encodeBytes(writer, compare.rangeEnd ?? EMPTY_BYTES);
-  encodeName(writer, COMPARE_RESULTS, compare.result);
-  encodeName(writer, COMPARE_TARGETS, compare.target);
+  encodeEnum(writer, COMPARE_RESULTS, compare.result);
+  encodeEnum(writer, COMPARE_TARGETS, compare.target);
   switch (compare.target) {
     case 'version':
       return encodeInteger(writer, compare.version);
@@ -255,8 +255,8 @@ function decodeRange(reader: ByteReader): RangeRequest {
     rangeEnd: reader.bytes(),
     limit: decodeInteger(reader),
     revision: decodeInteger(reader),
-    sortOrder: decodeName(reader, SORT_ORDERS),
-    sortTarget: decodeName(reader, SORT_TARGETS),
+    sortOrder: decodeEnum(reader, SORT_ORDERS),
+    sortTarget: decodeEnum(reader, SORT_TARGETS),
     serializable: reader.bool(),
     keysOnly: reader.bool(),
     countOnly: reader.bool(),
@@ -288,8 +288,8 @@ function decodeTxn(reader: ByteReader, depth: number): TxnRequest {
 function decodeCompare(reader: ByteReader): Compare {
   const key = reader.bytes();
   const rangeEnd = reader.bytes();
-  const result = decodeName(reader, COMPARE_RESULTS);
-  const target = decodeName(reader, COMPARE_TARGETS);
+  const result = decodeEnum(reader, COMPARE_RESULTS);
+  const target = decodeEnum(reader, COMPARE_TARGETS);
   switch (target) {
     case 'version':
       return { key, rangeEnd, result, target, version: decodeInteger(reader) };
@@ -324,13 +324,13 @@ function encodeBytes(writer: ByteWriter, value: Uint8Array): void {
   writer.bytes(value);
 }
 
-function encodeName<Name extends string>(writer: ByteWriter, names: readonly Name[], name: Name): void {
+function encodeEnum<Name extends string>(writer: ByteWriter, names: readonly Name[], name: Name): void {
   const index = names.indexOf(name);
   if (index < 0) throw invalidRequestError(`${String(name)} is not one of ${names.join(', ')}`);
   writer.u8(index);
 }
 
-function decodeName<Name extends string>(reader: ByteReader, names: readonly Name[]): Name {
+function decodeEnum<Name extends string>(reader: ByteReader, names: readonly Name[]): Name {
   const name = names[reader.u8()];
   if (name === undefined) throw malformedError('holds an unknown option');
   return name;

@@ -5,9 +5,9 @@
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
 import type { OrderedStore } from './ordered-store.ts';
-import { beforeGeneration, revisionToGeneration } from './past-key.ts';
-import { versionSize } from './reading.ts';
+import { generationPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
+import { versionSize } from './version-reader.ts';
 
 /** Bytes that one step reads. Each version counts as `VERSION_BYTES` plus its key and value. */
 const STEP_BYTES = 1024 * 1024;
@@ -27,10 +27,10 @@ export class Compaction {
   }
 
   /** Starts removing versions after a compaction. `previousRevision` is the revision of the preceding compaction. */
-  begin(previous: number): void {
+  begin(previousRevision: number): void {
     // Past versions are grouped into generations by revision (past-key.ts). The preceding compaction empties all
     // generations before its own, so they are skipped.
-    const start = beforeGeneration(revisionToGeneration(Math.max(0, previous)));
+    const start = generationPrefix(revisionToGeneration(Math.max(0, previousRevision)));
     if (this.#nextKey === null || compareBytes(start, this.#nextKey) < 0) this.#nextKey = start;
   }
 
@@ -45,14 +45,14 @@ export class Compaction {
   }
 
   /** Does the next step. Returns the size of the removed keys and values. */
-  step(past: OrderedStore<Version>, compacted: number): number {
+  step(pastVersions: OrderedStore<Version>, compactedRevision: number): number {
     if (this.#nextKey === null) return 0;
     const from = this.#nextKey;
     this.#nextKey = null;
     const removed: Uint8Array[] = [];
     let [sizeBytes, remainingBytes] = [0, this.#stepBytes];
-    past.scan(from, beforeGeneration(revisionToGeneration(compacted) + 1), (key, version) => {
-      if (isCompacted(version, compacted)) {
+    pastVersions.scan(from, generationPrefix(revisionToGeneration(compactedRevision) + 1), (key, version) => {
+      if (isCompacted(version, compactedRevision)) {
         removed.push(key);
         sizeBytes += versionSize(version);
       }
@@ -60,7 +60,7 @@ export class Compaction {
       if (remainingBytes <= 0) this.#nextKey = successor(key);
       return remainingBytes > 0;
     });
-    for (const key of removed) past.remove(key);
+    for (const key of removed) pastVersions.remove(key);
     return sizeBytes;
   }
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter, equalBytes, utf8 } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
-import { encodeRaise } from '../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import type { StateMachine } from '../consensus/state-machine.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
@@ -18,7 +18,7 @@ const LEASE = 2n ** 62n;
 /** With `'raise'`, the entry upgrades to the rules version that stores large values separately. */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
-  return { term: 3, index, origin, command: request === 'raise' ? encodeRaise(3) : encodeKvRequest(request) };
+  return { term: 3, index, origin, command: request === 'raise' ? encodeVersionUpgrade(3) : encodeKvRequest(request) };
 }
 
 function put(index: number, key = `k${index % 7}`): Entry {
@@ -97,17 +97,17 @@ describe('a durable state machine', () => {
         let machine = open(storage);
         const log: Entry[] = [];
         const reference = new KvStateMachine();
-        let writing = false;
+        let isWriting = false;
         for (const step of list) {
           if (typeof step === 'object' || step === 'raise') {
             log.push(entry(log.length + 1, step));
             expect(machine.apply(log.at(-1) as Entry)).toEqual(reference.apply(log.at(-1) as Entry));
-          } else if (step === 'checkpoint' && !writing && machine.appliedIndex() > machine.durable.index) {
+          } else if (step === 'checkpoint' && !isWriting && machine.appliedIndex() > machine.durable.index) {
             machine.checkpoint(2, 3);
-            writing = true;
-          } else if ((step === 'done' || step === 'error') && writing) {
+            isWriting = true;
+          } else if ((step === 'done' || step === 'error') && isWriting) {
             settle(machine, storage, step);
-            writing = false;
+            isWriting = false;
           } else if (step === 'crash') {
             storage.crash();
             const { index } = machine.durable;
@@ -116,7 +116,7 @@ describe('a durable state machine', () => {
             expect(machine.appliedIndex()).toBe(index);
             expect(serialize(machine)).toEqual(serialize(replayInMemory(log.slice(0, index))));
             for (const missed of log.slice(index)) machine.apply(missed);
-            writing = false;
+            isWriting = false;
           }
           expect(equalBytes(serialize(machine), serialize(reference))).toBe(true);
         }
@@ -267,10 +267,10 @@ describe('large values', () => {
     const store = new Store();
     store.apply('raise', putLarge('first'), putLarge('second'));
     store.checkpoint();
-    const [early, late] = [store.machine.openSnapshot().rest(), store.machine.openSnapshot()];
+    const [expectedBytes, openSnapshot] = [store.machine.openSnapshot().rest(), store.machine.openSnapshot()];
     store.apply(putLarge('third'), { type: 'compact', revision: 4 });
     store.checkpoint();
-    expect(late.rest()).toEqual(early);
+    expect(openSnapshot.rest()).toEqual(expectedBytes);
   });
 
   it('stay inline for older releases until the cluster has raised the rules version (T9)', () => {

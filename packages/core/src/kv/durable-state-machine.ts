@@ -69,7 +69,7 @@ type Job =
 
 /** A peer's snapshot that is being written to a separate store. */
 interface Staging {
-  readonly open: OpenStore;
+  readonly store: OpenStore;
   readonly stage: KvSnapshotStage;
 }
 
@@ -198,14 +198,14 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   setAside(token: number): void {
     if (this.#storage.setAside === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
-    const opened = this.#currentStore;
+    const store = this.#currentStore;
     // After a restart, an empty store may have been created in place of a missing one. It must not overwrite the
     // quarantined file.
-    const keepFile = opened === null || opened.durable.index > 0 || opened.damage !== null;
+    const keepFile = store === null || store.durable.index > 0 || store.damage !== null;
     this.#currentStore = null;
     this.#isLost = true;
     this.#job = { type: 'settingAside' };
-    opened?.close();
+    store?.close();
     this.#storage.setAside(token, this.#name, keepFile);
   }
 
@@ -233,28 +233,28 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   get stagedBytes(): number {
-    return this.#staging?.open.overlayBytes ?? 0;
+    return this.#staging?.store.overlayBytes ?? 0;
   }
 
   flushStage(token: number): void {
     assert(this.#job.type === 'idle', 'no other job is in progress');
-    this.#currentStaging.open.commit(token, START.term);
+    this.#currentStaging.store.commit(token, START.term);
     this.#job = { type: 'flushing' };
   }
 
   finishStage(token: number, term: number): void {
     assert(this.#job.type === 'idle', 'no other job is in progress');
-    const { open, stage } = this.#currentStaging;
+    const { store, stage } = this.#currentStaging;
     stage.install();
-    open.commit(token, term);
-    this.#job = { type: 'finishing', position: { index: open.machine.appliedIndex(), term } };
+    store.commit(token, term);
+    this.#job = { type: 'finishing', position: { index: store.machine.appliedIndex(), term } };
   }
 
   /**
    * Safe to call when no snapshot is being staged, which happens if a leader restarts the transfer with a newer one.
    */
   discardStage(): void {
-    this.#staging?.open.close();
+    this.#staging?.store.close();
     this.#staged?.close();
     this.#staging = null;
     this.#staged = null;
@@ -280,11 +280,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
         if (outcome === 'done') this.#staging = this.#newStaging(job.name);
         return;
       case 'flushing':
-        return this.#currentStaging.open.settle(outcome, START);
+        return this.#currentStaging.store.settle(outcome, START);
       case 'finishing':
-        this.#currentStaging.open.settle(outcome, job.position);
+        this.#currentStaging.store.settle(outcome, job.position);
         if (outcome === 'error') return;
-        this.#staged = this.#currentStaging.open;
+        this.#staged = this.#currentStaging.store;
         this.#staging = null;
         return;
       default:
@@ -309,19 +309,19 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   #openIndexed(name: string): OpenStore {
-    const open = this.#openEngine(name);
+    const store = this.#openEngine(name);
     try {
-      open.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
+      store.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
     } catch (error) {
       // Nothing more to do: the store has already recorded the damage.
       if (!isCorruptStore(error)) throw error;
     }
-    return open;
+    return store;
   }
 
   #newStaging(name: string): Staging {
-    const open = this.#openEngine(name);
-    return { open, stage: open.machine.stageSnapshot() };
+    const store = this.#openEngine(name);
+    return { store, stage: store.machine.stageSnapshot() };
   }
 
   get #currentStaging(): Staging {
@@ -455,9 +455,9 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     writer.u8(JOBS.indexOf(job.type));
     if (job.type === 'opening' || job.type === 'making') writer.string(job.name);
     if (job.type === 'writing' || job.type === 'finishing') writePosition(writer, job.position);
-    for (const open of [this.#currentStore, this.#staged, this.#staging?.open ?? null]) {
-      writer.bool(open !== null);
-      open?.save(writer);
+    for (const store of [this.#currentStore, this.#staged, this.#staging?.store ?? null]) {
+      writer.bool(store !== null);
+      store?.save(writer);
     }
     this.#staging?.stage.saveScalars(writer);
   }
@@ -466,12 +466,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#name = reader.string();
     this.#isLost = reader.bool();
     this.#job = readJob(reader);
-    const mount = (): OpenStore | null =>
+    const loadStore = (): OpenStore | null =>
       reader.bool() ? OpenStore.load(reader, this.#storage, this.#storeOptions) : null;
-    this.#currentStore = mount();
-    this.#staged = mount();
-    const open = mount();
-    this.#staging = open === null ? null : { open, stage: open.machine.stageSnapshot() };
+    this.#currentStore = loadStore();
+    this.#staged = loadStore();
+    const stagingStore = loadStore();
+    this.#staging = stagingStore === null ? null : { store: stagingStore, stage: stagingStore.machine.stageSnapshot() };
     this.#staging?.stage.loadScalars(reader);
   }
 

@@ -24,7 +24,7 @@ export interface Tree {
   /** May take time in proportion to the result. */
   count(from: Uint8Array, to: Uint8Array | null): number;
   /** Returns the key after the first `keyCount` keys of [from, to), or null if the range has fewer. Cheap per key. */
-  skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null;
+  skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null;
   /** Returns another handle to the same tree, which must be closed separately. Later transactions do not change it. */
   snapshot(): Tree;
   close(): void;

@@ -110,14 +110,14 @@ class ScanBudget {
   }
 
   onDelete({ key, rangeEnd }: DeleteRangeRequest): void {
-    if (!this.allow(rangeEnd)) return;
+    if (!this.tryChargeRead(rangeEnd)) return;
     const isSingleKey = (rangeEnd?.length ?? 0) === 0;
     this.#deletedKeys += isSingleKey ? 1 : this.#store.count(key, upperBound(key, rangeEnd), this.#store.revision);
     this.isExceeded = this.#deletedKeys > MAX_DELETED_KEYS;
   }
 
   /** Whether the request may start another read. Counts its cost if so. */
-  allow(rangeEnd: Uint8Array | undefined): boolean {
+  tryChargeRead(rangeEnd: Uint8Array | undefined): boolean {
     const bytes = this.#store.lookedAtBytes - this.#startBytes + this.#plannedBytes;
     this.isExceeded ||= bytes > MAX_SCANNED_BYTES;
     this.#plannedBytes += this.#writtenBytes + ((rangeEnd?.length ?? 0) > 0 ? RANGE_BYTES : 0);
@@ -127,7 +127,9 @@ class ScanBudget {
 
 function buildPlan(store: VersionedStore, op: RequestOp, budget: ScanBudget): Plan {
   if (op.type !== 'txn') return { type: 'single', op };
-  const succeeded = op.compare.every((compare) => budget.allow(compare.rangeEnd) && evaluateCompare(store, compare));
+  const succeeded = op.compare.every(
+    (compare) => budget.tryChargeRead(compare.rangeEnd) && evaluateCompare(store, compare),
+  );
   const branch = succeeded ? op.success : op.failure;
   return { type: 'branch', succeeded, plans: branch.map((child) => buildPlan(store, child, budget)) };
 }
@@ -165,7 +167,7 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       // always runs, because its count is charged to the budget.
       if ((inTxn || store.keyCount > MAX_FOUND_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
       // Dry-run the read before anything changes, to measure its cost.
-      if (inTxn && budget.allow(op.rangeEnd)) range(store, op);
+      if (inTxn && budget.tryChargeRead(op.rangeEnd)) range(store, op);
       return null;
     }
     case 'put':
@@ -180,13 +182,13 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
 
 function checkPut({ store, leases }: KvState, put: PutRequest, { inTxn, deleted }: Context): KvErrorCode | null {
   const { lease: id = NO_LEASE } = put;
-  const lease: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
+  const leaseError: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
   const needsKey = put.ignoreValue === true || put.ignoreLease === true;
   // etcd 3.4.23 ignores what the transaction itself has deleted, and then every member crashes at the put.
   const isMissing = needsKey && (store.get(put.key) === undefined || deleted.has(put.key));
-  const key: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
+  const keyError: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
   // etcd checks the lease first in a single put, and the key first in a transaction.
-  return inTxn ? (key ?? lease) : (lease ?? key);
+  return inTxn ? (keyError ?? leaseError) : (leaseError ?? keyError);
 }
 
 function run(state: KvState, plan: Plan): ResponseOp {

@@ -1,7 +1,7 @@
 export { type Caller, NOBODY, type Permission, ROOT } from './auth/auth.ts';
 export type { AuthAnswer, AuthCommand } from './auth/command.ts';
 export { KnownUsers } from './auth/known-users.ts';
-export { FOR_ROOT, FOR_USERS } from './auth/rights.ts';
+export { AUTHENTICATED_PROBE, ROOT_PROBE } from './auth/rights.ts';
 export { type KeyRange, upperBound } from './bounds.ts';
 export {
   checkKvRequest,
@@ -13,6 +13,7 @@ export {
   type RequestLimits,
 } from './check.ts';
 export { decodeKvRequest, encodeKvRequest } from './codec.ts';
+export * from './deprecated.ts';
 export { type DurableKvOptions, DurableKvStateMachine } from './durable-state-machine.ts';
 export type { Change, Engine, NewTransaction, Transaction, Tree } from './engine.ts';
 export { KV_ERRORS, type KvErrorCode } from './errors.ts';
@@ -32,8 +33,8 @@ export type { LongQuery, LongRange, PairStream } from './query.ts';
 export * from './request.ts';
 export { CHECKSUM_RULES } from './rules.ts';
 export {
-  KvSnapshotFounder,
   KvSnapshotInspector,
+  KvSnapshotRestorer,
   type KvSnapshotSummary,
   type KvSnapshotVisitor,
 } from './snapshot-files.ts';
@@ -46,8 +47,8 @@ export {
   sizeOfEvent,
   type Watch,
   type Watchable,
+  type WatchBatch,
   type WatchEvent,
   Watches,
-  type WatchNews,
   type WatchOptions,
 } from './watch/index.ts';

@@ -5,7 +5,7 @@ import { VersionWalk } from './version-walk.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 export class KeyCount {
-  readonly #size: StepSize;
+  readonly #stepSize: StepSize;
   readonly #revision: number;
   /** Used at past revisions, where counting requires reading the versions. */
   readonly #walk: VersionWalk;
@@ -14,10 +14,10 @@ export class KeyCount {
   value = 0;
   steps = 0;
 
-  constructor(range: KeyRange, revision: number, size: StepSize) {
-    this.#size = size;
+  constructor(range: KeyRange, revision: number, stepSize: StepSize) {
+    this.#stepSize = stepSize;
     this.#revision = revision;
-    this.#walk = new VersionWalk(range, revision, size);
+    this.#walk = new VersionWalk(range, revision, stepSize);
     this.#from = range.from;
     this.#to = range.to;
   }
@@ -30,7 +30,7 @@ export class KeyCount {
       return this.#walk.isDone;
     }
     if (this.#from === null) return true;
-    const { count, next } = view.current.countSome(this.#from, this.#to, this.#size.counted);
+    const { count, next } = view.current.countSome(this.#from, this.#to, this.#stepSize.maxCountedKeys);
     this.value += count;
     this.#from = next;
     return next === null;
@@ -54,10 +54,10 @@ export class CountCache {
 
   add(revision: number, range: KeyRange, count: number): void {
     if (hasLongKeys(range)) return;
-    const name = cacheKey(revision, range);
+    const key = cacheKey(revision, range);
     // The least recently added count is evicted first.
-    this.#counts.delete(name);
-    this.#counts.set(name, count);
+    this.#counts.delete(key);
+    this.#counts.set(key, count);
     const [oldest] = this.#counts.keys();
     if (this.#counts.size > MAX_COUNTS && oldest !== undefined) this.#counts.delete(oldest);
   }

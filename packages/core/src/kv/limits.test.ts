@@ -4,7 +4,7 @@
  */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { encodeRaise } from '../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import { MAX_FRAME_BYTES } from '../driver/frame.ts';
 import { encodeKvRequest } from './codec.ts';
 import {
@@ -17,7 +17,7 @@ import {
   type RequestOp,
 } from './index.ts';
 import { leaseStoresInMemory } from './lease/lease-table.ts';
-import { storesInMemory } from './versioned-store.ts';
+import { createMemoryVersionStores } from './versioned-store.ts';
 
 const MIB = 1024 * 1024;
 const allKeys = { key: utf8('\0'), rangeEnd: utf8('\0') };
@@ -65,7 +65,7 @@ describe('limits for one request', () => {
   });
 
   test('one read returns no more than fits into a member’s memory (K17)', () => {
-    const stores = { ...storesInMemory(), ...leaseStoresInMemory() };
+    const stores = { ...createMemoryVersionStores(), ...leaseStoresInMemory() };
     machine = new KvStateMachine(() => stores);
     apply(put);
     const read = (overrides: Partial<RangeRequest> = {}) => machine.query({ type: 'range', ...allKeys, ...overrides });
@@ -81,7 +81,7 @@ describe('limits for one request', () => {
   });
 
   test('one request deletes no more than fits into a member’s memory (K17)', () => {
-    for (let each = 0; each < 5_000; each++) apply({ type: 'put', key: utf8(`${each}`) });
+    for (let i = 0; i < 5_000; i++) apply({ type: 'put', key: utf8(`${i}`) });
     expect(apply(txn(repeat(101, { type: 'deleteRange', ...allKeys })))).toBe('requestTooLarge');
     expect(machine.keyCount()).toBe(5_000);
     expect(apply(txn(repeat(99, { type: 'deleteRange', ...allKeys })))).toBe('ok');
@@ -92,18 +92,18 @@ describe('limits for one request', () => {
     const large: RequestOp = { type: 'put', key: utf8('a'), value: new Uint8Array(MIB) };
     const read: RequestOp = { type: 'range', key: utf8('a') };
     expect(apply(txn([large, ...repeat(120, read)]))).toBe('ok');
-    const many = repeat(4, txn(repeat(100, read)));
-    expect(apply(txn([large, ...many]))).toBe('requestTooLarge');
+    const manyReads = repeat(4, txn(repeat(100, read)));
+    expect(apply(txn([large, ...manyReads]))).toBe('requestTooLarge');
   });
 
   test('a transaction above etcd’s default limits is executed only from rules version 1 on', () => {
-    const many = txn(Array.from({ length: 1_000 }, (_, each) => ({ type: 'put', key: utf8(`${each}`) })));
+    const manyPuts = txn(Array.from({ length: 1_000 }, (_, i) => ({ type: 'put', key: utf8(`${i}`) })));
     const large: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
-    expect([apply(many), apply(large)]).toEqual(['tooManyOps', 'requestTooLarge']);
+    expect([apply(manyPuts), apply(large)]).toEqual(['tooManyOps', 'requestTooLarge']);
     const index = machine.appliedIndex() + 1;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
-    machine.apply({ term: 1, index, origin, command: encodeRaise(1) });
-    expect([apply(many), apply(large)]).toEqual(['ok', 'ok']);
+    machine.apply({ term: 1, index, origin, command: encodeVersionUpgrade(1) });
+    expect([apply(manyPuts), apply(large)]).toEqual(['ok', 'ok']);
     const value = new Uint8Array(HIGHEST_LIMITS.requestBytes);
     expect(apply({ ...large, value })).toBe('requestTooLarge');
     expect(MIB + HIGHEST_LIMITS.requestBytes).toBeLessThan(MAX_FRAME_BYTES);
@@ -119,8 +119,9 @@ describe('limits for one request', () => {
   test('every accepted request fits into a message between members, however many operations it has (K19)', () => {
     // Each such operation takes only 7 bytes in etcd's protocol, which omits unset fields.
     const range: RequestOp = { type: 'range', key: utf8('a') };
-    const nested = (each: number): RequestOp => txn(repeat(42, txn(repeat(42, txn(repeat(each, range))))));
-    expect(checkKvRequest(nested(40))).toBe('requestTooLarge');
+    const createNestedTxn = (rangeCount: number): RequestOp =>
+      txn(repeat(42, txn(repeat(42, txn(repeat(rangeCount, range))))));
+    expect(checkKvRequest(createNestedTxn(40))).toBe('requestTooLarge');
     const longestInteger = -(2 ** 53 - 1);
     const revisions = {
       minModRevision: longestInteger,
@@ -129,9 +130,9 @@ describe('limits for one request', () => {
       maxCreateRevision: longestInteger,
     };
     const longest: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
-    const admitted = txn(repeat(42, txn(repeat(42, txn(repeat(11, longest))))));
-    expect(checkKvRequest(admitted)).toBeNull();
-    expect(encodeKvRequest(admitted).length).toBeLessThan(MAX_REQUEST_BYTES);
+    const acceptedTxn = txn(repeat(42, txn(repeat(42, txn(repeat(11, longest))))));
+    expect(checkKvRequest(acceptedTxn)).toBeNull();
+    expect(encodeKvRequest(acceptedTxn).length).toBeLessThan(MAX_REQUEST_BYTES);
     // The same message between members can contain 1 MiB of other requests.
     expect(MIB + MAX_REQUEST_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });

@@ -82,13 +82,13 @@ describe('a deletion of many keys', () => {
   it('happens in steps, is invisible until it completes, and gives the same result as a single step (K2, K7)', () => {
     for (const request of deletions) {
       const members = new Members();
-      const seen = new Set<number>();
+      const observedKeyCounts = new Set<number>();
       const steps = members.apply(request, () => {
         // The in-memory machine runs after the durable one has finished.
-        seen.add(members.memory.keyCount());
-        if (members.durable.revision() === members.memory.revision()) seen.add(members.durable.keyCount());
+        observedKeyCounts.add(members.memory.keyCount());
+        if (members.durable.revision() === members.memory.revision()) observedKeyCounts.add(members.durable.keyCount());
       });
-      expect([steps > 2, [...seen]]).toEqual([true, [KEYS + 1]]);
+      expect([steps > 2, [...observedKeyCounts]]).toEqual([true, [KEYS + 1]]);
       members.expectEqual();
       members.apply({ type: 'put', key: utf8('k1') });
       members.expectEqual();
@@ -100,7 +100,7 @@ describe('a deletion of many keys', () => {
       const members = new Members();
       members.apply(deletions[2] as KvRequest, (step) => {
         if (step === 2 && members.durable.durable.index === 0) members.durable.checkpoint(2, 1);
-        if (step === 3 && members.storage.outcomes.length > 0) members.settle(outcome);
+        if (step === 3 && members.storage.pendingTokens.length > 0) members.settle(outcome);
       });
       members.expectEqual();
       members.durable.checkpoint(3, 1);
@@ -135,10 +135,10 @@ describe('a deletion of many keys', () => {
       if (step !== 2 || watches.size > 0) return;
       const watch = watches.open({ keys, fromRevision: members.memory.revision() + 1 }, () => {
         for (let more = true; more; ) {
-          const news = watch.read();
-          if (news.type !== 'events') throw new Error('unexpected compaction');
-          events += news.events.length;
-          more = news.more;
+          const batch = watch.read();
+          if (batch.type !== 'events') throw new Error('unexpected compaction');
+          events += batch.events.length;
+          more = batch.more;
         }
       });
       watch.read();

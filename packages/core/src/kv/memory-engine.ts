@@ -15,13 +15,13 @@ import type { Visit } from './ordered-store.ts';
 
 export class MemoryEngine implements Engine {
   readonly #trees = new Map<string, MemoryStore<Uint8Array>>();
-  readonly #begin: (token: number, transaction: Transaction) => void;
+  readonly #onCommit: (token: number, transaction: Transaction) => void;
   #record: Uint8Array | null = null;
   #pending: Transaction | null = null;
 
   /** `onCommit` is called for each commit, and must arrange for the transaction's outcome to be delivered later. */
-  constructor(begin: (token: number, transaction: Transaction) => void) {
-    this.#begin = begin;
+  constructor(onCommit: (token: number, transaction: Transaction) => void) {
+    this.#onCommit = onCommit;
   }
 
   get record(): Uint8Array | null {
@@ -47,7 +47,7 @@ export class MemoryEngine implements Engine {
     assert(this.#pending === null, 'one transaction at a time');
     const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
     this.#pending = { changes, record: transaction.record };
-    this.#begin(token, this.#pending);
+    this.#onCommit(token, this.#pending);
   }
 
   settle(outcome: 'done' | 'error'): void {

@@ -8,15 +8,15 @@ export class MemoryStorage implements Storage {
   /** Durable transactions by engine. */
   readonly stores = new Map<string, Transaction[]>();
   /** Tokens of the operations whose outcome has not been delivered yet, oldest first. */
-  readonly outcomes: number[] = [];
+  readonly pendingTokens: number[] = [];
   readonly #engines = new Map<string, Engine>();
   #pending: { readonly name: string; readonly transaction: Transaction } | null = null;
 
   open(token: number, name: string): void {
-    this.outcomes.push(token);
+    this.pendingTokens.push(token);
     const engine = new MemoryEngine((commitToken, transaction) => {
       this.#pending = { name, transaction };
-      this.outcomes.push(commitToken);
+      this.pendingTokens.push(commitToken);
     });
     const durable = this.stores.get(name) ?? [];
     this.stores.set(name, durable);
@@ -39,7 +39,7 @@ export class MemoryStorage implements Storage {
 
   /** Delivers the oldest outcome: the transaction becomes durable or fails. */
   deliver(outcome: 'done' | 'error'): void {
-    this.outcomes.shift();
+    this.pendingTokens.shift();
     if (outcome === 'done' && this.#pending !== null) {
       this.stores.get(this.#pending.name)?.push(this.#pending.transaction);
     }
@@ -48,7 +48,7 @@ export class MemoryStorage implements Storage {
 
   /** Simulates a power cut: transactions in progress are lost. */
   crash(): void {
-    this.outcomes.length = 0;
+    this.pendingTokens.length = 0;
     this.#pending = null;
   }
 }

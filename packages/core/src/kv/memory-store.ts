@@ -30,9 +30,9 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   get(key: Uint8Array): Value | undefined {
     const chunk = this.#chunks[this.#findChunk(key)];
     if (chunk === undefined) return undefined;
-    const at = lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[at];
-    return foundKey !== undefined && compareBytes(foundKey, key) === 0 ? chunk.values[at] : undefined;
+    const position = lowerBound(chunk.keys, key);
+    const foundKey = chunk.keys[position];
+    return foundKey !== undefined && compareBytes(foundKey, key) === 0 ? chunk.values[position] : undefined;
   }
 
   put(key: Uint8Array, value: Value): void {
@@ -52,31 +52,31 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     }
     const index = this.#isInChunk(this.#lastChangedChunk, key) ? this.#lastChangedChunk : this.#findChunk(key);
     this.#lastChangedChunk = index;
-    const chunk = this.#ownChunk(index);
+    const chunk = this.#getWritableChunk(index);
     const last = chunk.keys.length - 1;
-    const at = compareBytes(chunk.keys[last] as Uint8Array, key) < 0 ? last + 1 : lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[at];
+    const position = compareBytes(chunk.keys[last] as Uint8Array, key) < 0 ? last + 1 : lowerBound(chunk.keys, key);
+    const foundKey = chunk.keys[position];
     if (foundKey !== undefined && compareBytes(foundKey, key) === 0) {
-      chunk.values[at] = change(chunk.values[at]);
+      chunk.values[position] = change(chunk.values[position]);
       return;
     }
     const value = change(undefined);
-    chunk.keys.splice(at, 0, key);
-    chunk.values.splice(at, 0, value);
+    chunk.keys.splice(position, 0, key);
+    chunk.values.splice(position, 0, value);
     this.#size++;
-    if (chunk.keys.length > CHUNK_KEYS) this.#split(index, at);
+    if (chunk.keys.length > CHUNK_KEYS) this.#split(index, position);
   }
 
   delete(key: Uint8Array): boolean {
     const index = this.#findChunk(key);
     const chunk = this.#chunks[index];
     if (chunk === undefined) return false;
-    const at = lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[at];
+    const position = lowerBound(chunk.keys, key);
+    const foundKey = chunk.keys[position];
     if (foundKey === undefined || compareBytes(foundKey, key) !== 0) return false;
-    const writableChunk = this.#ownChunk(index);
-    writableChunk.keys.splice(at, 1);
-    writableChunk.values.splice(at, 1);
+    const writableChunk = this.#getWritableChunk(index);
+    writableChunk.keys.splice(position, 1);
+    writableChunk.values.splice(position, 1);
     this.#size--;
     if (writableChunk.keys.length === 0) this.#chunks.splice(index, 1);
     else if (writableChunk.keys.length < CHUNK_KEYS / 4) this.#merge(index);
@@ -93,8 +93,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');
       const start = lowerBound(chunk.keys, from);
       const end = to === null ? chunk.keys.length : lowerBound(chunk.keys, to);
-      for (let at = start; at < end; at++) {
-        if (!visit(chunk.keys[at] as Uint8Array, chunk.values[at] as Value)) return;
+      for (let position = start; position < end; position++) {
+        if (!visit(chunk.keys[position] as Uint8Array, chunk.values[position] as Value)) return;
       }
       if (end < chunk.keys.length) return;
     }
@@ -106,8 +106,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');
       const start = lowerBound(chunk.keys, from);
       const end = to === null ? chunk.keys.length : lowerBound(chunk.keys, to);
-      for (let at = end - 1; at >= start; at--) {
-        if (!visit(chunk.keys[at] as Uint8Array, chunk.values[at] as Value)) return;
+      for (let position = end - 1; position >= start; position--) {
+        if (!visit(chunk.keys[position] as Uint8Array, chunk.values[position] as Value)) return;
       }
       if (start > 0) return;
     }
@@ -171,14 +171,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   #firstNotBelow(from: Uint8Array): Position {
     const chunk = this.#findChunk(from);
-    return { chunk, at: lowerBound(this.#chunks[chunk]?.keys ?? [], from) };
+    return { chunk, offset: lowerBound(this.#chunks[chunk]?.keys ?? [], from) };
   }
 
   #lastBelow(end: Uint8Array | null): Position {
     const last = this.#chunks.length - 1;
     const chunk = end === null ? last : Math.min(last, this.#findChunk(end));
     const keys = this.#chunks[chunk]?.keys ?? [];
-    return { chunk, at: (end === null ? keys.length : lowerBound(keys, end)) - 1 };
+    return { chunk, offset: (end === null ? keys.length : lowerBound(keys, end)) - 1 };
   }
 
   /** Returns the index of the chunk for `key`: the last chunk whose first key is at most `key`. */
@@ -201,7 +201,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return next === undefined || compareBytes(next, key) > 0;
   }
 
-  #ownChunk(index: number): Chunk<Value> {
+  #getWritableChunk(index: number): Chunk<Value> {
     const chunk = defined(this.#chunks[index], 'chunk in bounds');
     if (chunk.owner === this.#owner) return chunk;
     const copy = { keys: chunk.keys.slice(), values: chunk.values.slice(), owner: this.#owner };
@@ -214,10 +214,10 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
    * creates full chunks.
    */
   #split(index: number, insertedAt: number): void {
-    const chunk = this.#ownChunk(index);
-    const half = insertedAt === chunk.keys.length - 1 ? insertedAt : chunk.keys.length >>> 1;
-    const keys = chunk.keys.splice(half);
-    const values = chunk.values.splice(half);
+    const chunk = this.#getWritableChunk(index);
+    const splitAt = insertedAt === chunk.keys.length - 1 ? insertedAt : chunk.keys.length >>> 1;
+    const keys = chunk.keys.splice(splitAt);
+    const values = chunk.values.splice(splitAt);
     assert(keys.length > 0 && chunk.keys.length > 0, 'no half is empty');
     this.#chunks.splice(index + 1, 0, { keys, values, owner: this.#owner });
   }
@@ -226,7 +226,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const left = index > 0 ? index - 1 : index;
     const next = this.#chunks[left + 1];
     if (next === undefined) return;
-    const chunk = this.#ownChunk(left);
+    const chunk = this.#getWritableChunk(left);
     if (chunk.keys.length + next.keys.length > CHUNK_KEYS) return;
     chunk.keys.push(...next.keys);
     chunk.values.push(...next.values);
@@ -245,7 +245,7 @@ export interface StoreCursor<Value> {
 
 interface Position {
   readonly chunk: number;
-  readonly at: number;
+  readonly offset: number;
 }
 
 class ChunkCursor<Value> implements StoreCursor<Value> {
@@ -256,12 +256,17 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
   #position: number;
   #key: Uint8Array | null = null;
 
-  constructor(chunks: readonly Chunk<Value>[], start: Position, step: 1 | -1, within: (key: Uint8Array) => boolean) {
+  constructor(
+    chunks: readonly Chunk<Value>[],
+    start: Position,
+    step: 1 | -1,
+    isWithinRange: (key: Uint8Array) => boolean,
+  ) {
     this.#chunks = chunks;
     this.#step = step;
-    this.#isWithinRange = within;
+    this.#isWithinRange = isWithinRange;
     this.#chunk = start.chunk;
-    this.#position = start.at;
+    this.#position = start.offset;
     this.#normalize();
   }
 

@@ -15,13 +15,13 @@ interface Write {
 class Model {
   writes: Write[] = [];
   revision: number;
-  compacted = -1;
+  compactedRevision = -1;
 
   constructor(revision: number) {
     this.revision = revision;
   }
 
-  at(revision: number): Map<string, { create: number; mod: number; version: number; value: string }> {
+  stateAt(revision: number): Map<string, { create: number; mod: number; version: number; value: string }> {
     const keys = new Map<string, { create: number; mod: number; version: number; value: string }>();
     for (const write of this.writes.filter((each) => each.revision <= revision)) {
       const old = keys.get(write.key);
@@ -34,8 +34,8 @@ class Model {
     return keys;
   }
 
-  inRange(key: string, end: string, revision: number): string[] {
-    const keys = [...this.at(revision).keys()].filter((each) => {
+  keysInRange(key: string, end: string, revision: number): string[] {
+    const keys = [...this.stateAt(revision).keys()].filter((each) => {
       if (end === '') return each === key;
       return compareBytes(utf8(each), utf8(key)) >= 0 && (end === '\0' || compareBytes(utf8(each), utf8(end)) < 0);
     });
@@ -116,14 +116,14 @@ class TestMachine {
   }
 }
 
-function run(model: Model, subject: TestMachine, step: Step): void {
+function runStep(model: Model, subject: TestMachine, step: Step): void {
   switch (step.type) {
     case 'put':
       model.writes.push({ key: step.key, revision: ++model.revision, value: step.value });
       subject.apply({ type: 'put', key: utf8(step.key), value: utf8(step.value) });
       break;
     case 'delete': {
-      const deletedKeys = model.inRange(step.key, step.end, model.revision);
+      const deletedKeys = model.keysInRange(step.key, step.end, model.revision);
       if (deletedKeys.length > 0) model.revision++;
       for (const key of deletedKeys) model.writes.push({ key, revision: model.revision, value: null });
       const result = subject.apply({ type: 'deleteRange', key: utf8(step.key), rangeEnd: utf8(step.end) });
@@ -132,11 +132,11 @@ function run(model: Model, subject: TestMachine, step: Step): void {
     }
     case 'txn': {
       if (step.key === step.other) break;
-      const exists = model.at(model.revision).has(step.key);
-      if (exists || model.at(model.revision).has(step.other)) model.revision++;
+      const exists = model.stateAt(model.revision).has(step.key);
+      if (exists || model.stateAt(model.revision).has(step.other)) model.revision++;
       if (exists) model.writes.push({ key: step.key, revision: model.revision, value: null });
       if (exists) model.writes.push({ key: step.other, revision: model.revision, value: step.value });
-      else if (model.at(model.revision).has(step.other)) {
+      else if (model.stateAt(model.revision).has(step.other)) {
         model.writes.push({ key: step.other, revision: model.revision, value: null });
       }
       subject.apply({
@@ -152,24 +152,25 @@ function run(model: Model, subject: TestMachine, step: Step): void {
     }
     case 'compact': {
       const revision = model.revision - step.back;
-      const code = revision <= model.compacted ? 'compacted' : revision > model.revision ? 'futureRevision' : null;
+      const code =
+        revision <= model.compactedRevision ? 'compacted' : revision > model.revision ? 'futureRevision' : null;
       const result = subject.apply({ type: 'compact', revision });
-      if (code === null) model.compacted = revision;
+      if (code === null) model.compactedRevision = revision;
       expect(result.type === 'error' ? result.code : null).toBe(code);
       break;
     }
     case 'range':
-      range(model, subject, step);
+      checkRange(model, subject, step);
       break;
     case 'reload':
       subject.reload();
       break;
   }
   expect(subject.machine.revision()).toBe(model.revision);
-  expect(subject.machine.keyCount()).toBe(model.at(model.revision).size);
+  expect(subject.machine.keyCount()).toBe(model.stateAt(model.revision).size);
 }
 
-function range(model: Model, subject: TestMachine, step: Extract<Step, { type: 'range' }>): void {
+function checkRange(model: Model, subject: TestMachine, step: Extract<Step, { type: 'range' }>): void {
   const requested = model.revision - step.back;
   const revision = requested <= 0 ? model.revision : requested;
   const result = subject.machine.query({
@@ -181,14 +182,14 @@ function range(model: Model, subject: TestMachine, step: Extract<Step, { type: '
     sortOrder: step.descend ? 'descend' : 'none',
   });
   if (revision > model.revision) return expect(result).toEqual({ type: 'error', code: 'futureRevision' });
-  if (revision < model.compacted) return expect(result).toEqual({ type: 'error', code: 'compacted' });
+  if (revision < model.compactedRevision) return expect(result).toEqual({ type: 'error', code: 'compacted' });
   if (result.type !== 'ok' || result.response.type !== 'range') throw new Error('expected a range response');
-  const names = model.inRange(step.key, step.end, revision);
+  const names = model.keysInRange(step.key, step.end, revision);
   if (step.descend) names.reverse();
   const expectedKeys = step.limit > 0 ? names.slice(0, step.limit) : names;
   expect(result.response.count).toBe(names.length);
   expect(result.response.more).toBe(expectedKeys.length < names.length);
-  const state = model.at(revision);
+  const state = model.stateAt(revision);
   const actual = result.response.kvs.map((kv) => ({
     key: text(kv.key),
     create: kv.createRevision,
@@ -205,10 +206,10 @@ describe('the store against a naive model of all versions', () => {
       fc.property(
         fc.constantFrom(1, END_OF_GENERATION),
         fc.array(steps, { minLength: 1, maxLength: 60, size: 'max' }),
-        (first, list) => {
-          const model = new Model(first);
-          const subject = new TestMachine(first);
-          for (const step of list) run(model, subject, step);
+        (initialRevision, list) => {
+          const model = new Model(initialRevision);
+          const subject = new TestMachine(initialRevision);
+          for (const step of list) runStep(model, subject, step);
         },
       ),
       { numRuns: 300 },

@@ -49,7 +49,7 @@ export class OpenStore {
   readonly #current: OverlayStore<Version>;
   readonly #past: OverlayStore<Version>;
   readonly #leases: OverlayStore<Lease>;
-  readonly #leased: OverlayStore<Uint8Array>;
+  readonly #leasedKeys: OverlayStore<Uint8Array>;
   readonly #values: OverlayStore<Uint8Array>;
   /** All overlays with the names of their trees. */
   readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
@@ -78,9 +78,9 @@ export class OpenStore {
     this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
     this.#past = new OverlayStore(engine.tree('past'), PAST_VERSIONS);
     this.#leases = new OverlayStore(engine.tree('leases'), LEASES);
-    this.#leased = new OverlayStore(engine.tree('leased'), LEASED_KEYS);
+    this.#leasedKeys = new OverlayStore(engine.tree('leased'), LEASED_KEYS);
     this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), LARGE_VALUES);
-    const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leased };
+    const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leasedKeys };
     this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#values });
     const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_RULES;
     const current = new VersionsWithValues('current', this.#current, this.#values, maySeparateValues);
@@ -108,22 +108,22 @@ export class OpenStore {
 
   /** Size of what the next checkpoints must write. Summed without a loop, because it is called for every entry. */
   get overlayBytes(): number {
-    const leasesBytes = this.#leases.overlayBytes + this.#leased.overlayBytes;
+    const leasesBytes = this.#leases.overlayBytes + this.#leasedKeys.overlayBytes;
     const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes;
     return versionsBytes + leasesBytes + this.checksums.plannedBytes;
   }
 
   /** The part of `overlayBytes` that no checkpoint is writing. */
   get activeBytes(): number {
-    const leasesBytes = this.#leases.activeBytes + this.#leased.activeBytes;
+    const leasesBytes = this.#leases.activeBytes + this.#leasedKeys.activeBytes;
     return this.#current.activeBytes + this.#past.activeBytes + this.#values.activeBytes + leasesBytes;
   }
 
   commit(token: number, term: number): void {
     this.machine.dropPrepared();
-    const changesValues = this.#values.activeBytes > 0;
+    const hasValueChanges = this.#values.activeBytes > 0;
     const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
-    if (!changesValues) changes.delete(LARGE_VALUES_TREE);
+    if (!hasValueChanges) changes.delete(LARGE_VALUES_TREE);
     const sizes = this.#overlays.map(([, overlay]) => overlay.size);
     this.checksums.commit(token, { changes, record: this.#encodeRecord(term) }, this.#hasChecksumRules ? sizes : null);
   }
@@ -168,14 +168,14 @@ export class OpenStore {
 
   static load(reader: ByteReader, storage: Storage, options: OpenStoreOptions): OpenStore {
     const name = reader.string();
-    const open = new OpenStore(name, storage.engine(name), options);
-    open.durable = readPosition(reader);
-    open.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
-    for (const [, overlay] of open.#overlays) overlay.loadOverlay(reader);
-    if (reader.bool()) open.checksums.load(reader);
+    const store = new OpenStore(name, storage.engine(name), options);
+    store.durable = readPosition(reader);
+    store.machine.loadRecord(reader, readFormat(reader, FORMAT) ?? 0);
+    for (const [, overlay] of store.#overlays) overlay.loadOverlay(reader);
+    if (reader.bool()) store.checksums.load(reader);
     const damage = reader.string();
-    if (damage !== '') open.#damage = new PolderError('CorruptStore', damage);
-    return open;
+    if (damage !== '') store.#damage = new PolderError('CorruptStore', damage);
+    return store;
   }
 
   #encodeRecord(term: number): Uint8Array {

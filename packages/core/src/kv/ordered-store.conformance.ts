@@ -38,9 +38,9 @@ export function* checkOrderedStore(
 ): Generator<number, void, void> {
   const choices = new RandomChoices(numbers);
   const subjects: StoreUnderTest[] = [{ store, model: [] }];
-  while (choices.left) {
-    const target = subjects[choices.below(subjects.length)] as StoreUnderTest;
-    const kind = choices.below(16);
+  while (choices.hasMore) {
+    const target = subjects[choices.intBelow(subjects.length)] as StoreUnderTest;
+    const kind = choices.intBelow(16);
     if (kind < 4) put(target, choices.key(), choices.value());
     else if (kind < 5) add(target, choices.key(), choices.value());
     else if (kind < 6) update(target, choices.key(), choices.value());
@@ -48,8 +48,8 @@ export function* checkOrderedStore(
     else if (kind < 9) removeRange(target, choices.key());
     else if (kind < 10) checkGet(target, choices.key());
     else if (kind < 13)
-      checkRange(target, choices.bound(), choices.below(4) === 0 ? null : choices.bound(), choices.below(5));
-    else if (kind < 14) yield choices.below(8);
+      checkRange(target, choices.bound(), choices.intBelow(4) === 0 ? null : choices.bound(), choices.intBelow(5));
+    else if (kind < 14) yield choices.intBelow(8);
     else if (subjects.length <= MAX_SNAPSHOTS)
       subjects.push({ store: target.store.snapshot(), model: target.model.slice() });
     else (subjects.splice(1, 1)[0] as StoreUnderTest).store.close();
@@ -59,31 +59,31 @@ export function* checkOrderedStore(
   for (const snapshot of subjects.slice(1)) snapshot.store.close();
 }
 
-function put(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
-  subjects.store.put(key, value);
-  modelPut(subjects, key, value);
+function put(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  target.store.put(key, value);
+  modelPut(target, key, value);
 }
 
 /** Uses `add` only for a key that the store does not have. */
-function add(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
-  if (modelGet(subjects, key) !== undefined) return;
-  subjects.store.add(key, value);
-  modelPut(subjects, key, value);
+function add(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  if (modelGet(target, key) !== undefined) return;
+  target.store.add(key, value);
+  modelPut(target, key, value);
 }
 
-function update(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
-  const expected = modelGet(subjects, key);
-  subjects.store.update(key, (previous) => {
+function update(target: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  const expected = modelGet(target, key);
+  target.store.update(key, (previous) => {
     assert(isSame(previous, expected), 'update passes the latest value to its callback');
     return value;
   });
-  modelPut(subjects, key, value);
+  modelPut(target, key, value);
 }
 
 function modelPut({ model }: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
-  const at = lowerBound(model, key);
-  const found = model[at];
-  model.splice(at, found !== undefined && equalBytes(found.key, key) ? 1 : 0, { key, value });
+  const index = lowerBound(model, key);
+  const found = model[index];
+  model.splice(index, found !== undefined && equalBytes(found.key, key) ? 1 : 0, { key, value });
 }
 
 function modelGet({ model }: StoreUnderTest, key: Uint8Array): Uint8Array | undefined {
@@ -93,21 +93,21 @@ function modelGet({ model }: StoreUnderTest, key: Uint8Array): Uint8Array | unde
 
 /** Uses `remove` for about half of the keys that the store has. */
 function remove({ store, model }: StoreUnderTest, key: Uint8Array): void {
-  const at = lowerBound(model, key);
-  const found = model[at];
+  const index = lowerBound(model, key);
+  const found = model[index];
   const existed = found !== undefined && equalBytes(found.key, key);
-  if (existed) model.splice(at, 1);
+  if (existed) model.splice(index, 1);
   if (existed && model.length % 2 === 0) store.remove(key);
   else assert(store.delete(key) === existed, 'delete returns whether the key existed');
 }
 
 /** Deletes several adjacent keys, so that the store's structures shrink. */
-function removeRange(subjects: StoreUnderTest, from: Uint8Array): void {
-  for (const { key } of subjects.model.slice(lowerBound(subjects.model, from)).slice(0, 5)) remove(subjects, key);
+function removeRange(target: StoreUnderTest, from: Uint8Array): void {
+  for (const { key } of target.model.slice(lowerBound(target.model, from)).slice(0, 5)) remove(target, key);
 }
 
-function checkGet(subjects: StoreUnderTest, key: Uint8Array): void {
-  assert(isSame(subjects.store.get(key), modelGet(subjects, key)), 'get returns the latest value');
+function checkGet(target: StoreUnderTest, key: Uint8Array): void {
+  assert(isSame(target.store.get(key), modelGet(target, key)), 'get returns the latest value');
 }
 
 function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint8Array | null, limit: number): void {
@@ -115,15 +115,15 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
   const expected = model.slice(start, Math.max(start, to === null ? model.length : lowerBound(model, to)));
   assert(store.count(from, to) === expected.length, 'count is the number of keys in the range');
   for (let [next, counted] = [from as Uint8Array | null, 0]; next !== null; ) {
-    const some = store.countSome(next, to, limit + 1);
-    counted += some.count;
-    next = some.next;
+    const partialCount = store.countSome(next, to, limit + 1);
+    counted += partialCount.count;
+    next = partialCount.next;
     if (next === null) assert(counted === expected.length, 'the partial counts add up to the total');
   }
   for (const direction of ['scan', 'scanBackward'] as const) {
-    const wanted = direction === 'scan' ? expected : expected.slice().reverse();
+    const orderedPairs = direction === 'scan' ? expected : expected.slice().reverse();
     // A limit of 0 means no limit.
-    const expectedVisits = limit === 0 ? wanted : wanted.slice(0, limit);
+    const expectedVisits = limit === 0 ? orderedPairs : orderedPairs.slice(0, limit);
     let visited = 0;
     store[direction](from, to, (key, value) => {
       const pair = expectedVisits[visited++];
@@ -136,9 +136,9 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
   }
 }
 
-function checkEverything(subjects: StoreUnderTest): void {
-  checkRange(subjects, new Uint8Array(0), null, 0);
-  for (const { key } of subjects.model) checkGet(subjects, key);
+function checkEverything(target: StoreUnderTest): void {
+  checkRange(target, new Uint8Array(0), null, 0);
+  for (const { key } of target.model) checkGet(target, key);
 }
 
 function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
@@ -164,29 +164,29 @@ class RandomChoices {
     this.#numbers = numbers;
   }
 
-  get left(): boolean {
+  get hasMore(): boolean {
     return this.#next < this.#numbers.length;
   }
 
-  below(bound: number): number {
+  intBelow(bound: number): number {
     return (this.#numbers[this.#next++] ?? 0) % bound;
   }
 
   /** Repeats one byte and varies the last two, so that many keys share a prefix. */
   key(): Uint8Array {
-    const length = LENGTHS[this.below(LENGTHS.length)] as number;
-    const key = new Uint8Array(length).fill(FILLS[this.below(FILLS.length)] as number);
-    if (length > 1) key[length - 2] = this.below(256);
-    key[length - 1] = FILLS[this.below(FILLS.length)] as number;
+    const length = LENGTHS[this.intBelow(LENGTHS.length)] as number;
+    const key = new Uint8Array(length).fill(FILLS[this.intBelow(FILLS.length)] as number);
+    if (length > 1) key[length - 2] = this.intBelow(256);
+    key[length - 1] = FILLS[this.intBelow(FILLS.length)] as number;
     return key;
   }
 
   /** Returns a range bound. It may be the empty key, which sorts before all others. */
   bound(): Uint8Array {
-    return this.below(6) === 0 ? new Uint8Array(0) : this.key();
+    return this.intBelow(6) === 0 ? new Uint8Array(0) : this.key();
   }
 
   value(): Uint8Array {
-    return new Uint8Array(VALUE_LENGTHS[this.below(VALUE_LENGTHS.length)] as number).fill(this.below(256));
+    return new Uint8Array(VALUE_LENGTHS[this.intBelow(VALUE_LENGTHS.length)] as number).fill(this.intBelow(256));
   }
 }

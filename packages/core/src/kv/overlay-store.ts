@@ -13,7 +13,7 @@ import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 
 export interface ValueCodec<Value> {
   /** Encodes into `writer` if one is given, and otherwise into a new buffer. */
-  encode(value: Value, memory?: ByteWriter): Uint8Array;
+  encode(value: Value, writer?: ByteWriter): Uint8Array;
   decode(key: Uint8Array, bytes: Uint8Array): Value;
   /** Returns the approximate size of a value in memory. */
   sizeOf(value: Value): number;
@@ -111,22 +111,22 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   delete(key: Uint8Array): boolean {
     const old = this.#active.get(key);
-    const below = old?.existsBelow ?? this.#existsBelow(key);
-    if (old === undefined ? !below : old.value === null) return false;
+    const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
+    if (old === undefined ? !existsBelow : old.value === null) return false;
     this.#size--;
-    this.#setCell(key, old, below ? DELETED : null);
+    this.#setCell(key, old, existsBelow ? DELETED : null);
     return true;
   }
 
   /** Deletes a key that must exist. Unlike `delete`, this skips the lookup in the older layers and the tree. */
   remove(key: Uint8Array): void {
-    let isBelow = true;
+    let existsBelow = true;
     this.#active.update(key, (old) => {
-      isBelow = old?.existsBelow ?? true;
+      existsBelow = old?.existsBelow ?? true;
       return this.#accountReplacement(key, old, DELETED);
     });
     this.#size--;
-    if (!isBelow) this.#setCell(key, DELETED, null);
+    if (!existsBelow) this.#setCell(key, DELETED, null);
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
@@ -202,20 +202,20 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
    * Returns the active layer's changes, by key. They are encoded into `writer` when they are iterated, which must
    * happen before `settled` or `thaw`. Reads of the store still see them.
    */
-  freeze(memory?: ByteWriter): Iterable<Change> {
+  freeze(writer?: ByteWriter): Iterable<Change> {
     assert(this.#frozen.length === 0, 'one layer is committed at a time');
     const layer = this.#active;
     this.#frozen = [layer];
     this.#frozenBytes = this.#activeBytes;
     this.#active = new MemoryStore();
     this.#activeBytes = 0;
-    return this.#encodeChanges(layer, memory);
+    return this.#encodeChanges(layer, writer);
   }
 
-  *#encodeChanges(layer: Layer<Value>, memory?: ByteWriter): Generator<Change> {
+  *#encodeChanges(layer: Layer<Value>, writer?: ByteWriter): Generator<Change> {
     for (const cells = layer.cursor(EMPTY_BYTES, null, 'ascending'); cells.key !== null; cells.next()) {
       const { value, existsBelow } = cells.value;
-      yield { key: cells.key, bytes: value === null ? null : this.#codec.encode(value, memory), existed: existsBelow };
+      yield { key: cells.key, bytes: value === null ? null : this.#codec.encode(value, writer), existed: existsBelow };
     }
   }
 
@@ -266,8 +266,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#size = reader.varint();
     this.#activeBytes = reader.varint();
     this.#frozenBytes = reader.varint();
-    const frozen = reader.varint();
-    const layers = Array.from({ length: frozen + 1 }, () => this.#loadLayer(reader));
+    const frozenCount = reader.varint();
+    const layers = Array.from({ length: frozenCount + 1 }, () => this.#loadLayer(reader));
     this.#active = layers.shift() ?? new MemoryStore();
     this.#frozen = layers;
   }

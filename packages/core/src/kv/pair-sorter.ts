@@ -25,8 +25,8 @@ export class PairSorter {
   #merge: Merge | null = null;
 
   /** Pairs that `compare` considers equal are ordered by key. */
-  constructor(compare: (a: KeyValue, b: KeyValue) => number, maxCount: number, stepPairs: number) {
-    this.#pairsPerStep = stepPairs;
+  constructor(compare: (a: KeyValue, b: KeyValue) => number, maxCount: number, pairsPerStep: number) {
+    this.#pairsPerStep = pairsPerStep;
     this.#compare = (a, b) => compare(a, b) || compareBytes(a.key, b.key);
     this.#maxCount = maxCount;
   }

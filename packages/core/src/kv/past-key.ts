@@ -86,7 +86,7 @@ function malformedError(): PolderError {
 /** Returns the first generation at or after `generation` that has versions, or null if there is none. */
 export function nextGeneration(past: Pick<OrderedStore<unknown>, 'scan'>, generation: number): number | null {
   let next: number | null = null;
-  past.scan(beforeGeneration(generation), null, (bytes) => {
+  past.scan(generationPrefix(generation), null, (bytes) => {
     next = (bytes[0] as number) * 0x100000000 + readU32(bytes, 1);
     return false;
   });
@@ -94,11 +94,11 @@ export function nextGeneration(past: Pick<OrderedStore<unknown>, 'scan'>, genera
 }
 
 /** Returns a key that sorts just before all versions of `key` in this generation. */
-export function beforeRevisions(generation: number, key: Uint8Array): Uint8Array {
+export function pastKeyPrefix(generation: number, key: Uint8Array): Uint8Array {
   return escapeKey(generation, key, 0);
 }
 
-export function beforeGeneration(generation: number): Uint8Array {
+export function generationPrefix(generation: number): Uint8Array {
   const bytes = new Uint8Array(GENERATION_BYTES);
   writeGeneration(bytes, generation);
   return bytes;

@@ -1,6 +1,6 @@
 /** The simulator saves and loads a member at any moment, including the changes that its store has not written yet. */
 import { expect, test } from 'vitest';
-import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
+import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { DurableKvStateMachine, encodeKvRequest, type KvRequest } from './index.ts';
 import { MemoryStorage } from './memory-storage.test-support.ts';
 
@@ -32,7 +32,7 @@ test('a machine restored mid-checkpoint has its durable, in-flight and not yet c
   original.checkpoint(3, 1);
   apply(original, put('newest', '3'), put('frozen', '3'));
 
-  const image = encoded((writer) => original.saveProcess(writer));
+  const image = encodeToBytes((writer) => original.saveProcess(writer));
   const loaded = new DurableKvStateMachine({ storage });
   loaded.loadProcess(new ByteReader(image));
   expect(loaded.query(ALL)).toMatchObject({ response: { count: 3 } });
@@ -40,5 +40,5 @@ test('a machine restored mid-checkpoint has its durable, in-flight and not yet c
     expect(loaded.query({ ...ALL, revision })).toEqual(original.query({ ...ALL, revision }));
   }
   expect([loaded.durable, loaded.appliedIndex()]).toEqual([{ index: 2, term: 1 }, 6]);
-  expect(encoded((writer) => loaded.saveProcess(writer))).toEqual(image);
+  expect(encodeToBytes((writer) => loaded.saveProcess(writer))).toEqual(image);
 });

@@ -9,7 +9,7 @@ import { compareHoldsFor, compareHoldsForMissingKey } from './execute-compare.ts
 import type { CountCache } from './key-count.ts';
 import type { Lease } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
-import { RangeReading } from './range-reading.ts';
+import { RangeReader } from './range-reader.ts';
 import type {
   Compare,
   KeyValue,
@@ -22,12 +22,12 @@ import type {
   ResponseOp,
   TxnRequest,
 } from './request.ts';
-import { STEP } from './step-size.ts';
+import { DEFAULT_STEP_SIZE } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
 import type { OperationCounts, VersionsView } from './versioned-store.ts';
 
 /** Maximum size of everything that one transaction returns, with a fixed cost for each pair. */
-const MAX_FOUND_BYTES = 256 * 1024 * 1024;
+const MAX_RESULT_BYTES = 256 * 1024 * 1024;
 const PAIR_OVERHEAD_BYTES = 100;
 const OPERATIONS_PER_STEP = 200;
 
@@ -57,8 +57,8 @@ export function* runQueryInSteps(state: QueryState, request: QueryRequest, calle
       const steps = new TxnSteps(state);
       const response = yield* steps.txn(request);
       if (typeof response === 'string') return { type: 'error', code: response };
-      operations.range += steps.ranges;
-      if (steps.ranges > 1) operations.txn++;
+      operations.range += steps.rangeCount;
+      if (steps.rangeCount > 1) operations.txn++;
       return { type: 'ok', response: { ...response, header: { revision: state.store.revision } } };
     }
   }
@@ -70,9 +70,13 @@ function* leaseGet(state: QueryState, { id, keys: wantsKeys }: LeaseGetRequest):
   const keys: Uint8Array[] = [];
   for (let isLast = wantsKeys !== true; !isLast; ) {
     const last = keys.at(-1);
-    const next = state.leases.keysOf(id, last === undefined ? undefined : successor(last), STEP.versions);
+    const next = state.leases.keysOf(
+      id,
+      last === undefined ? undefined : successor(last),
+      DEFAULT_STEP_SIZE.maxVersions,
+    );
     for (const key of next) keys.push(key);
-    isLast = next.length < STEP.versions;
+    isLast = next.length < DEFAULT_STEP_SIZE.maxVersions;
     if (!isLast) yield;
   }
   return { type: 'ok', response: { type: 'leaseGet', header: { revision: state.store.revision }, lease, keys } };
@@ -82,14 +86,14 @@ function* leaseGet(state: QueryState, { id, keys: wantsKeys }: LeaseGetRequest):
 function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   const leases: Lease[] = [];
   for (let isLast = false; !isLast; ) {
-    const next = state.leases.allAfter(leases.at(-1)?.id ?? null, STEP.versions);
+    const next = state.leases.allAfter(leases.at(-1)?.id ?? null, DEFAULT_STEP_SIZE.maxVersions);
     for (const lease of next) {
       const rejection =
         caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
       if (rejection !== null) return { type: 'error', code: rejection };
       leases.push(lease);
     }
-    isLast = next.length < STEP.versions;
+    isLast = next.length < DEFAULT_STEP_SIZE.maxVersions;
     if (!isLast) yield;
   }
   return { type: 'ok', response: { type: 'leaseList', header: { revision: state.store.revision }, leases } };
@@ -98,9 +102,9 @@ function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
 /** Executes a read-only transaction in steps, against one consistent state. */
 class TxnSteps {
   readonly #state: QueryState;
-  #foundBytes = 0;
+  #resultBytes = 0;
   #operations = 0;
-  ranges = 0;
+  rangeCount = 0;
 
   constructor(state: QueryState) {
     this.#state = state;
@@ -109,9 +113,9 @@ class TxnSteps {
   /** Leaves the header's revision at 0, as etcd does for nested transactions. */
   *txn({ compare, success, failure }: TxnRequest): Steps<(ResponseOp & { readonly type: 'txn' }) | KvErrorCode> {
     let succeeded = true;
-    for (const each of compare) {
+    for (const comparison of compare) {
       yield* this.#maybeYield();
-      succeeded &&= yield* this.#evaluateCompare(each);
+      succeeded &&= yield* this.#evaluateCompare(comparison);
     }
     const responses: ResponseOp[] = [];
     for (const operation of succeeded ? success : failure) {
@@ -137,7 +141,7 @@ class TxnSteps {
 
   *#evaluateCompare(compare: Compare): Steps<boolean> {
     const range = { from: compare.key, to: upperBound(compare.key, compare.rangeEnd) };
-    const walk = new VersionWalk(range, this.#state.store.revision, STEP);
+    const walk = new VersionWalk(range, this.#state.store.revision, DEFAULT_STEP_SIZE);
     let isEmpty = true;
     while (!walk.isDone) {
       for (const version of walk.next(this.#state.store)) {
@@ -152,19 +156,19 @@ class TxnSteps {
   *#range(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {
     const problem = checkRevision(this.#state.store, request);
     if (problem !== null) return problem;
-    this.ranges++;
-    const reading = new RangeReading(request, this.#state.store, this.#state.known);
+    this.rangeCount++;
+    const reader = new RangeReader(request, this.#state.store, this.#state.known);
     const kvs: KeyValue[] = [];
-    while (!reading.isDone) {
-      for (const pair of reading.next(this.#state.store)) {
+    while (!reader.isDone) {
+      for (const pair of reader.next(this.#state.store)) {
         kvs.push(pair);
-        this.#foundBytes += PAIR_OVERHEAD_BYTES + pair.key.length + pair.value.length;
+        this.#resultBytes += PAIR_OVERHEAD_BYTES + pair.key.length + pair.value.length;
       }
-      if (this.#foundBytes > MAX_FOUND_BYTES) return 'requestTooLarge';
-      if (!reading.isDone) yield;
+      if (this.#resultBytes > MAX_RESULT_BYTES) return 'requestTooLarge';
+      if (!reader.isDone) yield;
     }
-    if (reading.problem !== null) return reading.problem;
-    const { more, count } = reading;
+    if (reader.problem !== null) return reader.problem;
+    const { more, count } = reader;
     return { type: 'range', header: { revision: this.#state.store.revision }, kvs, more, count };
   }
 }

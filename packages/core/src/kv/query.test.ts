@@ -30,26 +30,26 @@ function put(key: string, value = 'x', lease = 0n): TxnRequest['success'][number
 
 /** Runs a query to completion. `beforeStep` is called before each of its steps. */
 function runToEnd(request: KvRequest, beforeStep: () => void = () => undefined): { result: KvResult; steps: number } {
-  const reading = machine.read(request);
-  if (reading.type === 'ok' || reading.type === 'error') return { result: reading, steps: 0 };
+  const query = machine.read(request);
+  if (query.type === 'ok' || query.type === 'error') return { result: query, steps: 0 };
   let steps = 0;
-  if (reading.type === 'steps') {
+  if (query.type === 'steps') {
     let result: KvResult | null = null;
     for (; result === null; steps++) {
       beforeStep();
-      result = reading.next();
+      result = query.next();
     }
-    reading.close();
+    query.close();
     return { result, steps };
   }
   const kvs = [];
-  for (; !reading.isDone; steps++) {
+  for (; !query.isDone; steps++) {
     beforeStep();
-    kvs.push(...reading.next());
+    kvs.push(...query.next());
   }
-  const { more, count } = reading.outcome;
-  reading.close();
-  const header = { revision: reading.revision };
+  const { more, count } = query.outcome;
+  query.close();
+  const header = { revision: query.revision };
   return { result: { type: 'ok', response: { type: 'range', header, kvs, more, count } }, steps };
 }
 

@@ -4,13 +4,13 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
-import { checkPermission, FOR_USERS } from './auth/rights.ts';
+import { AUTHENTICATED_PROBE, checkPermission } from './auth/rights.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
 import { checkRevision, type QueryState, runQueryInSteps } from './query-steps.ts';
-import { RangeReading } from './range-reading.ts';
+import { RangeReader } from './range-reader.ts';
 import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
 
@@ -30,13 +30,13 @@ export class LongRange implements PairStream {
   readonly type = 'long';
   /** The store's revision when the read began. */
   readonly revision: number;
-  readonly #reading: RangeReading;
+  readonly #reader: RangeReader;
   readonly #view: VersionsView;
   #bufferedPairs: readonly KeyValue[];
   #isClosed = false;
 
-  constructor(reading: RangeReading, view: VersionsView, buffered: readonly KeyValue[]) {
-    this.#reading = reading;
+  constructor(reader: RangeReader, view: VersionsView, buffered: readonly KeyValue[]) {
+    this.#reader = reader;
     this.#view = view;
     this.revision = view.revision;
     this.#bufferedPairs = buffered;
@@ -44,23 +44,23 @@ export class LongRange implements PairStream {
 
   /** Whether the pairs are sorted, which takes memory for all of them. */
   get isSorted(): boolean {
-    return this.#reading.isSorted;
+    return this.#reader.isSorted;
   }
 
   get isDone(): boolean {
-    return this.#bufferedPairs.length === 0 && this.#reading.isDone;
+    return this.#bufferedPairs.length === 0 && this.#reader.isDone;
   }
 
   /** The result of the read. Available once `isDone` is true. */
   get outcome(): Pick<RangeResponse, 'more' | 'count'> & { readonly problem: KvErrorCode | null } {
     assert(this.isDone, 'the outcome of a read is known at its end');
-    const { more, count, problem } = this.#reading;
+    const { more, count, problem } = this.#reader;
     return { more, count, problem };
   }
 
   /** Returns the next pairs. Throws `StateReplaced` if a newer state has replaced the store meanwhile. */
   next(): readonly KeyValue[] {
-    if (this.#bufferedPairs.length === 0) return this.#reading.next(this.#view);
+    if (this.#bufferedPairs.length === 0) return this.#reader.next(this.#view);
     const buffered = this.#bufferedPairs;
     this.#bufferedPairs = [];
     return buffered;
@@ -71,7 +71,7 @@ export class LongRange implements PairStream {
    * a sorted read, which would have to sort again.
    */
   again(): PairStream | null {
-    const pairs = this.#reading.following();
+    const pairs = this.#reader.following();
     let buffered = this.#bufferedPairs;
     if (pairs === null) return null;
     return {
@@ -134,7 +134,7 @@ export function runQuery(state: KvState, query: KvRequest, countCache: CountCach
   if (query.type !== 'client') return runAuthorizedQuery(state, query, countCache, null);
   const { caller, request } = query;
   // For `leaseList`, check only the login here. Permission for each lease's keys is checked while listing.
-  const rejection = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
+  const rejection = checkPermission(state, caller, request.type === 'leaseList' ? AUTHENTICATED_PROBE : request);
   return rejection === null
     ? runAuthorizedQuery(state, request, countCache, caller)
     : { type: 'error', code: rejection };
@@ -173,12 +173,12 @@ function readRange({ store }: KvState, request: RangeRequest, countCache: CountC
     const kvs = found === undefined || request.countOnly === true ? [] : [toKeyValue(found, request.keysOnly === true)];
     return rangeResult(store.revision, kvs, { more: false, count: found === undefined ? 0 : 1 });
   }
-  const reading = new RangeReading(request, store, countCache);
+  const reader = new RangeReader(request, store, countCache);
   const pairs: KeyValue[] = [];
-  for (let step = 0; step < INLINE_STEPS && !reading.isDone; step++) pairs.push(...reading.next(store));
-  if (!reading.isDone) return new LongRange(reading, store.view(), pairs);
-  if (reading.problem !== null) return { type: 'error', code: reading.problem };
-  return rangeResult(store.revision, pairs, reading);
+  for (let step = 0; step < INLINE_STEPS && !reader.isDone; step++) pairs.push(...reader.next(store));
+  if (!reader.isDone) return new LongRange(reader, store.view(), pairs);
+  if (reader.problem !== null) return { type: 'error', code: reader.problem };
+  return rangeResult(store.revision, pairs, reader);
 }
 
 function rangeResult(

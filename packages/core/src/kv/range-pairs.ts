@@ -34,10 +34,10 @@ const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 export interface PairsOptions {
   readonly range: KeyRange;
   readonly revision: number;
-  readonly size: StepSize;
+  readonly stepSize: StepSize;
 }
 
-export function createPairs(request: RangeRequest, options: PairsOptions, view: VersionsView): PairSource {
+export function createPairSource(request: RangeRequest, options: PairsOptions, view: VersionsView): PairSource {
   const { sortTarget = 'key', sortOrder = 'none' } = request;
   const isDescending = sortTarget === 'key' && sortOrder === 'descend';
   // Past versions can be scanned only in ascending order.
@@ -62,7 +62,7 @@ class PairsByKey implements PairSource {
     this.#request = request;
     this.#limit = effectiveLimit(request);
     this.#options = options;
-    this.#walk = new VersionWalk(options.range, options.revision, options.size, isDescending);
+    this.#walk = new VersionWalk(options.range, options.revision, options.stepSize, isDescending);
   }
 
   get isDone(): boolean {
@@ -122,7 +122,7 @@ class SortedPairs implements PairSource {
   constructor(request: RangeRequest, options: PairsOptions) {
     this.#request = request;
     this.#limit = effectiveLimit(request);
-    this.#stepSize = options.size;
+    this.#stepSize = options.stepSize;
     const { sortTarget, sortOrder = 'none', keysOnly = false } = request;
     // With sort order `none`, etcd sorts only the first `limit + 1` keys of the range.
     const sortsPrefixOnly = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
@@ -132,7 +132,7 @@ class SortedPairs implements PairSource {
       keysOnly: keysOnly && sortTarget !== 'value',
     };
     this.#source = new PairsByKey(source, options);
-    this.#sorter = new PairSorter(createComparator(request), this.#limit + 1, options.size.sorted);
+    this.#sorter = new PairSorter(createComparator(request), this.#limit + 1, options.stepSize.maxSortedPairs);
   }
 
   get isDone(): boolean {
@@ -154,7 +154,7 @@ class SortedPairs implements PairSource {
   }
 
   next(view: VersionsView): readonly KeyValue[] {
-    if (this.#sorted !== null) return this.#page(this.#sorted);
+    if (this.#sorted !== null) return this.#nextBatch(this.#sorted);
     if (!this.#sorter.step(this.#source.isDone)) return [];
     if (this.#source.isDone) this.#sorted = this.#sorter.sorted;
     else this.#sorter.add([...this.#source.next(view)]);
@@ -162,10 +162,10 @@ class SortedPairs implements PairSource {
     return [];
   }
 
-  #page(sorted: readonly KeyValue[]): readonly KeyValue[] {
+  #nextBatch(sorted: readonly KeyValue[]): readonly KeyValue[] {
     const pairs: KeyValue[] = [];
-    const end = Math.min(sorted.length, this.#limit, this.#position + this.#stepSize.versions);
-    for (let bytes = 0; this.#position < end && bytes < this.#stepSize.bytes; this.#position++) {
+    const end = Math.min(sorted.length, this.#limit, this.#position + this.#stepSize.maxVersions);
+    for (let bytes = 0; this.#position < end && bytes < this.#stepSize.maxBytes; this.#position++) {
       const pair = sorted[this.#position] as KeyValue;
       bytes += pair.key.length + pair.value.length;
       pairs.push(this.#request.keysOnly === true ? { ...pair, value: EMPTY_BYTES } : pair);

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';
 import { encodeEpochChange } from '../consensus/epochs.ts';
-import { encodeRaise } from '../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
 import { MemoryStorage } from './memory-storage.test-support.ts';
@@ -68,7 +68,7 @@ describe('the rules version', () => {
 
   it('snapshots and stores record the version, so that it applies to later entries (K20)', () => {
     const machine = populate(new KvStateMachine());
-    expect(apply(machine, encodeRaise(1))).toBeNull();
+    expect(apply(machine, encodeVersionUpgrade(1))).toBeNull();
     expect(machine.rules.agreed).toBe(1);
     const copy = new KvStateMachine();
     copy.load(new ByteReader(serialize(machine)));
@@ -76,7 +76,7 @@ describe('the rules version', () => {
 
     const storage = new MemoryStorage();
     const durable = populate(open(storage, 1));
-    apply(durable, encodeRaise(1));
+    apply(durable, encodeVersionUpgrade(1));
     expect(serialize(durable)).toEqual(serialize(machine));
     checkpoint(durable, storage);
     expect(open(storage, 1).rules.agreed).toBe(1);
@@ -85,15 +85,15 @@ describe('the rules version', () => {
   it('an entry, snapshot or store with an unknown version is rejected and changes nothing (K21)', () => {
     const olderMachine = populate(new KvStateMachine(undefined, undefined, 0));
     const before = serialize(olderMachine);
-    expect(() => apply(olderMachine, encodeRaise(1))).toThrow(unsupportedError);
+    expect(() => apply(olderMachine, encodeVersionUpgrade(1))).toThrow(unsupportedError);
     const newerMachine = populate(new KvStateMachine());
-    apply(newerMachine, encodeRaise(1));
+    apply(newerMachine, encodeVersionUpgrade(1));
     expect(() => olderMachine.load(new ByteReader(serialize(newerMachine)))).toThrow(unsupportedError);
     expect(serialize(olderMachine)).toEqual(before);
 
     const storage = new MemoryStorage();
     const durable = open(storage, 1);
-    apply(durable, encodeRaise(1));
+    apply(durable, encodeVersionUpgrade(1));
     checkpoint(durable, storage);
     expect(() => open(storage, 0)).toThrow(unsupportedError);
   });
@@ -103,7 +103,7 @@ describe('the rules version', () => {
     const epochChange = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
     const fill = <M extends Machine>(machine: M): M => {
       apply(machine, epochChange);
-      apply(machine, encodeRaise(2));
+      apply(machine, encodeVersionUpgrade(2));
       machine.apply({ term: 1, index: machine.appliedIndex() + 1, origin: null, command: configuration });
       apply(machine, epochChange);
       return machine;

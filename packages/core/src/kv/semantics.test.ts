@@ -22,24 +22,24 @@ function apply(request: KvRequest) {
 const key = utf8;
 const UNBOUNDED_END = utf8('\0');
 
-function putOp(name: string, value = 'v', more: Partial<PutRequest> = {}): PutRequest {
-  return { type: 'put', key: key(name), value: utf8(value), ...more };
+function putOp(name: string, value = 'v', overrides: Partial<PutRequest> = {}): PutRequest {
+  return { type: 'put', key: key(name), value: utf8(value), ...overrides };
 }
 
-function put(name: string, value = 'v', more: Partial<PutRequest> = {}) {
-  return apply(putOp(name, value, more));
+function put(name: string, value = 'v', overrides: Partial<PutRequest> = {}) {
+  return apply(putOp(name, value, overrides));
 }
 
 function del(name: string, end = ''): KvRequest & RequestOp {
   return { type: 'deleteRange', key: key(name), rangeEnd: utf8(end), prevKv: true };
 }
 
-function range(name: string, end = '', more: Partial<RangeRequest> = {}) {
-  const result = machine.query({ type: 'range', key: key(name), rangeEnd: utf8(end), ...more });
+function range(name: string, end = '', overrides: Partial<RangeRequest> = {}) {
+  const result = machine.query({ type: 'range', key: key(name), rangeEnd: utf8(end), ...overrides });
   if (result.type === 'error') return { error: result.code };
   if (result.response.type !== 'range') throw new Error('expected a range response');
-  const { kvs, more: isMore, count, header } = result.response;
-  return { keys: kvs.map((kv) => text(kv.key)), kvs, more: isMore, count, revision: header.revision };
+  const { kvs, more: hasMore, count, header } = result.response;
+  return { keys: kvs.map((kv) => text(kv.key)), kvs, more: hasMore, count, revision: header.revision };
 }
 
 function txn(success: RequestOp[], compare: Compare[] = [], failure: RequestOp[] = []) {

@@ -3,7 +3,7 @@ import { utf8 } from '../base/bytes.ts';
 import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';
 import { encodeKvRequest } from './codec.ts';
 import type { KvRequest, KvResult } from './request.ts';
-import { KvSnapshotFounder, KvSnapshotInspector } from './snapshot-files.ts';
+import { KvSnapshotInspector, KvSnapshotRestorer } from './snapshot-files.ts';
 import { KvStateMachine } from './state-machine.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {
@@ -12,7 +12,7 @@ function apply(machine: KvStateMachine, request: KvRequest): void {
   machine.apply({ term: 4, index, origin, command: encodeKvRequest(request) });
 }
 
-function createUsedMachine(): KvStateMachine {
+function createPopulatedMachine(): KvStateMachine {
   const machine = new KvStateMachine();
   machine.apply({ term: 1, index: 1, origin: null, command: encodeConfiguration(initialConfiguration([1, 2, 3])) });
   for (let i = 0; i < 90; i++) {
@@ -31,15 +31,15 @@ function serialize(machine: KvStateMachine): Uint8Array {
   return machine.openSnapshot().rest();
 }
 
-function writeInPieces(bytes: Uint8Array, sink: { write(piece: Uint8Array): void }): void {
+function writeInChunks(bytes: Uint8Array, sink: { write(chunk: Uint8Array): void }): void {
   for (let offset = 0; offset < bytes.length; offset += 777) sink.write(bytes.subarray(offset, offset + 777));
 }
 
 describe('inspecting a snapshot', () => {
   it('reports what a member would have after loading it (K16)', () => {
-    const machine = createUsedMachine();
+    const machine = createPopulatedMachine();
     const inspector = new KvSnapshotInspector();
-    writeInPieces(serialize(machine), inspector);
+    writeInChunks(serialize(machine), inspector);
     expect(inspector.whole).toBe(true);
     const summary = inspector.summary();
     expect(summary).toMatchObject({
@@ -53,13 +53,13 @@ describe('inspecting a snapshot', () => {
   });
 
   it('rejects a damaged snapshot, and reports an incomplete one (K16)', () => {
-    const bytes = serialize(createUsedMachine());
+    const bytes = serialize(createPopulatedMachine());
     const truncated = new KvSnapshotInspector();
-    writeInPieces(bytes.subarray(0, bytes.length - 1), truncated);
+    writeInChunks(bytes.subarray(0, bytes.length - 1), truncated);
     expect(truncated.whole).toBe(false);
     const damaged = bytes.slice();
     damaged[bytes.length >> 1] = (damaged[bytes.length >> 1] as number) ^ 1;
-    expect(() => writeInPieces(damaged, new KvSnapshotInspector())).toThrow(
+    expect(() => writeInChunks(damaged, new KvSnapshotInspector())).toThrow(
       expect.objectContaining({ code: 'MalformedBytes' }),
     );
   });
@@ -68,13 +68,13 @@ describe('inspecting a snapshot', () => {
 // `KvSnapshotRestorer` rewrites a snapshot so that a new cluster can be bootstrapped from it.
 describe('a snapshot for a new cluster', () => {
   it('can skip ahead in revisions, forcing the old cluster’s clients to read again (K16)', () => {
-    const machine = createUsedMachine();
+    const machine = createPopulatedMachine();
     apply(machine, { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const rewriter = new KvSnapshotFounder(stage, { skippedRevisions: 1_000 });
-    writeInPieces(serialize(machine), rewriter);
+    const rewriter = new KvSnapshotRestorer(stage, { skippedRevisions: 1_000 });
+    writeInChunks(serialize(machine), rewriter);
     expect(rewriter.whole).toBe(true);
     stage.install();
     const revision = machine.revision() + 1_000;
@@ -92,11 +92,11 @@ describe('a snapshot for a new cluster', () => {
   });
 
   it('keeps all data and revisions, but not the old cluster’s members, sessions or index (R26, K16)', () => {
-    const machine = createUsedMachine();
+    const machine = createPopulatedMachine();
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const rewriter = new KvSnapshotFounder(stage);
-    writeInPieces(serialize(machine), rewriter);
+    const rewriter = new KvSnapshotRestorer(stage);
+    writeInChunks(serialize(machine), rewriter);
     expect(rewriter.whole).toBe(true);
     stage.install();
     expect(restored.appliedIndex()).toBe(1);

@@ -81,7 +81,7 @@ export class KvSnapshotInspector implements Sink {
  * `skippedRevisions` revisions, which must exceed the number of such revisions, and counts as compacted up to its new
  * revision. A client that requests an earlier revision gets an error and must read again.
  */
-export class KvSnapshotFounder implements Sink {
+export class KvSnapshotRestorer implements Sink {
   readonly #target: Sink;
   readonly #blocks = new BlockReader();
   readonly #skippedRevisions: number;

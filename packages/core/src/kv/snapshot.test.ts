@@ -26,13 +26,13 @@ function serialize(machine: KvStateMachine): Uint8Array {
   return writer.finish();
 }
 
-function* readPieces(source: SnapshotSource, maxBytes: number): Generator<Uint8Array> {
-  for (let piece = source.read(maxBytes); piece.length > 0; piece = source.read(maxBytes)) yield piece;
+function* readChunks(source: SnapshotSource, maxBytes: number): Generator<Uint8Array> {
+  for (let chunk = source.read(maxBytes); chunk.length > 0; chunk = source.read(maxBytes)) yield chunk;
 }
 
 function readSnapshot(machine: KvStateMachine, maxBytes: number): Uint8Array {
   const writer = new ByteWriter();
-  for (const piece of readPieces(machine.openSnapshot(), maxBytes)) writer.raw(piece);
+  for (const chunk of readChunks(machine.openSnapshot(), maxBytes)) writer.raw(chunk);
   return writer.finish();
 }
 
@@ -43,7 +43,7 @@ describe('a snapshot of the key-value state', () => {
     for (const maxBytes of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, maxBytes)).toEqual(bytes);
     const other = new KvStateMachine();
     const stage = other.stageSnapshot();
-    for (const piece of readPieces(machine.openSnapshot(), 997)) stage.write(piece);
+    for (const chunk of readChunks(machine.openSnapshot(), 997)) stage.write(chunk);
     expect(stage.whole).toBe(true);
     stage.install();
     expect(serialize(other)).toEqual(serialize(machine));
@@ -51,7 +51,7 @@ describe('a snapshot of the key-value state', () => {
   });
 
   it('is read in chunks of the requested size, except for the last (K15)', () => {
-    const sizes = [...readPieces(createFilledMachine().openSnapshot(), 10_000)].map((piece) => piece.length);
+    const sizes = [...readChunks(createFilledMachine().openSnapshot(), 10_000)].map((chunk) => chunk.length);
     expect(sizes.slice(0, -1).every((size) => size === 10_000)).toBe(true);
     expect(sizes.length).toBeGreaterThan(5);
   });
@@ -62,9 +62,9 @@ describe('a snapshot of the key-value state', () => {
     const source = machine.openSnapshot();
     const writer = new ByteWriter();
     for (let i = 0; ; i++) {
-      const piece = source.read(3_000);
-      if (piece.length === 0) break;
-      writer.raw(piece);
+      const chunk = source.read(3_000);
+      if (chunk.length === 0) break;
+      writer.raw(chunk);
       put(machine, `key ${i % 50}`, 'changed');
       if (i % 3 === 0) put(machine, `a new key ${i}`, 'x');
     }

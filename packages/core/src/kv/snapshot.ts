@@ -184,8 +184,8 @@ export class KvSnapshotStage implements SnapshotStage {
   #remainingCurrent = 0;
   #remainingPast = 0;
 
-  constructor(stage: (head: Head) => StagedState, install: (scalars: KvScalars, staged: StagedState) => void) {
-    this.#createStaged = stage;
+  constructor(createStaged: (head: Head) => StagedState, install: (scalars: KvScalars, staged: StagedState) => void) {
+    this.#createStaged = createStaged;
     this.#install = install;
   }
 

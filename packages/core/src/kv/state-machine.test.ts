@@ -121,10 +121,10 @@ describe('hostile bytes', () => {
   });
 
   test('a request that would be undecodable is rejected before it reaches the log (K12)', () => {
-    const order = { type: 'range', key: utf8('k'), sortOrder: 'descending' } as unknown as KvRequest;
-    const compact = { type: 'txn', compare: [], success: [{ type: 'compact', revision: 1 }], failure: [] };
-    const text = { type: 'put', key: 'k', value: utf8('v') } as unknown as KvRequest;
-    for (const request of [order, compact as unknown as KvRequest, text]) {
+    const invalidSortOrder = { type: 'range', key: utf8('k'), sortOrder: 'descending' } as unknown as KvRequest;
+    const nestedCompact = { type: 'txn', compare: [], success: [{ type: 'compact', revision: 1 }], failure: [] };
+    const stringKey = { type: 'put', key: 'k', value: utf8('v') } as unknown as KvRequest;
+    for (const request of [invalidSortOrder, nestedCompact as unknown as KvRequest, stringKey]) {
       expect(() => encodeKvRequest(request)).toThrow(expect.objectContaining({ code: 'InvalidRequest' }));
     }
   });
@@ -191,8 +191,8 @@ describe('the ordered store', () => {
           for (const n of [...model.keys()]) if (n % 2 === 0) store.delete(key(n));
           const collect = (direction: 'scan' | 'scanBackward') => {
             const found: [number, number][] = [];
-            snapshot[direction](key(a), key(b), (each, value) => {
-              found.push([((each[0] as number) << 8) + (each[1] as number), value]);
+            snapshot[direction](key(a), key(b), (keyBytes, value) => {
+              found.push([((keyBytes[0] as number) << 8) + (keyBytes[1] as number), value]);
               return true;
             });
             return found;

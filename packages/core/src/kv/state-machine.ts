@@ -23,7 +23,7 @@ import { isReadOnly, type KvRequest, type KvResult, type OwnRequest } from './re
 import { KV_RULES } from './rules.ts';
 import { type Head, type KvScalars, KvSnapshotSource, KvSnapshotStage } from './snapshot.ts';
 import type { VersionStores } from './version.ts';
-import { storesInMemory, VersionedStore } from './versioned-store.ts';
+import { createMemoryVersionStores, VersionedStore } from './versioned-store.ts';
 
 /** The placeholder log position of a query. */
 const NO_ENTRY = { index: 0, term: 0 };
@@ -32,7 +32,7 @@ const NO_ENTRY = { index: 0, term: 0 };
 export type KvStores = VersionStores & LeaseStores;
 
 function createMemoryStores(): KvStores {
-  return { ...storesInMemory(), ...leaseStoresInMemory() };
+  return { ...createMemoryVersionStores(), ...leaseStoresInMemory() };
 }
 
 /** etcd's KV as a replicated state machine. Data, leases, users, sessions and the applied index are saved together. */
@@ -254,12 +254,12 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   stageSnapshot(): KvSnapshotStage {
-    const stage = ({ scalars, revision, compacted }: Head) => {
+    const createStaged = ({ scalars, revision, compacted }: Head) => {
       this.#rules.check(scalars.rules);
       this.#stagedRules = scalars.rules;
       return { versions: this.#store.stage(revision, compacted), leases: new LeaseTable(this.#createStores()) };
     };
-    return new KvSnapshotStage(stage, (scalars, { versions, leases }) => {
+    return new KvSnapshotStage(createStaged, (scalars, { versions, leases }) => {
       this.dropPrepared();
       this.#rules.adopt(scalars.rules);
       this.#appliedIndex = scalars.appliedIndex;

@@ -1,16 +1,16 @@
 /** Iterates in bounded steps over the versions that were current in a key range at a given revision. */
 import { compareBytes } from '../base/bytes.ts';
 import { isEmpty, type KeyRange, successor } from './bounds.ts';
-import { beforeGeneration, beforeRevisions, pastKey, revisionToGeneration } from './past-key.ts';
-import { versionSize } from './reading.ts';
+import { generationPrefix, pastKey, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
 import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
+import { versionSize } from './version-reader.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 /** After scanning this many non-matching versions of one key, the walk seeks directly to the right one. */
 const SEEK_THRESHOLD = 8;
 /** Reading a past version costs one unit, plus one unit per this many bytes. */
-const LARGE_BYTES = 1_024;
+const BYTES_PER_COST_UNIT = 1_024;
 
 export class VersionWalk {
   readonly #stepSize: StepSize;
@@ -41,9 +41,9 @@ export class VersionWalk {
   }
 
   /** Returns the next versions, up to about `maxCount`. The result can be empty before the end, so check `isDone`. */
-  next(view: VersionsView, maxCount = this.#stepSize.versions): Version[] {
+  next(view: VersionsView, maxCount = this.#stepSize.maxVersions): Version[] {
     if (this.#isDone) return [];
-    const limit = Math.min(maxCount, this.#stepSize.versions);
+    const limit = Math.min(maxCount, this.#stepSize.maxVersions);
     return this.#revision < view.revision ? this.#nextPast(view, limit) : this.#nextCurrent(view, limit);
   }
 
@@ -66,7 +66,7 @@ export class VersionWalk {
     const visit = (key: Uint8Array, version: Version): boolean => {
       versions.push(version);
       bytes += versionSize(version);
-      if (versions.length < maxCount && bytes < this.#stepSize.bytes) return true;
+      if (versions.length < maxCount && bytes < this.#stepSize.maxBytes) return true;
       last = key;
       return false;
     };
@@ -87,8 +87,8 @@ export class VersionWalk {
       revisionToGeneration(view.revision),
     ];
     const maxPerGeneration = Math.max(
-      this.#stepSize.pastEach,
-      Math.floor(this.#stepSize.past / (lastGeneration - firstGeneration + 1)),
+      this.#stepSize.minPastPerGeneration,
+      Math.floor(this.#stepSize.maxPastVersions / (lastGeneration - firstGeneration + 1)),
     );
     let end = last === null ? this.#to : successor(last);
     let stoppedEarly = last !== null;
@@ -116,8 +116,8 @@ export class VersionWalk {
     maxCount: number,
     found: Version[],
   ): Uint8Array | null {
-    const to = end === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, end);
-    let from: Uint8Array | null = beforeRevisions(generation, this.#from);
+    const to = end === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, end);
+    let from: Uint8Array | null = pastKeyPrefix(generation, this.#from);
     let readCost = 0;
     let stopKey: Uint8Array | null = null;
     while (from !== null && compareBytes(from, to) < 0) {
@@ -132,13 +132,13 @@ export class VersionWalk {
           key = version.key;
           skippedCost = 0;
         }
-        const cost = 1 + Math.floor(versionSize(version) / LARGE_BYTES);
+        const cost = 1 + Math.floor(versionSize(version) / BYTES_PER_COST_UNIT);
         readCost += cost;
         if (wasCurrent(version, this.#revision)) found.push(version);
         else skippedCost += cost;
         if (skippedCost < SEEK_THRESHOLD) return true;
         if (version.endRevision <= this.#revision) this.#findPast(view, generation, key, found);
-        from = beforeRevisions(generation, successor(key));
+        from = pastKeyPrefix(generation, successor(key));
         return false;
       });
     }
@@ -148,7 +148,7 @@ export class VersionWalk {
   /** Adds the version of this key that was current at the revision, if it ended in this generation. */
   #findPast(view: VersionsView, generation: number, key: Uint8Array, found: Version[]): void {
     const to = pastKey(generation, key, this.#revision + 1, 0);
-    view.past.scanBackward(beforeRevisions(generation, key), to, (_, version) => {
+    view.past.scanBackward(pastKeyPrefix(generation, key), to, (_, version) => {
       if (wasCurrent(version, this.#revision)) found.push(version);
       return false;
     });

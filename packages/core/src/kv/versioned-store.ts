@@ -10,8 +10,8 @@ import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { pastKey, revisionToGeneration } from './past-key.ts';
-import { type RangeResult, VersionReader, versionSize } from './reading.ts';
 import type { Version, VersionStores } from './version.ts';
+import { type RangeResult, VersionReader, versionSize } from './version-reader.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
 
 /** The versions at one moment, from which a snapshot is made. */
@@ -34,7 +34,7 @@ const FIRST_REVISION = 1;
 const NEVER_COMPACTED = -1;
 const NO_KEY = new Uint8Array(0);
 
-export function storesInMemory(): VersionStores {
+export function createMemoryVersionStores(): VersionStores {
   return { current: new MemoryStore<Version>(), past: new MemoryStore<Version>() };
 }
 
@@ -54,10 +54,10 @@ export class VersionedStore implements VersionsView {
   /** Records every change for the watches. Null if there are no watches. */
   #recentChanges: RecentChanges | null = null;
   /** In a fork, the changes that `join` has to report. */
-  #unreported: Version[] | null = null;
+  #unreportedChanges: Version[] | null = null;
 
   /** `createStores` is called once for the initial stores, and once per `stage` call for a pair of empty stores. */
-  constructor(createStores: () => VersionStores = storesInMemory, compaction = new Compaction()) {
+  constructor(createStores: () => VersionStores = createMemoryVersionStores, compaction = new Compaction()) {
     this.#compaction = compaction;
     this.#createStores = createStores;
     const { current, past } = createStores();
@@ -174,7 +174,7 @@ export class VersionedStore implements VersionsView {
     this.#past.add(pastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
     this.#recentChanges?.add(tombstone);
-    this.#unreported?.push(tombstone);
+    this.#unreportedChanges?.push(tombstone);
     this.#sizeBytes += key.length;
   }
 
@@ -193,7 +193,7 @@ export class VersionedStore implements VersionsView {
     const fork = new VersionedStore(() => ({ current: this.#current.fork(), past: this.#past.fork() }));
     fork.#revision = this.#revision;
     fork.#compactedRevision = this.#compactedRevision;
-    fork.#unreported = [];
+    fork.#unreportedChanges = [];
     return fork;
   }
 
@@ -204,7 +204,7 @@ export class VersionedStore implements VersionsView {
     this.#past.join(fork.#past);
     this.#changeCount = fork.#changeCount;
     this.#sizeBytes += fork.#sizeBytes;
-    this.#recentChanges?.addAll(fork.#unreported ?? []);
+    this.#recentChanges?.addAll(fork.#unreportedChanges ?? []);
   }
 
   /** Releases a fork that is not joined. */

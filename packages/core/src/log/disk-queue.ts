@@ -19,7 +19,7 @@ export class DiskQueue extends Archived {
     this.#submit = submit;
   }
 
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#operations.length > 0;
   }
 
@@ -29,7 +29,7 @@ export class DiskQueue extends Archived {
   }
 
   start(operations: readonly DiskOperation[]): void {
-    assert(!this.busy && operations.length > 0, 'a queue runs one list of operations at a time');
+    assert(!this.isBusy && operations.length > 0, 'a queue runs one list of operations at a time');
     this.#operations = [...operations];
     this.#submitNext();
   }
@@ -42,7 +42,7 @@ export class DiskQueue extends Archived {
   advance(): boolean {
     this.#operations.shift();
     this.#tokens.shift();
-    if (!this.busy) return true;
+    if (!this.isBusy) return true;
     if (this.#tokens.length === 0) this.#submitNext();
     return false;
   }

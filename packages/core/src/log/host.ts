@@ -126,11 +126,11 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     // Until the log is open, the replica does not know what it has promised.
     if (this.phase !== 'running') return;
     if (input.type === 'wake') return this.step({ type: 'tick' });
-    const event = this.#read(input.from, input.frame);
+    const event = this.#decodeFrame(input.from, input.frame);
     if (event !== null) this.step(event);
   }
 
-  #read(from: number, frame: Uint8Array): Event | null {
+  #decodeFrame(from: number, frame: Uint8Array): Event | null {
     try {
       const reader = new ByteReader(frame);
       const event = this.decode(from, reader);

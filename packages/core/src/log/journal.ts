@@ -11,7 +11,7 @@ import { Log } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
 /** The recovery advice for when only the registers' log is damaged. */
-export const REPLACE_JOURNAL =
+export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
 
@@ -44,7 +44,7 @@ const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, after: varint }
  */
 export class FramesAwaitingSync extends Archived {
   readonly #network: Network;
-  #held: HeldFrame[] = [];
+  #heldFrames: HeldFrame[] = [];
 
   constructor(network: Network) {
     super();
@@ -52,23 +52,23 @@ export class FramesAwaitingSync extends Archived {
   }
 
   send(to: number, frame: Uint8Array, after: Mark, persisted: Mark): void {
-    if (after > persisted) this.#held.push({ to, frame, after });
+    if (after > persisted) this.#heldFrames.push({ to, frame, after });
     else this.#network.send(to, frame);
   }
 
   release(persisted: Mark): void {
-    const held = this.#held;
+    const held = this.#heldFrames;
     if (held.length === 0) return;
-    this.#held = held.filter(({ after }) => after > persisted);
+    this.#heldFrames = held.filter(({ after }) => after > persisted);
     for (const { to, frame, after } of held) if (after <= persisted) this.#network.send(to, frame);
   }
 
   drop(): void {
-    this.#held = [];
+    this.#heldFrames = [];
   }
 
   archive(field: Archive): void {
-    this.#held = field(list(HELD_FRAME), this.#held);
+    this.#heldFrames = field(list(HELD_FRAME), this.#heldFrames);
   }
 }
 
@@ -81,7 +81,7 @@ export class Journal extends Archived {
   readonly #log: Log;
   #nextToken = 1;
   #index = 0;
-  #persisted: Mark = 0;
+  #persistedMark: Mark = 0;
   #group: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
   #isWritingGroup = false;
   /** The index to compact through once the current group is durable. */
@@ -96,7 +96,7 @@ export class Journal extends Archived {
     this.#log = new Log({
       submit: (operation) => this.#submit(operation),
       reusesMemory: options.world.disk.releasesBytes === true,
-      advice: REPLACE_JOURNAL,
+      advice: REPLACE_JOURNAL_ADVICE,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(rules === undefined ? {} : { rules }),
     });
@@ -107,7 +107,7 @@ export class Journal extends Archived {
   }
 
   get persisted(): Mark {
-    return this.#persisted;
+    return this.#persistedMark;
   }
 
   /** Whether a group is being written. New records go into the next one. */
@@ -146,7 +146,7 @@ export class Journal extends Archived {
   }
 
   send(to: number, frame: Uint8Array, after: Mark): void {
-    this.#frames.send(to, frame, after, this.#persisted);
+    this.#frames.send(to, frame, after, this.#persistedMark);
   }
 
   /** Drops all held frames. */
@@ -168,16 +168,16 @@ export class Journal extends Archived {
     const wasOpen = this.#log.state === 'open';
     if (!this.#log.onDisk(token, result)) return;
     if (this.#log.failure !== null) throw this.#log.failure;
-    if (!wasOpen) return this.#onProgress();
+    if (!wasOpen) return this.#onRecoveryProgress();
     if (!this.#isWritingGroup || this.#log.busy) return;
     this.#isWritingGroup = false;
-    this.#persisted = this.#log.persisted;
-    this.#frames.release(this.#persisted);
+    this.#persistedMark = this.#log.persisted;
+    this.#frames.release(this.#persistedMark);
     if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
-    this.#options.onDurable(this.#persisted);
+    this.#options.onDurable(this.#persistedMark);
   }
 
-  #onProgress(): void {
+  #onRecoveryProgress(): void {
     const { recovered, state } = this.#log;
     if (state !== 'open') return;
     assert(recovered !== null, 'an open log has recovered its contents');
@@ -204,7 +204,7 @@ export class Journal extends Archived {
     archivePart(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);
     this.#index = field(varint, this.#index);
-    this.#persisted = field(varint, this.#persisted);
+    this.#persistedMark = field(varint, this.#persistedMark);
     this.#group.mark = field(varint, this.#group.mark);
     this.#compactThrough = field(varint, this.#compactThrough);
     this.#group.records = field(list(logRecordCodec), this.#group.records);

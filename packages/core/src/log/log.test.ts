@@ -11,7 +11,7 @@ import { Log } from './index.ts';
 class Machine {
   readonly disk: SimulatedDisk;
   readonly log: Log;
-  readonly done: DiskOperation[] = [];
+  readonly completedOperations: DiskOperation[] = [];
   readonly #queue: { token: number; operation: DiskOperation }[] = [];
   #token = 0;
 
@@ -28,18 +28,18 @@ class Machine {
     });
   }
 
-  get idle(): boolean {
+  get isIdle(): boolean {
     return this.#queue.length === 0;
   }
 
   step(): void {
     const { token, operation } = defined(this.#queue.shift(), 'an operation is in flight');
-    this.done.push(operation);
+    this.completedOperations.push(operation);
     expect(this.log.onDisk(token, this.disk.execute(operation))).toBe(true);
   }
 
   run(): void {
-    while (!this.idle) this.step();
+    while (!this.isIdle) this.step();
   }
 
   open(): Recovered {
@@ -124,14 +124,14 @@ describe('a log', () => {
   it('writes a batch with one append and one sync, and reports it as persisted only after the sync (L2)', () => {
     const machine = new Machine(new SimulatedDisk());
     machine.open();
-    machine.done.length = 0;
+    machine.completedOperations.length = 0;
     machine.log.write([entry(1), entry(2), entry(3)], 5);
     expect(machine.log.busy).toBe(true);
     machine.step();
     expect([machine.log.persisted, machine.log.busy]).toEqual([0, true]);
     machine.step();
     expect([machine.log.persisted, machine.log.busy]).toEqual([5, false]);
-    expect(machine.done.map((each) => each.type)).toEqual(['append', 'sync']);
+    expect(machine.completedOperations.map((each) => each.type)).toEqual(['append', 'sync']);
   });
 
   it('lets a later entry replace all earlier entries at its index and above (L5)', () => {
@@ -155,7 +155,8 @@ describe('a log', () => {
     machine.open();
     machine.write(1, accepted(5, 1), accepted(2, 1), accepted(3, 1));
     machine.write(2, accepted(3, 4), { type: 'chosen', index: 2 });
-    const ballots = ({ accepted: held = [] }: Recovered) => held.map(({ entry, ballot }) => [entry.index, ballot]);
+    const ballots = ({ accepted: proposals = [] }: Recovered) =>
+      proposals.map(({ entry, ballot }) => [entry.index, ballot]);
     const recovered = new Machine(clone(machine.disk)).open();
     expect(recovered.chosenIndex).toBe(2);
     expect(ballots(recovered)).toEqual([
@@ -306,7 +307,7 @@ describe('a crash (R20)', () => {
           if (persisted > 0 && persisted % 4 === 0 && !machine.log.busy) machine.log.compact(persisted - 1);
         }
         const acknowledged = machine.log.persisted;
-        removedSegments += machine.done.filter((each) => each.type === 'remove').length;
+        removedSegments += machine.completedOperations.filter((each) => each.type === 'remove').length;
         machine.disk.crash(seededRandom(seed * 1000 + steps));
         const recovered = new Machine(machine.disk, 250).open();
         const last = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
@@ -329,7 +330,7 @@ describe('a crash (R20)', () => {
         machine.disk.crash(random);
         machine = new Machine(machine.disk, 250);
         machine.log.open();
-        for (let steps = random(14); steps > 0 && !machine.idle; steps--) machine.step();
+        for (let steps = random(14); steps > 0 && !machine.isIdle; steps--) machine.step();
       }
       machine.disk.crash(random);
       const recovered = new Machine(machine.disk, 250).open();
@@ -352,7 +353,7 @@ describe('an I/O error (R24)', () => {
       expect(machine.log.failure?.code, kind).toBe('DiskError');
       expect(machine.log.failure?.message).toContain(`${kind}`);
       // The sync was submitted together with its append.
-      expect(machine.done.at(-1)?.type, kind).toBe(kind === 'append' ? 'sync' : kind);
+      expect(machine.completedOperations.at(-1)?.type, kind).toBe(kind === 'append' ? 'sync' : kind);
       expect(() => machine.log.write([entry(1)], 1)).toThrow('open');
     }
   });
@@ -442,14 +443,14 @@ describe('random writes and crashes', () => {
  */
 function runRandom(seed: number): void {
   const random = seededRandom(seed);
-  const replay = `seed ${seed}: runRandom(${seed})`;
+  const replayHint = `seed ${seed}: runRandom(${seed})`;
   const disk = new SimulatedDisk();
   let model = { term: 0, entries: [] as string[] };
   for (let boot = 1; boot <= 4; boot++) {
     const machine = new Machine(disk, 200 + random(400));
     const recovered = machine.open();
-    expect(recovered.boot, replay).toBe(boot);
-    expect(formatState(recovered.term, recovered.entries), replay).toBe(JSON.stringify(model));
+    expect(recovered.boot, replayHint).toBe(boot);
+    expect(formatState(recovered.term, recovered.entries), replayHint).toBe(JSON.stringify(model));
     const states = [model];
     let pending = 0;
     for (let mark = 1; mark <= 8; mark++) {
@@ -458,7 +459,7 @@ function runRandom(seed: number): void {
       states.push(next);
       pending = mark;
       const steps = mark === 8 || random(10) === 0 ? random(6) : 100;
-      for (let i = 0; i < steps && !machine.idle; i++) machine.step();
+      for (let i = 0; i < steps && !machine.isIdle; i++) machine.step();
       if (machine.log.busy) break;
     }
     const persisted = machine.log.persisted;
@@ -467,7 +468,7 @@ function runRandom(seed: number): void {
     const after = new Machine(clone(disk)).open();
     const recoveredState = formatState(after.term, after.entries);
     const allowed = states.slice(persisted, pending + 1).map((state) => JSON.stringify(state));
-    expect(allowed, replay).toContain(recoveredState);
+    expect(allowed, replayHint).toContain(recoveredState);
     model = JSON.parse(recoveredState) as typeof model;
   }
 }
@@ -515,9 +516,9 @@ describe('a saved log', () => {
           const saved = writer.finish();
           log = new Log({ submit, segmentBytes: 250 });
           log.load(new ByteReader(saved));
-          const reopened = new ByteWriter();
-          log.save(reopened);
-          expect(reopened.finish()).toEqual(saved);
+          const resaved = new ByteWriter();
+          log.save(resaved);
+          expect(resaved.finish()).toEqual(saved);
         }
         const next = defined(queue.shift(), 'an operation is in flight');
         expect(log.onDisk(next.token, disk.execute(next.operation))).toBe(true);

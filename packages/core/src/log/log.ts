@@ -42,7 +42,7 @@ import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts'
  * The recovery advice for a member with damaged data. It cannot restart with an empty directory under its old name,
  * because it would have forgotten its votes (zoo rule R26).
  */
-export const REPLACE_MEMBER =
+export const REPLACE_MEMBER_ADVICE =
   'Keep a copy of its data directory and check the disk. Then start the member once with "polder serve --replace", or ' +
   'let a new one take its place with "polder member replace NAME". With an embedded state machine or database, use membership.remove and membership.add instead. ' +
   'A member of a single-member or PBFT cluster ' +
@@ -98,7 +98,7 @@ export class Log extends Archived {
   /** The new segment that the current batch starts, or null if it appends to the last one. */
   #pendingSegment: Segment | null = null;
   #ordinal = 0;
-  #persisted: Mark = 0;
+  #persistedMark: Mark = 0;
   #pendingMark: Mark = 0;
   #durableSnapshotIndex = 0;
   #compactThrough = 0;
@@ -114,7 +114,7 @@ export class Log extends Archived {
     super();
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
     assert(this.#segmentBytes > 0 && this.#segmentBytes <= MAX_SEGMENT_BYTES / 2, 'segmentBytes out of range');
-    this.#advice = options.advice ?? REPLACE_MEMBER;
+    this.#advice = options.advice ?? REPLACE_MEMBER_ADVICE;
     this.#batchBuffer = options.reusesMemory === true ? new ByteWriter(BATCH_BUFFER_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
     this.#recovery = new Recovery(this.#rules);
@@ -144,12 +144,12 @@ export class Log extends Archived {
 
   /** Whether a batch is being written and synced. */
   get busy(): boolean {
-    return this.#state === 'open' && this.#mainQueue.busy;
+    return this.#state === 'open' && this.#mainQueue.isBusy;
   }
 
   /** The highest write sequence number whose records are durable. */
   get persisted(): Mark {
-    return this.#persisted;
+    return this.#persistedMark;
   }
 
   /** Starts the recovery, which ends in the state `open` or `failed`. */
@@ -176,7 +176,7 @@ export class Log extends Archived {
       queue.advance();
     } else if (queue.advance()) {
       if (queue === this.#removalQueue) this.#onRemoved();
-      else this.#onMain(result);
+      else this.#onMainQueueDone(result);
     }
     return true;
   }
@@ -185,7 +185,7 @@ export class Log extends Archived {
   write(records: readonly LogRecord[], mark: Mark): void {
     assert(this.#state === 'open' && !this.busy, 'a log writes when open, one batch at a time');
     assert(records.length > 0, 'a batch holds at least one record');
-    assert(mark >= this.#persisted, 'write sequence numbers never decrease');
+    assert(mark >= this.#persistedMark, 'write sequence numbers never decrease');
     this.#pendingMark = mark;
     this.#begin('write', this.#prepareBatch(records, mark));
   }
@@ -196,7 +196,10 @@ export class Log extends Archived {
    */
   compact(throughIndex: number): void {
     assert(this.#state === 'open', 'only an open log compacts');
-    assert(throughIndex <= this.#durableSnapshotIndex, 'entries are removed only after a durable snapshot record covers them');
+    assert(
+      throughIndex <= this.#durableSnapshotIndex,
+      'entries are removed only after a durable snapshot record covers them',
+    );
     this.#compactThrough = Math.max(this.#compactThrough, throughIndex);
     this.#removeOldest();
   }
@@ -211,7 +214,7 @@ export class Log extends Archived {
     this.#segments = field(list(SEGMENT), this.#segments);
     this.#pendingSegment = field(orNull(SEGMENT), this.#pendingSegment);
     this.#ordinal = field(varint, this.#ordinal);
-    this.#persisted = field(varint, this.#persisted);
+    this.#persistedMark = field(varint, this.#persistedMark);
     this.#pendingMark = field(varint, this.#pendingMark);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
@@ -228,7 +231,7 @@ export class Log extends Archived {
     this.#mainQueue.start(operations);
   }
 
-  #onMain(result: DiskResult): void {
+  #onMainQueueDone(result: DiskResult): void {
     const purpose = this.#purpose;
     switch (purpose) {
       case 'list':
@@ -284,7 +287,7 @@ export class Log extends Archived {
 
   #readMore(number: number): void {
     const length = Math.min(READ_BYTES, this.#buffer.length - this.#bytesRead);
-    if (length === 0) return this.#check(number);
+    if (length === 0) return this.#recoverSegment(number);
     this.#begin('read', [{ type: 'read', file: segmentName(number), offset: this.#bytesRead, length }]);
   }
 
@@ -299,7 +302,7 @@ export class Log extends Archived {
     this.#readMore(number);
   }
 
-  #check(number: number): void {
+  #recoverSegment(number: number): void {
     const bytes = this.#buffer;
     this.#buffer = new Uint8Array(0);
     this.#unreadSegments.shift();
@@ -346,8 +349,8 @@ export class Log extends Archived {
   #onWritten(): void {
     this.#finishBatch();
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    assert(this.#pendingMark >= this.#persisted, 'write sequence numbers never decrease');
-    this.#persisted = this.#pendingMark;
+    assert(this.#pendingMark >= this.#persistedMark, 'write sequence numbers never decrease');
+    this.#persistedMark = this.#pendingMark;
     if (this.#compactThrough > 0) this.#removeOldest();
   }
 
@@ -405,7 +408,7 @@ export class Log extends Archived {
     writer.raw(encodeSegmentHeader(number));
     this.#ordinal += 1;
     const header = { segment: number, offset: SEGMENT_HEADER_BYTES, ordinal: this.#ordinal, mark: 0, synced };
-    writer.raw(encodeBatch(header, (to) => this.#hardState.save(to)));
+    writer.raw(encodeBatch(header, (payloadWriter) => this.#hardState.save(payloadWriter)));
     return { segment: { number, sizeBytes: writer.length, lastIndex: 0 }, bytes: writer.finish() };
   }
 
@@ -415,7 +418,7 @@ export class Log extends Archived {
    */
   #removeOldest(): void {
     const oldest = this.#segments[0];
-    if (this.#removalQueue.busy || oldest === undefined || this.#segments.length < 2) return;
+    if (this.#removalQueue.isBusy || oldest === undefined || this.#segments.length < 2) return;
     if (oldest.lastIndex > this.#compactThrough) return;
     this.#removalQueue.start([{ type: 'remove', file: segmentName(oldest.number) }, { type: 'syncDirectory' }]);
   }

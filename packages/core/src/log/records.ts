@@ -1,6 +1,6 @@
 /** The records of a batch, and the hard state derived from them. */
 import { unreachable } from '../base/assert.ts';
-import { type ByteReader, type ByteWriter, encoded } from '../base/bytes.ts';
+import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, bool, messages, sortedMap, string, varint } from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec, readEntry, writeEntry } from '../consensus/entry-codec.ts';
@@ -105,7 +105,7 @@ export class HardState extends Archived {
 
   /** Returns the same bytes for equal states. */
   encode(): Uint8Array {
-    return encoded((writer) => this.save(writer));
+    return encodeToBytes((writer) => this.save(writer));
   }
 
   /** These bytes are also the first batch of each segment, so their format cannot change. */

@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import { crc32c } from '../base/crc32c.ts';
 import type { Entry } from '../consensus/replica.ts';
-import { encodeRaise } from '../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import { encodeBatch, encodeSegmentHeader, LOG_RULES, type Position } from './format.ts';
 import { HardState, type StoredRecord, writeRecord } from './records.ts';
 import { firstCommand, Recovery } from './recovery.ts';
@@ -51,7 +51,7 @@ const entry = (index: number): StoredRecord => ({ type: 'entry', entry: entryAt(
 
 function recover(...segments: readonly Uint8Array[]): number[] {
   const recovery = new Recovery(LOG_RULES);
-  for (const [at, bytes] of segments.entries()) recovery.addSegment(at + 1, bytes, at === segments.length - 1);
+  for (const [index, bytes] of segments.entries()) recovery.addSegment(index + 1, bytes, index === segments.length - 1);
   return recovery.finish(1).entries.map(({ index }) => index);
 }
 
@@ -69,7 +69,9 @@ describe('recovery rejects', () => {
 
   test('a segment whose hard state lacks the previous segment’s vote', () => {
     const first = new SegmentBuilder().add({ type: 'vote', term: 2, votedFor: 3 });
-    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(corruptLogWith('differs from the final state'));
+    expect(() => recover(first.bytes, new SegmentBuilder(first).bytes)).toThrow(
+      corruptLogWith('differs from the final state'),
+    );
   });
 
   test('a gap between batches', () => {
@@ -101,7 +103,7 @@ describe('the first command of a segment', () => {
   test('is found after votes, entries without an origin and rules version upgrades', () => {
     const { bytes } = new SegmentBuilder()
       .add({ type: 'vote', term: 1, votedFor: 1 }, { type: 'entry', entry: { ...entryAt(1), origin: null } })
-      .add({ type: 'entry', entry: entryAt(2, encodeRaise(2)) }, entry(3), entry(4));
+      .add({ type: 'entry', entry: entryAt(2, encodeVersionUpgrade(2)) }, entry(3), entry(4));
     expect(firstCommand(bytes, 1)).toEqual(Uint8Array.of(3));
   });
 

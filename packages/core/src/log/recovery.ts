@@ -6,7 +6,7 @@ import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, archivePart, list, oneOf, record, varint } from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
 import type { Accepted, Entry, Recovered } from '../consensus/replica.ts';
-import { isRaise } from '../consensus/rules-version.ts';
+import { isVersionUpgrade } from '../consensus/rules-version.ts';
 import {
   type Batch,
   checkSegmentHeader,
@@ -281,7 +281,7 @@ function findCommand(payload: Uint8Array): Uint8Array | null {
     while (reader.remaining > 0) {
       const record = readRecord(reader);
       const entry = record.type === 'accepted' ? record.accepted.entry : record.type === 'entry' ? record.entry : null;
-      if (entry !== null && entry.origin !== null && !isRaise(entry.command)) return entry.command;
+      if (entry !== null && entry.origin !== null && !isVersionUpgrade(entry.command)) return entry.command;
     }
   } catch (error) {
     if (!(error instanceof PolderError)) throw error;

@@ -108,37 +108,37 @@ export class AntiEntropy extends Archived {
    * Resets the peer state for a new epoch. This member must announce itself to each peer again, then catch up from that
    * peer.
    */
-  follow(): void {
+  onMembershipChanged(): void {
     const { peers, now, store } = this.#context;
-    const before = this.#peers;
+    const previousPeers = this.#peers;
     this.#peers = new Map(
       peers.map((id) => {
-        const { heardUs, lastCaughtUpUs, cursor, candidate } = before.get(id) ?? {
+        const { heardUs, lastCaughtUpUs, cursor, candidate } = previousPeers.get(id) ?? {
           ...newPeer(),
           heardUs: now.monotonicUs,
         };
         // Keep the cursor into the peer's feed only if this directory has already counted in quorums.
         return [
           id,
-          { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasJoined ? cursor : FEED_START },
+          { ...newPeer(), heardUs, lastCaughtUpUs, candidate, cursor: store.hasEverJoined ? cursor : FEED_START },
         ];
       }),
     );
-    this.#hints.follow();
+    this.#hints.onMembershipChanged();
     this.#isJoining = false;
     this.#pendingCollection = null;
     this.#maybeJoin();
   }
 
   /** Returns the voters that are known to count in the current epoch's quorums. */
-  voting(): number[] {
+  activeVoters(): number[] {
     const { store, voters, member, isChangingMembership } = this.#context;
     if (isChangingMembership) return [];
-    return voters.filter((id) => (id === member ? store.joined : this.#peer(id).joined === 'now'));
+    return voters.filter((id) => (id === member ? store.countsInQuorum : this.#peer(id).joined === 'now'));
   }
 
   /** Returns the peers that are suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
-  away(): number[] {
+  suspectedPeers(): number[] {
     const { now, timing } = this.#context;
     return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
   }
@@ -171,8 +171,8 @@ export class AntiEntropy extends Archived {
       shouldCollect = true;
       // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
-        now.monotonicUs + (store.joined ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
-      if (!peer.bound) this.join(id, 0);
+        now.monotonicUs + (store.countsInQuorum ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
+      if (!peer.bound) this.sendJoin(id, 0);
       if (rules.exchanges || !peer.fetched) this.#pull(id, peer);
     }
     if (shouldCollect) this.#collectGarbage();
@@ -193,7 +193,7 @@ export class AntiEntropy extends Archived {
   onPush(from: number, version: Version): void {
     if (version.dot === null) return;
     this.#context.observeTag(version.tag);
-    if (this.#context.store.knows(version)) return this.acknowledge(from, version);
+    if (this.#context.store.hasSeen(version)) return this.acknowledge(from, version);
     this.#context.persist(
       { type: 'install', versions: [version], vector: null },
       { type: 'pushed', to: from },
@@ -231,7 +231,7 @@ export class AntiEntropy extends Archived {
     const peer = this.#recordResponse(from);
     peer.seen = this.#hasSameBindings(bindings) ? seen : null;
     peer.joined = joined;
-    this.#hints.onSeen(from, seen);
+    this.#hints.onPeerVector(from, seen);
     const feedId = computeFeedId(this.#context);
     const page = store.page(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
     this.#context.send(from, {
@@ -239,7 +239,7 @@ export class AntiEntropy extends Archived {
       from: cursor,
       next: { life: feedId, at: page.next },
       versions: page.versions,
-      vector: page.last ? store.vector : null,
+      vector: page.isLast ? store.vector : null,
       collected: store.collectedThrough,
       joined: this.#context.store.participation,
       askedMs: wallMs,
@@ -251,12 +251,12 @@ export class AntiEntropy extends Archived {
     const { store, now } = this.#context;
     const peer = this.#recordResponse(from);
     peer.joined = delta.joined;
-    this.#context.clockSkew.onAnswered(from, delta.askedMs, delta.wallMs, now);
+    this.#context.clockSkew.onResponse(from, delta.askedMs, delta.wallMs, now);
     if (peer.cursor.life !== delta.from.life || peer.cursor.at !== delta.from.at) return;
     peer.cursor = delta.next;
-    const newVersions = delta.versions.filter((version) => !store.knows(version));
+    const newVersions = delta.versions.filter((version) => !store.hasSeen(version));
     for (const { tag } of newVersions) this.#context.observeTag(tag);
-    store.noteCollected(delta.collected);
+    store.advanceCollectedThrough(delta.collected);
     const vector = delta.vector === null || dominatesOrEquals(store.vector, delta.vector) ? null : delta.vector;
     if (newVersions.length > 0 || vector !== null) {
       this.#context.persist({ type: 'install', versions: newVersions, vector }, { type: 'nothing' }, this.#onDurable);
@@ -288,11 +288,11 @@ export class AntiEntropy extends Archived {
    * directory existed, so it must first catch up with the peer (zoo rule G13).
    */
   canDetectStale(from: number): boolean {
-    return this.#context.store.hasJoined || this.#peer(from).fetched;
+    return this.#context.store.hasEverJoined || this.#peer(from).fetched;
   }
 
-  join(to: number, proof: number): void {
-    this.#context.send(to, { type: 'join', initial: this.#context.store.initialId, proof });
+  sendJoin(to: number, nonce: number): void {
+    this.#context.send(to, { type: 'join', initial: this.#context.store.initialId, proof: nonce });
   }
 
   /**
@@ -310,10 +310,10 @@ export class AntiEntropy extends Archived {
       return;
     }
     if (store.boundDirectory(from) === directory) {
-      this.welcome(from);
+      this.acknowledgeJoin(from);
       // A peer that lost its log's tail may have no directory id for this member, or an outdated one. It ignores the
       // response until it learns the current id.
-      if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
+      if (knownDirectory !== this.#context.directory && this.#peer(from).bound) this.sendJoin(from, 0);
       return;
     }
     if (store.boundDirectory(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
@@ -324,11 +324,11 @@ export class AntiEntropy extends Archived {
    * Whether a peer really uses this directory now. A delayed message from an earlier directory must not replace the
    * current one, so the peer must first echo a fresh nonce.
    */
-  #hasValidNonce(id: number, directory: number, proof: number): boolean {
+  #hasValidNonce(id: number, directory: number, nonce: number): boolean {
     const peer = this.#peer(id);
     if (peer.candidate.directory !== directory) {
       peer.candidate = { directory, proof: this.#context.boot * MAX_NONCES_PER_BOOT + ++this.#lastNonce };
-    } else if (peer.candidate.proof === proof) return true;
+    } else if (peer.candidate.proof === nonce) return true;
     this.#context.send(id, { type: 'prove', proof: peer.candidate.proof }, 0, directory);
     return false;
   }
@@ -340,29 +340,29 @@ export class AntiEntropy extends Archived {
     // The new directory is empty, so everything that the previous one reported is obsolete.
     this.#peers.set(to, newPeer());
     this.#pendingCollection = null;
-    this.welcome(to);
+    this.acknowledgeJoin(to);
   }
 
-  welcome(to: number): void {
+  acknowledgeJoin(to: number): void {
     this.#context.send(to, { type: 'bound', joined: this.#context.store.participation });
     // The peer may have been down, or in an earlier epoch, when this member announced itself.
-    if (!this.#peer(to).bound) this.join(to, 0);
+    if (!this.#peer(to).bound) this.sendJoin(to, 0);
   }
 
-  onWelcome(from: number, joined: Participation): void {
+  onJoinAcknowledged(from: number, participation: Participation): void {
     const peer = this.#recordResponse(from);
-    peer.joined = joined;
+    peer.joined = participation;
     if (peer.bound) return;
     peer.bound = true;
     // A new directory must fetch everything that the peer has as of now, so restart at the beginning of its feed.
-    if (!this.#context.store.hasJoined) peer.cursor = FEED_START;
+    if (!this.#context.store.hasEverJoined) peer.cursor = FEED_START;
     if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
   }
 
   /** Starts counting in quorums once this directory has every write that its member or earlier voters acknowledged. */
   #maybeJoin(): void {
     const { store, rules, isChangingMembership, membership } = this.#context;
-    if (store.joined || this.#isJoining || isChangingMembership) return;
+    if (store.countsInQuorum || this.#isJoining || isChangingMembership) return;
     const mustFetch = rules.joinsFirst && (membership.epoch === 0 || rules.fetchesAfterMove);
     if (mustFetch && !this.#hasFetchedEnough()) return;
     this.#context.persist({ type: 'joined', collected: store.collectedThrough }, { type: 'nothing' }, this.#onDurable);
@@ -381,14 +381,19 @@ export class AntiEntropy extends Archived {
       const peer = this.#peers.get(id);
       return peer?.fetched === true ? peer.fetchedAs : 'never';
     };
-    const count = (ids: readonly number[], parts: readonly Participation[]): number =>
-      ids.filter((id) => parts.includes(getParticipation(id))).length;
+    const count = (ids: readonly number[], participations: readonly Participation[]): number =>
+      ids.filter((id) => participations.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= blockingCount(voters)) return true;
     const completeSources = count(before, ['now', 'before']);
     // A lost directory of this member may have counted in quorums in this epoch.
-    const isReplaced = !store.hasJoined && voters.includes(member);
-    const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
-    if (hasVotes && completeSources > 0 && completeSources + count(before, ['earlier']) >= blockingCount(before))
+    const isReplaced = !store.hasEverJoined && voters.includes(member);
+    const hasFetchedFromCurrentVoters =
+      !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
+    if (
+      hasFetchedFromCurrentVoters &&
+      completeSources > 0 &&
+      completeSources + count(before, ['earlier']) >= blockingCount(before)
+    )
       return true;
     // Too few members have joined, and they may have lost versions too, so fetch from all peers.
     return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
@@ -425,21 +430,21 @@ export class AntiEntropy extends Archived {
    */
   #collectGarbage(): void {
     const { store, rules } = this.#context;
-    if (!rules.collectsOnStableCut) return this.#remove(store.tombstones(store.vector));
-    if (!store.joined || (this.#pendingCollection === null && !store.hasTombstones)) return;
-    const cut = this.#vectorBounds();
-    if (cut === null) return;
+    if (!rules.collectsOnStableCut) return this.#removeTombstones(store.collectableTombstones(store.vector));
+    if (!store.countsInQuorum || (this.#pendingCollection === null && !store.hasTombstones)) return;
+    const bounds = this.#vectorBounds();
+    if (bounds === null) return;
     if (this.#pendingCollection === null) {
-      const tombstones = store.tombstones(cut.seenByAll);
-      if (tombstones.length > 0) this.#pendingCollection = { tombstones, target: cut.seenByAny };
-    } else if (dominatesOrEquals(cut.seenByAll, this.#pendingCollection.target)) {
+      const tombstones = store.collectableTombstones(bounds.seenByAll);
+      if (tombstones.length > 0) this.#pendingCollection = { tombstones, target: bounds.seenByAny };
+    } else if (dominatesOrEquals(bounds.seenByAll, this.#pendingCollection.target)) {
       const { tombstones } = this.#pendingCollection;
       this.#pendingCollection = null;
-      this.#remove(tombstones);
+      this.#removeTombstones(tombstones);
     }
   }
 
-  #remove(tombstones: readonly CollectedTombstone[]): void {
+  #removeTombstones(tombstones: readonly CollectedTombstone[]): void {
     if (tombstones.length > 0)
       this.#context.persist({ type: 'collect', tombstones }, { type: 'nothing' }, this.#onDurable);
   }
@@ -486,17 +491,17 @@ const BATCH_VERSIONS = 16;
 interface Hint {
   readonly version: Version;
   sentUs: number;
-  tries: number;
+  retransmissions: number;
 }
 
-const HINT = record<Hint>({ version: VERSION, sentUs: varint, tries: varint });
+const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
 
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
 class Hints extends Archived {
   readonly #context: RegistersContext;
   /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
   #hints = new Map<number, Map<string, Hint>>();
-  #nextUs = Number.POSITIVE_INFINITY;
+  #nextRetransmitUs = Number.POSITIVE_INFINITY;
 
   constructor(context: RegistersContext) {
     super();
@@ -510,7 +515,7 @@ class Hints extends Archived {
   }
 
   deadlineUs(): number {
-    return this.backlog > 0 ? this.#nextUs : Number.POSITIVE_INFINITY;
+    return this.backlog > 0 ? this.#nextRetransmitUs : Number.POSITIVE_INFINITY;
   }
 
   /** Keeps a version that was just sent to every peer. */
@@ -522,8 +527,8 @@ class Hints extends Archived {
     const { now, timing, limits, counters } = this.#context;
     const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
     this.#hints.set(peer, hints);
-    if (this.backlog === 0) this.#nextUs = now.monotonicUs + timing.retryUs;
-    hints.set(formatDot(version), { version, sentUs: now.monotonicUs, tries: 0 });
+    if (this.backlog === 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
+    hints.set(formatDot(version), { version, sentUs: now.monotonicUs, retransmissions: 0 });
     if (hints.size <= limits.hints) return;
     for (const [oldest] of hints) {
       hints.delete(oldest);
@@ -533,14 +538,14 @@ class Hints extends Archived {
   }
 
   /** Drops the hints for removed members. */
-  follow(): void {
+  onMembershipChanged(): void {
     for (const id of this.#hints.keys()) if (!this.#context.peers.includes(id)) this.#hints.delete(id);
   }
 
   tick(): void {
     const { now, timing } = this.#context;
     if (this.deadlineUs() > now.monotonicUs) return;
-    this.#nextUs = now.monotonicUs + timing.retryUs;
+    this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     for (const [peer, hints] of this.#hints) {
       let remaining = BATCH_VERSIONS;
       for (const hint of hints.values()) {
@@ -554,7 +559,7 @@ class Hints extends Archived {
     const { now, timing } = this.#context;
     if (hint.sentUs + timing.retryUs > now.monotonicUs) return;
     hint.sentUs = now.monotonicUs;
-    hint.tries++;
+    hint.retransmissions++;
     this.#context.send(peer, { type: 'push', version: hint.version });
   }
 
@@ -565,21 +570,21 @@ class Hints extends Archived {
   }
 
   /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
-  onSeen(peer: number, seen: VectorClock): void {
+  onPeerVector(peer: number, seen: VectorClock): void {
     const hints = this.#hints.get(peer);
     for (const hint of hints?.values() ?? []) {
       if (hint.version.dot !== null && covers(seen, hint.version.dot)) this.#onDelivered(hints, hint);
     }
   }
 
-  #onDelivered(hints: Map<string, Hint> | undefined, { version, tries }: Hint): void {
+  #onDelivered(hints: Map<string, Hint> | undefined, { version, retransmissions }: Hint): void {
     hints?.delete(formatDot(version));
-    if (tries > 0) this.#context.counters.hintsDelivered++;
+    if (retransmissions > 0) this.#context.counters.hintsDelivered++;
   }
 
   archive(field: Archive): void {
     const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
     this.#hints = field(map(varint, hints), this.#hints);
-    this.#nextUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextUs);
+    this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);
   }
 }

@@ -5,12 +5,12 @@
  * because most differences are recent.
  */
 import { defined } from '../base/assert.ts';
-import { encoded } from '../base/bytes.ts';
+import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
 import { type Archive, Archived, json, varint } from '../consensus/codecs.ts';
-import { REPLACE_JOURNAL } from '../log/index.ts';
+import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
 import type { RangeSum, RegisterMessage, TimeRange } from './message.ts';
 import { COLLECTED_TOMBSTONE } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
@@ -24,7 +24,7 @@ const FANOUT = 8;
 export class Audit extends Archived {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
-  #nextUs = 0;
+  #nextAuditUs = 0;
   #peerIndex = 0;
   /** For each local value, by key and tag, the peers that report it as deleted. Empty unless a log has lost data. */
   #deletionReporters = new Map<string, readonly number[]>();
@@ -36,13 +36,13 @@ export class Audit extends Archived {
   }
 
   deadlineUs(): number {
-    return this.#context.peers.length === 0 ? Number.POSITIVE_INFINITY : this.#nextUs;
+    return this.#context.peers.length === 0 ? Number.POSITIVE_INFINITY : this.#nextAuditUs;
   }
 
   tick(): void {
     const { now, timing, peers, rules } = this.#context;
-    if (this.#nextUs > now.monotonicUs || peers.length === 0) return;
-    this.#nextUs = now.monotonicUs + timing.auditUs;
+    if (this.#nextAuditUs > now.monotonicUs || peers.length === 0) return;
+    this.#nextAuditUs = now.monotonicUs + timing.auditUs;
     if (!rules.exchanges) return;
     const peer = defined(peers[this.#peerIndex++ % peers.length], 'peer index in bounds');
     const ranges = [checksumRange(this.#currentByTag(), { from: HYBRID_TIME_ZERO, to: null })];
@@ -66,10 +66,16 @@ export class Audit extends Archived {
   }
 
   /** Sends versions, which are ordered by tag, in pages. Each page names the part of the range that it covers. */
-  #sendAll(to: number, range: TimeRange, versions: readonly Version[], wants: boolean): void {
+  #sendAll(to: number, range: TimeRange, versions: readonly Version[], wantsNewerVersions: boolean): void {
     const { store, limits } = this.#context;
     const send = (part: TimeRange, page: readonly Version[]): void =>
-      this.#context.send(to, { type: 'repair', range: part, collected: store.collectedThrough, wants, versions: page });
+      this.#context.send(to, {
+        type: 'repair',
+        range: part,
+        collected: store.collectedThrough,
+        wants: wantsNewerVersions,
+        versions: page,
+      });
     let { from } = range;
     let page: Version[] = [];
     let sizeBytes = 0;
@@ -93,7 +99,7 @@ export class Audit extends Archived {
     const durable: Version[] = [];
     for (const version of versions) {
       if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
-      if (store.knows(version)) continue;
+      if (store.hasSeen(version)) continue;
       this.#context.observeTag(version.tag);
       if (version.dot !== null) durable.push(version);
       else if (this.#mayAccept(version, collected)) {
@@ -111,7 +117,13 @@ export class Audit extends Archived {
   #wasDeleted(version: Version): boolean {
     const { store, rules } = this.#context;
     const hasValue = version.siblings === null ? version.value !== null : version.siblings.values().length > 0;
-    return rules.guardsResurrection && hasValue && version.dot !== null && store.joined && store.wasCollected(version);
+    return (
+      rules.guardsResurrection &&
+      hasValue &&
+      version.dot !== null &&
+      store.countsInQuorum &&
+      store.wasCollected(version)
+    );
   }
 
   /**
@@ -121,7 +133,7 @@ export class Audit extends Archived {
    */
   onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
     const { store, peers } = this.#context;
-    const localVersions = [store.durable(key), ...store.siblings(key, false)];
+    const localVersions = [store.durableVersion(key), ...store.siblings(key, false)];
     if (!localVersions.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
     const name = JSON.stringify([key, tag]);
     const reporters = [...new Set([...(this.#deletionReporters.get(name) ?? []), from])];
@@ -130,7 +142,7 @@ export class Audit extends Archived {
     throw new PolderError(
       'LostEntries',
       `The registers' log has lost the deletion of ${JSON.stringify(key)}, which all other members have: the disk did not ` +
-        `keep synced data. ${REPLACE_JOURNAL}`,
+        `keep synced data. ${REPLACE_JOURNAL_ADVICE}`,
     );
   }
 
@@ -168,7 +180,7 @@ export class Audit extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#nextUs = field(varint, this.#nextUs);
+    this.#nextAuditUs = field(varint, this.#nextAuditUs);
     this.#peerIndex = field(varint, this.#peerIndex);
     this.#deletionReporters = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletionReporters]));
   }
@@ -184,7 +196,7 @@ function checksumRange(versions: readonly Version[], range: TimeRange): RangeSum
   for (const { key, tag } of versions) {
     if (!isInRange(tag, range)) continue;
     count++;
-    sum = (sum + crc32c(encoded((writer) => COLLECTED_TOMBSTONE.encode(writer, { key, tag })))) >>> 0;
+    sum = (sum + crc32c(encodeToBytes((writer) => COLLECTED_TOMBSTONE.encode(writer, { key, tag })))) >>> 0;
   }
   return { from: range.from, to: range.to, count, sum };
 }

@@ -18,7 +18,7 @@ class Sessions {
   write(client: number, member: number, key: string, value: string, level: Level = 'causal'): Tag {
     const write = this.#cluster.write(member, key, value, level, { token: this.#getToken(client) });
     const outcome = this.#finish(client, write);
-    if (outcome?.type !== 'written') throw new Error(`not written: ${this.#cluster.told(write)}`);
+    if (outcome?.type !== 'written') throw new Error(`not written: ${this.#cluster.describeOutcome(write)}`);
     this.#record(client, 'write', key, value);
     return outcome.tag;
   }
@@ -26,7 +26,7 @@ class Sessions {
   read(client: number, member: number, key: string): void {
     const read = this.#cluster.read(member, key, 'causal', { token: this.#getToken(client) });
     expect(this.#finish(client, read)?.type).toBe('read');
-    this.#record(client, 'read', key, this.#cluster.told(read));
+    this.#record(client, 'read', key, this.#cluster.describeOutcome(read));
   }
 
   #getToken(client: number): Uint8Array {
@@ -35,14 +35,14 @@ class Sessions {
 
   #finish(client: number, request: number) {
     this.#cluster.run(MS);
-    const outcome = this.#cluster.answers.get(request);
+    const outcome = this.#cluster.outcomes.get(request);
     if (outcome !== undefined && 'token' in outcome && outcome.token !== null) this.#tokens.set(client, outcome.token);
     return outcome;
   }
 
   #record(process: number, f: string, key: string, value: unknown): void {
-    const at = 2 * this.history.length;
-    this.history.push({ process, f, key, value, outcome: 'ok', invokedAt: at, completedAt: at + 1 });
+    const time = 2 * this.history.length;
+    this.history.push({ process, f, key, value, outcome: 'ok', invokedAt: time, completedAt: time + 1 });
   }
 }
 

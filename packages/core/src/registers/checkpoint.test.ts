@@ -13,7 +13,7 @@ import { formatOrigin, type Sibling, type SiblingSet, type Version } from './ver
 const ORIGINS = [1, 2, 3].map((member) => formatOrigin(member, member * 10));
 
 interface Step {
-  readonly does: 'install' | 'vector' | 'collect' | 'weak' | 'bind' | 'reload' | 'begin' | 'read';
+  readonly action: 'install' | 'vector' | 'collect' | 'weak' | 'bind' | 'reload' | 'begin' | 'read';
   readonly pick: number;
   readonly sizeBytes: number;
 }
@@ -23,16 +23,16 @@ interface Step {
  * siblings.
  */
 function generateVersions(randoms: readonly number[]): Version[] {
-  const last = [0, 0, 0];
+  const lastSequences = [0, 0, 0];
   const sets = new Map<string, SiblingSet>();
-  return randoms.map((draw, i) => {
-    const originIndex = draw % 3;
+  return randoms.map((random, i) => {
+    const originIndex = random % 3;
     const other = (originIndex + 1) % 3;
     const origin = ORIGINS[originIndex] as string;
-    last[originIndex] = (last[originIndex] ?? 0) + 1;
-    const depends = draw % 5 === 0 && (last[other] ?? 0) > 0;
-    const dependencies = depends
-      ? VectorClock.from([[ORIGINS[other] as string, last[other] as number]])
+    lastSequences[originIndex] = (lastSequences[originIndex] ?? 0) + 1;
+    const hasDependency = random % 5 === 0 && (lastSequences[other] ?? 0) > 0;
+    const dependencies = hasDependency
+      ? VectorClock.from([[ORIGINS[other] as string, lastSequences[other] as number]])
       : VectorClock.empty;
     const tag = {
       time: { physicalMs: 1_000 + i, logical: 0 },
@@ -40,14 +40,15 @@ function generateVersions(randoms: readonly number[]): Version[] {
       incarnation: (originIndex + 1) * 10,
       boot: 1,
     };
-    const version = { tag, dot: { origin, sequence: last[originIndex] as number }, dependencies };
+    const version = { tag, dot: { origin, sequence: lastSequences[originIndex] as number }, dependencies };
     const value = utf8(String(i));
-    if (draw % 7 > 2) return { ...version, key: `k${draw % 2}`, value: draw % 3 === 0 ? null : value, siblings: null };
-    const key = `s${draw % 2}`;
+    if (random % 7 > 2)
+      return { ...version, key: `k${random % 2}`, value: random % 3 === 0 ? null : value, siblings: null };
+    const key = `s${random % 2}`;
     const existing =
-      sets.get(`${key} ${draw % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
-    const seen = draw % 3 === 0 ? existing.join() : VectorClock.empty;
-    const siblings = draw % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
+      sets.get(`${key} ${random % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
+    const seen = random % 3 === 0 ? existing.join() : VectorClock.empty;
+    const siblings = random % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
     for (const scope of [originIndex, 'all']) {
       const before = sets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
       sets.set(`${key} ${scope}`, before.sync(siblings));
@@ -62,18 +63,18 @@ class Model {
   laterRecords: RegisterRecord[] = [];
   pieces: RegisterRecord[] = [];
   stateAtStart: unknown = null;
-  readonly #waiting: Version[];
+  readonly #pendingVersions: Version[];
 
-  constructor(waiting: Version[]) {
-    this.#waiting = waiting;
+  constructor(pendingVersions: Version[]) {
+    this.#pendingVersions = pendingVersions;
     const initial = initialRecord(new Map([['k0', utf8('first')]]), () => false);
-    if (waiting.length % 2 === 1 && initial !== null) this.#log(initial);
+    if (pendingVersions.length % 2 === 1 && initial !== null) this.#log(initial);
   }
 
-  run({ does, pick, sizeBytes }: Step): void {
-    switch (does) {
+  run({ action, pick, sizeBytes }: Step): void {
+    switch (action) {
       case 'install': {
-        const [version] = this.#waiting.splice(pick % Math.max(1, this.#waiting.length), 1);
+        const [version] = this.#pendingVersions.splice(pick % Math.max(1, this.#pendingVersions.length), 1);
         if (version !== undefined) this.#log({ type: 'install', versions: [version], vector: null });
         return;
       }
@@ -83,7 +84,7 @@ class Model {
         return this.#log({ type: 'install', versions: [], vector: seen });
       }
       case 'collect':
-        return this.#log({ type: 'collect', tombstones: this.store.tombstones(this.store.vector) });
+        return this.#log({ type: 'collect', tombstones: this.store.collectableTombstones(this.store.vector) });
       case 'bind':
         return this.#log({ type: 'bind', member: (pick % 3) + 1, directory: pick + 1 });
       case 'weak': {
@@ -155,8 +156,8 @@ function durableState(store: Store): unknown {
         siblings: siblings.map(formatDot).sort(),
         visibleSiblings: visibleSiblings.map(formatDot).sort(),
         // Versions are compared by identity.
-        isOne: newest === visible,
-        ones: siblings
+        isNewestVisible: newest === visible,
+        sharedSiblings: siblings
           .filter((version) => visibleSiblings.includes(version))
           .map(formatDot)
           .sort(),
@@ -167,7 +168,7 @@ function durableState(store: Store): unknown {
 
 describe('a checkpoint of the registers', () => {
   const step = fc.record({
-    does: fc.constantFrom<Step['does'][]>(
+    action: fc.constantFrom<Step['action'][]>(
       'install',
       'install',
       'install',
@@ -222,10 +223,10 @@ describe('a checkpoint of the registers', () => {
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
     const before = durableState(model.store);
     const epoch = model.store.feedEpoch;
-    model.run({ does: 'begin', pick: 0, sizeBytes: 0 });
+    model.run({ action: 'begin', pick: 0, sizeBytes: 0 });
     for (let i = 500; model.store.isCheckpointing; i++) {
       for (let j = 0; j < 20; j++) write(i * 20 + j, `k${(i * 20 + j) % 500}`);
-      model.run({ does: 'read', pick: 0, sizeBytes: 2_000 });
+      model.run({ action: 'read', pick: 0, sizeBytes: 2_000 });
     }
     expect(model.store.feedEpoch).toBeGreaterThan(epoch);
     const sizes = model.pieces.map((piece) => encodeRegisterRecord(piece).length);
@@ -259,7 +260,7 @@ describe('the log of the registers', () => {
         checkpoints += status.checkpoints;
         removals += machine.completed.filter(({ type }) => type === 'remove').length;
         for (let id = first; id <= written; id++)
-          if (machine.answers.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
+          if (machine.outcomes.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
         disk.crash(randomBelow);
         const restored = new Machine(new SimulatedDisk(), () => nowMs++);
         const writer = new ByteWriter();
@@ -267,7 +268,9 @@ describe('the log of the registers', () => {
         restored.disk.load(new ByteReader(writer.finish()));
         restored.runUntilIdle();
         for (const [key, id] of acknowledged)
-          expect(Number(restored.read(key)), `seed ${seed} incarnation ${incarnation} ${key}`).toBeGreaterThanOrEqual(id);
+          expect(Number(restored.read(key)), `seed ${seed} incarnation ${incarnation} ${key}`).toBeGreaterThanOrEqual(
+            id,
+          );
       }
     }
     expect(checkpoints).toBeGreaterThan(500);

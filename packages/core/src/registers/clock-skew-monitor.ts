@@ -57,7 +57,7 @@ export class ClockSkewMonitor extends Archived {
   }
 
   /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `requestWallMs`. */
-  onAnswered(peer: number, requestWallMs: number, wallMs: number, now: Moment): void {
+  onResponse(peer: number, requestWallMs: number, wallMs: number, now: Moment): void {
     const sentAt = this.#probeSentAt.get(peer);
     if (sentAt?.wallMs !== requestWallMs) return;
     this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });

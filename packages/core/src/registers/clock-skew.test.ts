@@ -9,7 +9,7 @@ const WEAKER_LEVELS: readonly Level[] = ['weak', 'eventual', 'causal'];
 
 /** Returns how far a write's tag is ahead of another member's wall clock. */
 function aheadMs(cluster: RegistersCluster, write: number, member: number): number | null {
-  const outcome = cluster.answers.get(write);
+  const outcome = cluster.outcomes.get(write);
   return outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(member).wallMs : null;
 }
 
@@ -22,7 +22,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'before', 'eventual'));
     cluster.member(1).wallMs += jumpMs;
     for (const level of WEAKER_LEVELS)
-      expect(cluster.told(cluster.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
+      expect(cluster.describeOutcome(cluster.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
     expect(cluster.replica(1).status()).toMatchObject({ clock: state, counters: { driftRefusals: 3 } });
     expect(cluster.replica(2).status().clock).toBe('trusted');
   });
@@ -46,7 +46,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     cluster.member(1).wallMs += 60_000;
     const write = cluster.write(1, 'x', 'b', 'strong');
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
-    const [first, second] = [cluster.answers.get(before), cluster.answers.get(write)];
+    const [first, second] = [cluster.outcomes.get(before), cluster.outcomes.get(write)];
     if (first?.type !== 'written' || second?.type !== 'written') throw new Error('expected both writes to succeed');
     const { physicalMs, logical } = first.tag.time;
     expect(second.tag.time).toEqual({ physicalMs, logical: logical + 1 });
@@ -77,7 +77,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
     cluster.heal();
     cluster.run(2 * SECOND);
-    expect(cluster.told(cluster.write(1, 'y', 'b', 'eventual'))).toBe('NotApplied: ClockDrift');
+    expect(cluster.describeOutcome(cluster.write(1, 'y', 'b', 'eventual'))).toBe('NotApplied: ClockDrift');
     cluster.member(1).wallMs -= 3_600_000;
     cluster.run(2 * SECOND);
     const write = cluster.write(1, 'y', 'b', 'eventual');
@@ -96,7 +96,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs += 60_000;
     cluster.reload(1);
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
     cluster.member(1).wallMs -= 60_000;
     cluster.reload(1);
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
@@ -110,7 +110,7 @@ describe('the comparison of wall clocks', () => {
     const now = { monotonicUs: 1_000, wallMs: 1_000_000 };
     for (const [peer, aheadMs] of Object.entries({ 2: 0, 3: 0, 4: 60_000, 5: 60_000 })) {
       clockSkew.onRequestSent(Number(peer), now);
-      clockSkew.onAnswered(Number(peer), now.wallMs, now.wallMs + aheadMs, now);
+      clockSkew.onResponse(Number(peer), now.wallMs, now.wallMs + aheadMs, now);
     }
     expect(clockSkew.stateAt(now)).toBe('trusted');
   });
@@ -121,15 +121,15 @@ describe('the comparison of wall clocks', () => {
     for (const peer of [2, 3]) {
       clockSkew.onRequestSent(peer, timeAt(0));
       clockSkew.onRequestSent(peer, timeAt(30_000));
-      clockSkew.onAnswered(peer, timeAt(0).wallMs, timeAt(1).wallMs, timeAt(30_001));
+      clockSkew.onResponse(peer, timeAt(0).wallMs, timeAt(1).wallMs, timeAt(30_001));
     }
     expect(clockSkew.stateAt(timeAt(30_001))).toBe('trusted');
   });
 
   it('never distrusts a clock within the limit because of slow messages (REG10)', () => {
     const exchange = fc.record({
-      thereMs: fc.nat(30_000),
-      backMs: fc.nat(30_000),
+      outboundMs: fc.nat(30_000),
+      returnMs: fc.nat(30_000),
       skewMs: fc.integer({ min: -500, max: 500 }),
     });
     fc.assert(
@@ -137,12 +137,12 @@ describe('the comparison of wall clocks', () => {
         const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
         const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
         let nowMs = 0;
-        for (const [peer, { thereMs: outboundMs, backMs, skewMs }] of exchanges.entries()) {
+        for (const [peer, { outboundMs, returnMs, skewMs }] of exchanges.entries()) {
           clockSkew.onRequestSent(peer, timeAt(nowMs));
-          const askedMs = timeAt(nowMs).wallMs;
+          const requestWallMs = timeAt(nowMs).wallMs;
           const peerWallMs = timeAt(nowMs + outboundMs).wallMs + skewMs;
-          nowMs += outboundMs + backMs;
-          clockSkew.onAnswered(peer, askedMs, peerWallMs, timeAt(nowMs));
+          nowMs += outboundMs + returnMs;
+          clockSkew.onResponse(peer, requestWallMs, peerWallMs, timeAt(nowMs));
         }
         expect(clockSkew.stateAt(timeAt(nowMs))).toBe('trusted');
       }),

@@ -11,29 +11,29 @@ function recordCounts(cluster: RegistersCluster): number[] {
 }
 
 function readEverywhere(cluster: RegistersCluster, key: string): (string | null)[] {
-  return cluster.ids.map((id) => cluster.told(cluster.read(id, key, 'eventual')));
+  return cluster.ids.map((id) => cluster.describeOutcome(cluster.read(id, key, 'eventual')));
 }
 
 /** Returns the tag of a strong write whose outcome is unknown. */
 function expectUnknownTag(cluster: RegistersCluster, write: number): Tag | null {
   expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
-  const outcome = cluster.answers.get(write);
+  const outcome = cluster.outcomes.get(write);
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
 
 describe('after a deletion', () => {
   it('a retried write changes nothing, even if only its coordinator still has the tombstone (REG6, REG9, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, _, { type }) => from === 1 && type !== 'query';
+    cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
-    cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'pull';
+    cluster.shouldDrop = (from, to, { type }) => from === 2 && to === 3 && type === 'pull';
     cluster.run(SECOND);
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'))).toBe('written at strong');
     cluster.run(5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 1]);
     const retry = cluster.write(3, 'x', 'a', 'strong', { tag });
     expect(cluster.runAndGetOutcome(retry)).toBe('written at strong');
-    expect(cluster.answers.get(retry)).toMatchObject({ tag });
+    expect(cluster.outcomes.get(retry)).toMatchObject({ tag });
     cluster.heal();
     cluster.run(30 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
@@ -41,7 +41,7 @@ describe('after a deletion', () => {
 
   it('a member that was wiped and restarted does not retry a write whose tombstone is gone (REG6, REG8, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, _, { type }) => from === 1 && type !== 'query';
+    cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));
     cluster.heal();
     cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong'), 5 * SECOND);
@@ -50,7 +50,7 @@ describe('after a deletion', () => {
     cluster.start(3);
     cluster.run(5 * SECOND);
     cluster.crash(3);
-    cluster.cut = (_, to, { type }) => to === 3 && type === 'delta';
+    cluster.shouldDrop = (_, to, { type }) => to === 3 && type === 'delta';
     cluster.start(3);
     expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong', { tag }))).toBe('Unknown: TooLate');
     cluster.heal();
@@ -63,15 +63,15 @@ describe('after a deletion', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'), 2 * SECOND);
     cluster.partition([1, 2, 3], [4, 5]);
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'strong'))).toBe('written at strong');
-    const terms = { level: 'strong', degradeTo: null, timeoutUs: 60 * SECOND, token: null } as const;
-    const request = cluster.ask(
+    const options = { level: 'strong', degradeTo: null, timeoutUs: 60 * SECOND, token: null } as const;
+    const request = cluster.submit(
       5,
-      type === 'read' ? { type: 'read', key: 'x', ...terms } : { type: 'range', prefix: 'x', limit: 9, ...terms },
+      type === 'read' ? { type: 'read', key: 'x', ...options } : { type: 'range', prefix: 'x', limit: 9, ...options },
     );
     cluster.deliver();
     // Member 4 has replied. From now on only member 5's queries are dropped, until all members have collected the
     // tombstone.
-    cluster.cut = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
+    cluster.shouldDrop = (from, _, message) => from === 5 && (message.type === 'query' || message.type === 'list');
     cluster.run(10 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 0, 0, 0, 0]);
     cluster.heal();
@@ -80,7 +80,7 @@ describe('after a deletion', () => {
 
   it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, to) => from === 3 && to === 2;
+    cluster.shouldDrop = (from, to) => from === 3 && to === 2;
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
     cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'), 5 * SECOND);
     expect(recordCounts(cluster)).toEqual([0, 1, 0]);
@@ -88,11 +88,11 @@ describe('after a deletion', () => {
     cluster.wipe(3);
     // Member 3 first gets the hint, then the data of member 1, which has collected the tombstone, and only then the
     // data of member 2.
-    cluster.cut = (from, to, { type }) => from === 2 && to === 3 && type === 'delta';
-    cluster.holdFilter = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
+    cluster.shouldDrop = (from, to, { type }) => from === 2 && to === 3 && type === 'delta';
+    cluster.shouldHold = (from, to, { type }) => from === 1 && to === 3 && type === 'delta';
     cluster.start(3);
     cluster.run(600 * MS);
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     cluster.release();
     cluster.run(600 * MS);
     cluster.heal();
@@ -125,14 +125,14 @@ describe('after a deletion', () => {
     const cluster = new RegistersCluster(3);
     // Member 3 gets both copies of the delete before the earlier write to y, so the retry enters its version vector
     // before the original.
-    cluster.cut = (_, __, { type }) => type === 'delta';
-    cluster.holdFilter = (_, to, { type }) => to === 3 && type === 'push';
+    cluster.shouldDrop = (_, __, { type }) => type === 'delta';
+    cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'push';
     cluster.runAndGetOutcome(cluster.write(1, 'y', 'b', 'eventual'), MS);
-    cluster.cut = (_, to, { type }) => type === 'delta' || type === 'stored' || (to === 2 && type === 'store');
+    cluster.shouldDrop = (_, to, { type }) => type === 'delta' || type === 'stored' || (to === 2 && type === 'store');
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', null, 'strong'));
-    cluster.cut = (_, __, { type }) => type === 'delta';
+    cluster.shouldDrop = (_, __, { type }) => type === 'delta';
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     cluster.release();
     cluster.heal();
     cluster.run(30 * SECOND);

@@ -9,23 +9,6 @@ import { PolderError } from '../base/error.ts';
 import { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, mapBy, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
-import type { RegisterMessage } from './message.ts';
-import { addSeen, countableReplies, OPERATION, type Operation, participantIds, type Reply } from './operation.ts';
-import { StrongRanges, scanLocal } from './range.ts';
-import type { OnDurable, RegistersContext } from './registers-context.ts';
-import {
-  checkRequest,
-  type FailureCode,
-  isWrite,
-  type Level,
-  notApplied,
-  type RegisterEntry,
-  type RegisterRequest,
-  refused,
-  repeatedTag,
-  type Service,
-} from './request.ts';
-import { isSameVersion, laterVersion } from './rules.ts';
 import {
   type CausalContext,
   decodeContext,
@@ -33,14 +16,28 @@ import {
   EMPTY_CAUSAL_CONTEXT,
   encodeContext,
   encodeToken,
-} from './seen.ts';
-import { SiblingWriter, seenAfterReading, siblingValues } from './siblings.ts';
+} from './causal-context.ts';
+import type { RegisterMessage } from './message.ts';
+import { addToSession, countableReplies, OPERATION, type Operation, participantIds, type Reply } from './operation.ts';
+import { StrongRanges, scanLocal } from './range.ts';
+import type { OnDurable, RegistersContext } from './registers-context.ts';
+import {
+  checkRequest,
+  type FailureCode,
+  getRetryTag,
+  isWrite,
+  type Level,
+  notApplied,
+  type RegisterEntry,
+  type RegisterRequest,
+  rejectionOutcome,
+  type ServiceReport,
+} from './request.ts';
+import { isSameVersion, laterVersion } from './rules.ts';
+import { contextAfterRead, SiblingWriter, siblingValues } from './siblings.ts';
 import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.ts';
 
-/**
- * Maximum number of operations in one boot. Operation IDs are never reused, so a late reply cannot match a new
- * operation.
- */
+/** Operation IDs are never reused across boots, so a late reply cannot match a new operation. */
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
 /** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
@@ -60,22 +57,22 @@ export class Coordinator extends Archived {
     this.#onDurable = onDurable;
     this.#siblings = new SiblingWriter(context);
     this.#ranges = new StrongRanges(context, {
-      ask: (range) => this.#startQueryPhase(range),
+      requestPage: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeingCount) => this.#isMajority(range, agreeingCount),
       respond: (range, entries, more, reached) => this.#respondToRange(range, entries, more, reached),
     });
   }
 
-  get underway(): number {
+  get inFlightCount(): number {
     return this.#operations.size;
   }
 
   deadlineUs(): number {
     let next = Number.POSITIVE_INFINITY;
     for (const operation of this.#operations.values()) {
-      const { deadlineUs, retryUs, stage } = operation;
-      next = Math.min(next, deadlineUs, degradeTimeUs(operation), stage === 'waiting' ? deadlineUs : retryUs);
+      const { deadlineUs, retryAtUs, stage } = operation;
+      next = Math.min(next, deadlineUs, degradeTimeUs(operation), stage === 'waiting' ? deadlineUs : retryAtUs);
     }
     return next;
   }
@@ -83,21 +80,26 @@ export class Coordinator extends Archived {
   // ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
 
   onRequest(id: number, request: RegisterRequest): void {
-    const isFull = this.underway >= this.#context.limits.requests;
+    const isFull = this.inFlightCount >= this.#context.limits.requests;
     const rejection = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
-    if (rejection !== null) return this.#context.answer(id, refused(request, rejection));
+    if (rejection !== null) return this.#context.respond(id, rejectionOutcome(request, rejection));
     let seen: CausalContext | null = null;
     try {
       if (request.token !== null) seen = decodeToken(this.#context.storeId, request.token);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
       this.#context.counters.malformedTokens++;
-      return this.#context.answer(id, refused(request, error.code as FailureCode));
+      return this.#context.respond(id, rejectionOutcome(request, error.code as FailureCode));
     }
-    this.#start(this.#add(id, request, seen, null));
+    this.#start(this.#createOperation(id, request, seen, null));
   }
 
-  #add(id: number, request: RegisterRequest, seen: CausalContext | null, parent: Operation | null): Operation {
+  #createOperation(
+    id: number,
+    request: RegisterRequest,
+    seen: CausalContext | null,
+    parent: Operation | null,
+  ): Operation {
     const { monotonicUs } = this.#context.now;
     const number = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#lastOperationId;
     const { timeoutUs, level, degradeTo } = request;
@@ -109,15 +111,15 @@ export class Coordinator extends Archived {
       parent: parent?.number ?? null,
       deadlineUs: parent?.deadlineUs ?? monotonicUs + timeoutUs,
       degradeAtUs: mayDegrade ? monotonicUs + Math.ceil(timeoutUs / 2) : Number.POSITIVE_INFINITY,
-      retryUs: 0,
+      retryAtUs: 0,
       stage: 'waiting',
       seen,
       round: 0,
       version: null,
-      logged: false,
+      isLogged: false,
       replies: [],
       hasWaited: false,
-      gathering: null,
+      rangeScan: null,
     };
     this.#operations.set(number, operation);
     return operation;
@@ -147,10 +149,10 @@ export class Coordinator extends Archived {
   onJoined(): void {
     for (const operation of [...this.#operations.values()]) {
       if (operation.stage === 'asking') {
-        this.#send(operation);
+        this.#sendRoundRequest(operation);
         this.#countQueryReplies(operation);
-      } else if (operation.stage === 'storing' && operation.logged) {
-        this.#send(operation);
+      } else if (operation.stage === 'storing' && operation.isLogged) {
+        this.#sendRoundRequest(operation);
         this.#countStoreReplies(operation);
       }
     }
@@ -158,8 +160,8 @@ export class Coordinator extends Archived {
 
   /** Whether a strong request must wait until this member has joined the current epoch. `onApplied` then starts it. */
   #mustWaitForJoin({ level }: RegisterRequest): boolean {
-    const { store, votes, waitsForJoin } = this.#context;
-    return level === 'strong' && !votes && (store.hasJoined || waitsForJoin);
+    const { store, countsInQuorum, waitsForJoin } = this.#context;
+    return level === 'strong' && !countsInQuorum && (store.hasEverJoined || waitsForJoin);
   }
 
   #start(operation: Operation): void {
@@ -225,10 +227,10 @@ export class Coordinator extends Archived {
   #readSiblings(operation: Operation, { key, level }: Extract<RegisterRequest, { type: 'readSiblings' }>): void {
     const versions = this.#context.store.siblings(key, level === 'causal');
     this.#operations.delete(operation.number);
-    for (const version of versions) addSeen(operation, version);
+    for (const version of versions) addToSession(operation, version);
     const service = this.#serviceReport(operation, level, [this.#context.member]);
-    const context = encodeContext(this.#context.storeId, key, seenAfterReading(versions));
-    this.#context.answer(operation.id, { type: 'siblings', ...service, siblings: siblingValues(versions), context });
+    const context = encodeContext(this.#context.storeId, key, contextAfterRead(versions));
+    this.#context.respond(operation.id, { type: 'siblings', ...service, siblings: siblingValues(versions), context });
   }
 
   /** Logs a version. `send` gets the write sequence number, so that its messages wait for durability (zoo rule G7). */
@@ -243,7 +245,7 @@ export class Coordinator extends Archived {
     this.#siblings.onDurable(version);
     const operation = this.#operations.get(number);
     if (operation === undefined || operation.round !== round) return;
-    operation.logged = true;
+    operation.isLogged = true;
     if (operation.stage === 'logging') {
       this.#antiEntropy.storeHints(version);
       return this.#respondToWrite(operation, version, operation.request.level, [this.#context.member]);
@@ -253,13 +255,13 @@ export class Coordinator extends Archived {
 
   #readLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'read' }>): void {
     const { store } = this.#context;
-    const version = request.level === 'causal' ? store.visible(request.key) : store.newest(request.key);
+    const version = request.level === 'causal' ? store.visibleVersion(request.key) : store.newestVersion(request.key);
     this.#respondToRead(operation, version, [this.#context.member]);
   }
 
   #rangeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
-    const { entries, more, looked } = scanLocal(this.#context.store, request);
-    for (const version of looked) addSeen(operation, version);
+    const { entries, more, scannedVersions } = scanLocal(this.#context.store, request);
+    for (const version of scannedVersions) addToSession(operation, version);
     this.#respondToRange(operation, entries, more, [this.#context.member]);
   }
 
@@ -267,31 +269,31 @@ export class Coordinator extends Archived {
 
   #startQueryPhase(operation: Operation): void {
     const { request } = operation;
-    const { rules, votes } = this.#context;
-    if (!votes) return this.#degradeLevel(operation, 'NotJoined');
+    const { rules, countsInQuorum } = this.#context;
+    if (!countsInQuorum) return this.#degradeLevel(operation, 'NotJoined');
     operation.stage = 'asking';
     operation.round++;
     operation.replies = [];
     const hasTag = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
     if (hasTag) return this.#chooseTag(operation, request, null);
-    this.#send(operation);
+    this.#sendRoundRequest(operation);
     this.#countQueryReplies(operation);
   }
 
   /** Sends the current round's request to every peer that has not replied. */
-  #send(operation: Operation, after = 0): void {
-    operation.retryUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
+  #sendRoundRequest(operation: Operation, after = 0): void {
+    operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     const message = this.#buildRequest(operation);
     for (const peer of this.#context.peers) {
       // A reply from a member that has not joined yet does not count, so that member gets the request again.
-      const hasAnswered = operation.replies.some(({ member, votes }) => member === peer && votes);
-      if (!hasAnswered && this.#context.voters.includes(peer)) this.#context.send(peer, message, after);
+      const hasReplied = operation.replies.some(({ member, countsInQuorum }) => member === peer && countsInQuorum);
+      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, after);
     }
   }
 
-  #buildRequest({ number, round, stage, request, version, gathering }: Operation): RegisterMessage {
+  #buildRequest({ number, round, stage, request, version, rangeScan }: Operation): RegisterMessage {
     if (request.type === 'range') {
-      return { type: 'list', operation: number, round, prefix: request.prefix, after: gathering?.after ?? null };
+      return { type: 'list', operation: number, round, prefix: request.prefix, after: rangeScan?.after ?? null };
     }
     if (stage === 'asking') return { type: 'query', operation: number, round, key: request.key };
     return {
@@ -306,15 +308,15 @@ export class Coordinator extends Archived {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
-    this.#addReply(operation, { member: from, directory, votes, bindings, version, floor, page: null });
+    this.#addReply(operation, { member: from, directory, countsInQuorum: votes, bindings, version, floor, page: null });
     this.#countQueryReplies(operation);
   }
 
   onListed(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
-    const { votes, bindings, page } = message;
-    this.#addReply(operation, { member: from, directory, votes, bindings, version: null, floor: null, page });
+    const { votes: countsInQuorum, bindings, page } = message;
+    this.#addReply(operation, { member: from, directory, countsInQuorum, bindings, version: null, floor: null, page });
     this.#countQueryReplies(operation);
   }
 
@@ -325,32 +327,32 @@ export class Coordinator extends Archived {
 
   #isMajority({ replies }: Operation, agreeingCount: number): boolean {
     const { rules, voters, ownVote } = this.#context;
-    const hintedCount = rules.countsHints ? this.#antiEntropy.away().length : 0;
+    const hintedCount = rules.countsHints ? this.#antiEntropy.suspectedPeers().length : 0;
     return agreeingCount + hintedCount >= rules.majority(voters.length, replies.length + ownVote);
   }
 
   #countQueryReplies(operation: Operation): void {
     const { store, rules, ownVote } = this.#context;
-    if (!this.#context.votes) return;
-    const votes = countableReplies(this.#context, operation);
-    if (!this.#isMajority(operation, votes.length + ownVote)) return;
+    if (!this.#context.countsInQuorum) return;
+    const voterReplies = countableReplies(this.#context, operation);
+    if (!this.#isMajority(operation, voterReplies.length + ownVote)) return;
     const { request } = operation;
     assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'sibling requests are served locally');
-    if (request.type === 'range') return this.#ranges.onPages(operation, request, votes);
+    if (request.type === 'range') return this.#ranges.onPages(operation, request, voterReplies);
     if (request.type === 'write') {
-      const floor = votes.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
+      const floor = voterReplies.reduce<Tag | null>((highest, { floor: tag }) => laterTag(highest, tag), null);
       return this.#chooseTag(operation, request, floor);
     }
-    const localVersion = store.newest(request.key);
-    const received = votes.map(({ version }) => (version === null || store.wasCollected(version) ? null : version));
+    const localVersion = store.newestVersion(request.key);
+    const received = voterReplies.map(({ version }) => (version && store.wasCollected(version) ? null : version));
     const found = [localVersion, ...received];
     const newest = found.reduce((a, b) => laterVersion(rules, a, b));
     const agreeingCount = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
     if (!rules.writesBack || this.#isMajority(operation, agreeingCount)) {
-      return this.#respondToRead(operation, newest, participantIds(this.#context, votes));
+      return this.#respondToRead(operation, newest, participantIds(this.#context, voterReplies));
     }
     this.#context.counters.readRepairs++;
-    this.#store(operation, defined(newest ?? undefined, 'if members disagree, at least one has a version'));
+    this.#startStorePhase(operation, defined(newest ?? undefined, 'if members disagree, at least one has a version'));
   }
 
   #readRangeKey(range: Operation, newest: Version): void {
@@ -358,14 +360,14 @@ export class Coordinator extends Archived {
     if (!this.#operations.has(range.number)) return;
     this.#context.counters.readRepairs++;
     const request = { ...range.request, type: 'read', key: newest.key, degradeTo: null } as const;
-    this.#store(this.#add(0, request, range.seen, range), newest);
+    this.#startStorePhase(this.#createOperation(0, request, range.seen, range), newest);
   }
 
   // ── strong, second round: store a version at a majority ───────────────────────────────────────────────────
 
   /** Returns the tag of the write that a request retries, or null if it is not a retry. */
   #tagToRetry(request: RegisterRequest): Tag | null {
-    return this.#context.rules.keepsTag ? repeatedTag(request) : null;
+    return this.#context.rules.keepsTag ? getRetryTag(request) : null;
   }
 
   #chooseTag(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>, floor: Tag | null): void {
@@ -375,7 +377,7 @@ export class Coordinator extends Archived {
     const seen = operation.seen ?? EMPTY_CAUSAL_CONTEXT;
     const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
     if (tag === null) return this.#fail(operation, 'ClockDrift');
-    this.#store(operation, this.#context.createVersion(key, tag, value, seen.dots));
+    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, seen.dots));
   }
 
   /**
@@ -385,36 +387,39 @@ export class Coordinator extends Archived {
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
-    const localVersion = store.durable(key);
-    if (localVersion !== null && rules.compare(localVersion.tag, tag) >= 0) return this.#store(operation, localVersion);
+    const localVersion = store.durableVersion(key);
+    if (localVersion !== null && rules.compare(localVersion.tag, tag) >= 0)
+      return this.#startStorePhase(operation, localVersion);
     if (localVersion === null && rules.compare(tag, store.collectedThrough) <= 0) {
       this.#operations.delete(operation.number);
-      return this.#context.answer(operation.id, { type: 'Unknown', code: 'TooLate', reached: [], tag });
+      return this.#context.respond(operation.id, { type: 'Unknown', code: 'TooLate', reached: [], tag });
     }
-    this.#store(operation, this.#context.createVersion(key, tag, value, operation.seen?.dots));
+    this.#startStorePhase(operation, this.#context.createVersion(key, tag, value, operation.seen?.dots));
   }
 
   /** Starts a round that stores a version: first in the local log, then at the peers. */
-  #store(operation: Operation, found: Version): void {
+  #startStorePhase(operation: Operation, candidate: Version): void {
     const { store } = this.#context;
     operation.stage = 'storing';
     operation.round++;
     operation.replies = [];
-    operation.logged = false;
+    operation.isLogged = false;
     // A strong read that returns a weak version makes it durable under the same tag.
-    const version = found.dot === null ? this.#context.createVersion(found.key, found.tag, found.value) : found;
+    const version =
+      candidate.dot === null ? this.#context.createVersion(candidate.key, candidate.tag, candidate.value) : candidate;
     operation.version = version;
-    if (!store.knows(version)) return this.#log(operation, version, (mark) => this.#send(operation, mark));
-    operation.logged = true;
-    this.#send(operation);
+    if (!store.hasSeen(version))
+      return this.#log(operation, version, (mark) => this.#sendRoundRequest(operation, mark));
+    operation.isLogged = true;
+    this.#sendRoundRequest(operation);
     this.#countStoreReplies(operation);
   }
 
   onStored(from: number, directory: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
-    const { votes, bindings, newer } = message;
-    this.#addReply(operation, { member: from, directory, votes, bindings, version: newer, floor: null, page: null });
+    const { votes: countsInQuorum, bindings, newer: version } = message;
+    this.#addReply(operation, { member: from, directory, countsInQuorum, bindings, version, floor: null, page: null });
     this.#countStoreReplies(operation);
   }
 
@@ -422,26 +427,26 @@ export class Coordinator extends Archived {
    * A write completes when a majority has its version or a newer one. A read needs a majority with exactly its version.
    */
   #countStoreReplies(operation: Operation): void {
-    const { request, version, logged } = operation;
+    const { request, version, isLogged } = operation;
     const { rules, ownVote } = this.#context;
     assert(version !== null, 'a version is being stored');
-    if (!this.#context.votes) return;
-    const votes = countableReplies(this.#context, operation);
+    if (!this.#context.countsInQuorum) return;
+    const voterReplies = countableReplies(this.#context, operation);
     if (request.type === 'write') {
-      if (!logged || !this.#isMajority(operation, votes.length + ownVote)) return;
-      return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, votes));
+      if (!isLogged || !this.#isMajority(operation, voterReplies.length + ownVote)) return;
+      return this.#respondToWrite(operation, version, 'strong', participantIds(this.#context, voterReplies));
     }
-    const newer = this.#findNewerVersion(version, votes);
+    const newer = this.#findNewerVersion(version, voterReplies);
     if (newer !== null) return this.#storeNewer(operation, newer);
-    const confirmingCount = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
-    if (!logged || !this.#isMajority(operation, confirmingCount + ownVote)) return;
-    this.#respondToRead(operation, version, participantIds(this.#context, votes));
+    const confirmingCount = voterReplies.filter((reply) => !rules.confirms || reply.version === null).length;
+    if (!isLogged || !this.#isMajority(operation, confirmingCount + ownVote)) return;
+    this.#respondToRead(operation, version, participantIds(this.#context, voterReplies));
   }
 
-  #findNewerVersion(version: Version, votes: readonly Reply[]): Version | null {
+  #findNewerVersion(version: Version, voterReplies: readonly Reply[]): Version | null {
     const { store, rules } = this.#context;
     if (!rules.confirms) return null;
-    const others = [store.durable(version.key), ...votes.map((vote) => vote.version)];
+    const others = [store.durableVersion(version.key), ...voterReplies.map((vote) => vote.version)];
     const newest = others.reduce((a, b) => laterVersion(rules, a, b), version);
     return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;
   }
@@ -449,7 +454,7 @@ export class Coordinator extends Archived {
   /** Restarts a read's write-back with a newer version that some member holds. */
   #storeNewer(operation: Operation, newer: Version): void {
     const { counters, limits } = this.#context;
-    if (operation.round < limits.rounds) return this.#store(operation, newer);
+    if (operation.round < limits.rounds) return this.#startStorePhase(operation, newer);
     counters.contended++;
     this.#fail(operation, 'Contended');
   }
@@ -461,15 +466,16 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) {
       if (operation.deadlineUs <= monotonicUs) this.#abandon(operation, null);
       else if (degradeTimeUs(operation) <= monotonicUs) this.#degradeLevel(operation, 'NoMajority');
-      else if (operation.stage !== 'waiting' && operation.retryUs <= monotonicUs) this.#retry(operation);
+      else if (operation.stage !== 'waiting' && operation.retryAtUs <= monotonicUs) this.#retry(operation);
     }
   }
 
   #retry(operation: Operation): void {
-    const { stage, logged } = operation;
-    if (!this.#context.votes || stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !logged)) {
-      operation.retryUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
-    } else this.#send(operation);
+    const { stage, isLogged } = operation;
+    const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLogged);
+    if (!this.#context.countsInQuorum || isBlocked) {
+      operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
+    } else this.#sendRoundRequest(operation);
   }
 
   /** Downgrades a strong request to its fallback level (`degradeTo`), because no quorum is available. */
@@ -492,7 +498,7 @@ export class Coordinator extends Archived {
     operation.request = { ...request, level: degradeTo, degradeTo: null };
     operation.degradeAtUs = Number.POSITIVE_INFINITY;
     this.#dropKeyReads(operation);
-    operation.gathering = null;
+    operation.rangeScan = null;
     operation.stage = 'waiting';
     operation.round++;
     operation.replies = [];
@@ -507,22 +513,22 @@ export class Coordinator extends Archived {
     const reached = participantIds(this.#context, countableReplies(this.#context, operation));
     this.#operations.delete(operation.number);
     const reason = code ?? this.#timeoutCode(stage, request);
-    const retryTag = repeatedTag(request);
+    const retryTag = getRetryTag(request);
     const mayHaveHappened = isWrite(request) && (version !== null || retryTag !== null);
     if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
-      return this.#context.answer(operation.id, notApplied(reason, reached));
+      return this.#context.respond(operation.id, notApplied(reason, reached));
     }
     this.#context.counters.unknownOutcomes++;
     // A retried sibling write would get a new dot (write ID) and become a second sibling, so the client gets no tag to
     // retry with.
     const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
-    this.#context.answer(operation.id, { type: 'Unknown', code: reason, reached, tag });
+    this.#context.respond(operation.id, { type: 'Unknown', code: reason, reached, tag });
   }
 
   #timeoutCode(stage: Operation['stage'], request: RegisterRequest): FailureCode {
     if (stage !== 'waiting') return stage === 'logging' ? 'TimedOut' : 'NoMajority';
     if (!this.#mustWaitForJoin(request)) return 'BehindToken';
-    return this.#context.store.hasJoined ? 'NoMajority' : 'NotJoined';
+    return this.#context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
   }
 
   /** Fails a request that has had no effect. If it is the read of one key of a range, the whole range fails. */
@@ -532,7 +538,7 @@ export class Coordinator extends Archived {
     const range = operation.parent === null ? undefined : this.#operations.get(operation.parent);
     if (operation.parent !== null) return range === undefined ? undefined : this.#fail(range, code);
     const reached = participantIds(this.#context, countableReplies(this.#context, operation));
-    this.#context.answer(operation.id, refused(operation.request, code, reached));
+    this.#context.respond(operation.id, rejectionOutcome(operation.request, code, reached));
   }
 
   /** Drops the strong reads of single keys that a range has started. */
@@ -544,10 +550,10 @@ export class Coordinator extends Archived {
 
   #respondToWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
     this.#operations.delete(operation.number);
-    addSeen(operation, version);
+    addToSession(operation, version);
     const service = this.#serviceReport(operation, level, reached);
-    const tag = repeatedTag(operation.request) ?? version.tag;
-    this.#context.answer(operation.id, { type: 'written', ...service, tag });
+    const tag = getRetryTag(operation.request) ?? version.tag;
+    this.#context.respond(operation.id, { type: 'written', ...service, tag });
   }
 
   #respondToRead(operation: Operation, version: Version | null, reached: readonly number[]): void {
@@ -556,10 +562,10 @@ export class Coordinator extends Archived {
       const range = this.#operations.get(operation.parent);
       return this.#ranges.onKeyRead(range, defined(version ?? undefined, 'a range reads keys that have a version'));
     }
-    if (version !== null) addSeen(operation, version);
+    if (version !== null) addToSession(operation, version);
     const service = this.#serviceReport(operation, operation.request.level, reached);
     const { tag, value } = version ?? { tag: null, value: null };
-    this.#context.answer(operation.id, { type: 'read', ...service, tag, value });
+    this.#context.respond(operation.id, { type: 'read', ...service, tag, value });
   }
 
   #respondToRange(
@@ -570,10 +576,10 @@ export class Coordinator extends Archived {
   ): void {
     this.#operations.delete(operation.number);
     const service = this.#serviceReport(operation, operation.request.level, reached);
-    this.#context.answer(operation.id, { type: 'range', ...service, entries, more });
+    this.#context.respond(operation.id, { type: 'range', ...service, entries, more });
   }
 
-  #serviceReport({ seen }: Operation, level: Level, reached: readonly number[]): Service {
+  #serviceReport({ seen }: Operation, level: Level, reached: readonly number[]): ServiceReport {
     const token = seen === null ? null : encodeToken(this.#context.storeId, seen);
     return { level, reached, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
@@ -589,6 +595,6 @@ export class Coordinator extends Archived {
 }
 
 /** Returns when a strong request falls back to `degradeTo`. A write first waits until its local copy is durable. */
-function degradeTimeUs({ degradeAtUs, request, stage, logged }: Operation): number {
-  return request.type === 'write' && stage === 'storing' && !logged ? Number.POSITIVE_INFINITY : degradeAtUs;
+function degradeTimeUs({ degradeAtUs, request, stage, isLogged }: Operation): number {
+  return request.type === 'write' && stage === 'storing' && !isLogged ? Number.POSITIVE_INFINITY : degradeAtUs;
 }

@@ -15,7 +15,7 @@ export interface FeedPage {
   /** The position where the next page starts. */
   readonly next: number;
   /** Whether this is the last page. A peer with all pages has everything that the store's version vector covers. */
-  readonly last: boolean;
+  readonly isLast: boolean;
 }
 
 /** Number of stale positions, beyond one per key, that are tolerated before the feed is compacted. */
@@ -42,14 +42,14 @@ export class Feed extends Archived {
   }
 
   /** Returns the slot of the key at this position, or null if the key has since changed again or been removed. */
-  slotAt(at: number): Slot | null {
-    const slot = this.#slots.get(this.#keys[at] as string);
-    return slot?.at === at ? slot : null;
+  slotAt(position: number): Slot | null {
+    const slot = this.#slots.get(this.#keys[position] as string);
+    return slot?.feedPosition === position ? slot : null;
   }
 
   /** Moves a key to the end. */
   append(key: string, slot: Slot): void {
-    slot.at = this.#keys.length;
+    slot.feedPosition = this.#keys.length;
     this.#keys.push(key);
   }
 
@@ -59,9 +59,9 @@ export class Feed extends Archived {
 
   /** Removes the stale positions and renumbers the rest from 0. */
   compact(): void {
-    this.#keys = this.#keys.filter((_, at) => this.slotAt(at) !== null);
-    for (const [at, key] of this.#keys.entries())
-      defined(this.#slots.get(key), 'a current position has a slot').at = at;
+    this.#keys = this.#keys.filter((_, position) => this.slotAt(position) !== null);
+    for (const [position, key] of this.#keys.entries())
+      defined(this.#slots.get(key), 'a current position has a slot').feedPosition = position;
     this.#epoch++;
   }
 
@@ -69,15 +69,15 @@ export class Feed extends Archived {
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     const versions: Version[] = [];
     let sizeBytes = 0;
-    let at = from;
-    for (; at < this.#keys.length && versions.length < limit && sizeBytes < PAGE_BYTES; at++) {
-      for (const version of slotVersions(this.slotAt(at))) {
+    let position = from;
+    for (; position < this.#keys.length && versions.length < limit && sizeBytes < PAGE_BYTES; position++) {
+      for (const version of slotVersions(this.slotAt(position))) {
         if (coversVersion(seen, version)) continue;
         versions.push(version);
         sizeBytes += sizeOfVersion(version);
       }
     }
-    return { versions, next: at, last: at >= this.#keys.length };
+    return { versions, next: position, isLast: position >= this.#keys.length };
   }
 
   archive(field: Archive): void {
@@ -129,10 +129,10 @@ export class Checkpoint extends Archived {
   #position = 0;
   #end: number;
 
-  constructor(metadata: StoreMetadata | null, uncovered: readonly Version[], end: number) {
+  constructor(metadata: StoreMetadata | null, awaitingDependencies: readonly Version[], end: number) {
     super();
     this.#metadata = metadata;
-    this.#awaitingDependencies = uncovered;
+    this.#awaitingDependencies = awaitingDependencies;
     this.#end = end;
   }
 
@@ -140,23 +140,23 @@ export class Checkpoint extends Archived {
    * Saves a key's old contents if the checkpoint still needs them. Must be called before the key at this feed position
    * changes or is removed.
    */
-  savePreimage(at: number, held: KeyState): void {
-    if (at >= this.#position && at < this.#end) this.#preimages.push(copyKeyState(held));
+  savePreimage(position: number, keyState: KeyState): void {
+    if (position >= this.#position && position < this.#end) this.#preimages.push(copyKeyState(keyState));
   }
 
   /** Must be called just before the feed removes its outdated positions. */
   onFeedCompacted(feed: Feed): void {
     let [readCount, unreadCount] = [0, 0];
-    for (let at = 0; at < this.#end; at++) {
-      if (feed.slotAt(at) === null) continue;
-      if (at < this.#position) readCount++;
+    for (let position = 0; position < this.#end; position++) {
+      if (feed.slotAt(position) === null) continue;
+      if (position < this.#position) readCount++;
       else unreadCount++;
     }
     this.#position = readCount;
     this.#end = readCount + unreadCount;
   }
 
-  get isRead(): boolean {
+  get isDone(): boolean {
     const isAllRead =
       this.#awaitingIndex >= this.#awaitingDependencies.length &&
       this.#preimages.length === 0 &&
@@ -169,7 +169,7 @@ export class Checkpoint extends Archived {
     const metadata = this.#metadata;
     this.#metadata = null;
     const uncovered: Version[] = [];
-    const held: KeyState[] = [];
+    const keyStates: KeyState[] = [];
     let remainingBytes = sizeBytes;
     for (; remainingBytes > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
       const version = this.#awaitingDependencies[this.#awaitingIndex] as Version;
@@ -180,10 +180,10 @@ export class Checkpoint extends Archived {
       const next = this.#preimages.pop() ?? feed.slotAt(this.#position++);
       remainingBytes -= POSITION_BYTES;
       if (next === null) continue;
-      held.push(copyKeyState(next));
+      keyStates.push(copyKeyState(next));
       for (const version of collectVersions(next)) remainingBytes -= sizeOfVersion(version);
     }
-    return { standing: metadata, uncovered, held };
+    return { standing: metadata, uncovered, held: keyStates };
   }
 
   archive(field: Archive): void {

@@ -18,21 +18,21 @@ describe('a failing registers host', () => {
     machine.disk.failNext('append', 'EIO');
     machine.write(2, 'k', 'lost');
     while (machine.step()) {}
-    expect(machine.answers.get(1)).toMatchObject({ type: 'written' });
-    expect(machine.answers.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
+    expect(machine.outcomes.get(1)).toMatchObject({ type: 'written' });
+    expect(machine.outcomes.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
     expect(machine.stopError).toMatchObject({ code: 'DiskError' });
-    const submitted = machine.completed.length;
+    const completedCount = machine.completed.length;
     machine.write(3, 'k', 'later');
     machine.step();
-    expect(machine.answers.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
-    expect(machine.completed.length).toBe(submitted);
+    expect(machine.outcomes.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
+    expect(machine.completed.length).toBe(completedCount);
     // Only the retry is rejected. The outcome of the original write stays unknown.
-    const lost = machine.answers.get(2);
-    const tag = lost?.type === 'Unknown' ? lost.tag : null;
-    const terms = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
-    machine.host.request(4, { type: 'write', key: 'k', value: EMPTY_BYTES, tag, ...terms });
+    const failedWrite = machine.outcomes.get(2);
+    const tag = failedWrite?.type === 'Unknown' ? failedWrite.tag : null;
+    const options = { level: 'strong', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
+    machine.host.request(4, { type: 'write', key: 'k', value: EMPTY_BYTES, tag, ...options });
     machine.step();
-    expect(machine.answers.get(4)).toEqual({ type: 'Unknown', code: 'Failed', reached: [], tag });
+    expect(machine.outcomes.get(4)).toEqual({ type: 'Unknown', code: 'Failed', reached: [], tag });
     const failure = { code: 'DiskError', message: expect.stringContaining('Check the disk') };
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure });
   });
@@ -47,7 +47,7 @@ describe('a failing registers host', () => {
     machine.complete();
     machine.write(3, 'k', 'after');
     machine.host.turn();
-    expect([1, 2, 3].map((id) => machine.answers.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);
+    expect([1, 2, 3].map((id) => machine.outcomes.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);
   });
 
   it('refuses to start with a damaged log, and reports the file, offset and remedy (R20)', () => {
@@ -67,7 +67,7 @@ describe('a failing registers host', () => {
       code: 'CorruptLog',
       message: expect.stringContaining('log-1'),
     });
-    expect(restarted.answers.get(2)).toMatchObject({ type: 'NotApplied', code: 'Failed' });
+    expect(restarted.outcomes.get(2)).toMatchObject({ type: 'NotApplied', code: 'Failed' });
   });
 
   it('refuses to start with a log that contains unknown records', () => {

@@ -11,9 +11,9 @@ import { readRegisterMessage, writeRegisterMessage } from './message.ts';
 import type { RegistersOptions } from './options.ts';
 import { decodeRegisterRecord, encodeRegisterRecord, type RegisterRecord } from './record.ts';
 import { Registers, type RegistersStatus } from './replica.ts';
-import { REQUEST, type RegisterOutcome, type RegisterRequest, refused } from './request.ts';
+import { REQUEST, type RegisterOutcome, type RegisterRequest, rejectionOutcome } from './request.ts';
 import { REGISTER_RULES } from './rules.ts';
-import type { Memory } from './store.ts';
+import type { DurableSummary } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
 
 /**
@@ -117,7 +117,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   /** Returns the state that must survive a restart. */
-  memory(): Memory {
+  memory(): DurableSummary {
     return this.#replica.memory();
   }
 
@@ -142,7 +142,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   protected override onRequest(input: Request): void {
     if (this.phase === 'running') return this.step(input);
     if (input.type !== 'request') return;
-    this.#options.onAnswer(input.id, refused(input.request, this.phase === 'failed' ? 'Failed' : 'Starting'));
+    this.#options.onAnswer(input.id, rejectionOutcome(input.request, this.phase === 'failed' ? 'Failed' : 'Starting'));
   }
 
   protected override step(event: RegisterEvent): void {
@@ -266,7 +266,7 @@ class CheckpointScheduler extends Archived {
   /** Bytes written so far for the checkpoint in progress. */
   #inProgressBytes = 0;
   /** Bytes logged after the position that the checkpoint in progress covers. */
-  #laterBytes = 0;
+  #bytesSinceCheckpointStart = 0;
 
   constructor({ growthBytesMin = GROWTH_BYTES_MIN, pieceBytes = PIECE_BYTES }: CheckpointOptions) {
     super();
@@ -286,13 +286,13 @@ class CheckpointScheduler extends Archived {
 
   onLogged(bytes: number): void {
     this.#growthBytes += bytes;
-    this.#laterBytes += bytes;
+    this.#bytesSinceCheckpointStart += bytes;
   }
 
   /** Called when a checkpoint starts. It does not cover the last `laterBytes` of the log. */
   onCheckpointStarted(laterBytes: number): void {
     this.#inProgressBytes = 0;
-    this.#laterBytes = laterBytes;
+    this.#bytesSinceCheckpointStart = laterBytes;
   }
 
   onPiece(bytes: number): void {
@@ -302,7 +302,7 @@ class CheckpointScheduler extends Archived {
   /** Called when the checkpoint is complete, so that the log now starts with it. */
   onCheckpointCompleted(): void {
     this.#checkpointBytes = this.#inProgressBytes;
-    this.#growthBytes = this.#laterBytes;
+    this.#growthBytes = this.#bytesSinceCheckpointStart;
     this.#inProgressBytes = 0;
   }
 
@@ -329,6 +329,6 @@ class CheckpointScheduler extends Archived {
     this.#checkpointBytes = field(varint, this.#checkpointBytes);
     this.#growthBytes = field(varint, this.#growthBytes);
     this.#inProgressBytes = field(varint, this.#inProgressBytes);
-    this.#laterBytes = field(varint, this.#laterBytes);
+    this.#bytesSinceCheckpointStart = field(varint, this.#bytesSinceCheckpointStart);
   }
 }

@@ -1,6 +1,8 @@
 /** Leaderless registers with a consistency level for each request. */
 
+export { decodeToken, encodeToken, MAX_TOKEN_BYTES } from './causal-context.ts';
 export type { ClockState } from './clock-skew-monitor.ts';
+export * from './deprecated.ts';
 export type { Moment, RegisterEffect, RegisterEvent, RegisterOutbox } from './effects.ts';
 export {
   type CheckpointOptions,
@@ -31,20 +33,19 @@ export {
   DEFAULT_LEVEL,
   DEFAULT_TIMEOUT_US,
   type FailureCode,
+  getRetryTag,
   isWrite,
   LEVELS,
   type Level,
   type RegisterEntry,
   type RegisterOutcome,
   type RegisterRequest,
+  type RegisterRequestOptions,
   readRegisterRequest,
-  refused,
-  repeatedTag,
-  type Service,
-  type SiblingTerms,
-  type Terms,
+  rejectionOutcome,
+  type ServiceReport,
+  type SiblingRequestOptions,
   writeRegisterRequest,
 } from './request.ts';
-export { decodeToken, encodeToken, MAX_TOKEN_BYTES } from './seen.ts';
-export type { Memory } from './store.ts';
+export type { DurableSummary } from './store.ts';
 export { compareTags, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, type Tag } from './version.ts';

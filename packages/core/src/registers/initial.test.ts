@@ -16,7 +16,7 @@ function createCluster(settings: ClusterSettings = {}): RegistersCluster {
 }
 
 function readValue(cluster: RegistersCluster, member: number, key: string): string | null {
-  return cluster.told(cluster.read(member, key, 'eventual'));
+  return cluster.describeOutcome(cluster.read(member, key, 'eventual'));
 }
 
 describe('initial values', () => {
@@ -24,15 +24,15 @@ describe('initial values', () => {
     const cluster = createCluster();
     for (const id of cluster.ids) {
       for (const level of ['weak', 'eventual', 'causal'] as const) {
-        expect(cluster.told(cluster.read(id, 'a', level))).toBe('one');
+        expect(cluster.describeOutcome(cluster.read(id, 'a', level))).toBe('one');
       }
       expect(cluster.runAndGetOutcome(cluster.read(id, 'b', 'strong'))).toBe('two');
       expect(cluster.siblings(id, 'carts/x').values).toEqual(['empty']);
       expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     }
     cluster.wipe(1);
-    cluster.slowDisks.add(1);
-    cluster.cut = () => true;
+    cluster.stalledDisks.add(1);
+    cluster.shouldDrop = () => true;
     cluster.start(1);
     expect(readValue(cluster, 1, 'a')).toBe('one');
   });
@@ -42,7 +42,7 @@ describe('initial values', () => {
     cluster.write(1, 'a', 'weak', 'weak');
     cluster.member(2).wallMs += 60_000;
     cluster.run(2 * SECOND);
-    expect(cluster.told(cluster.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
+    expect(cluster.describeOutcome(cluster.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
     expect(cluster.runAndGetOutcome(cluster.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
     cluster.run(20 * SECOND);
     expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
@@ -77,7 +77,7 @@ describe('initial values', () => {
     cluster.settings = { ...cluster.settings, initial: new Map([...DATA].reverse()) };
     cluster.start(3);
     expect(readValue(cluster, 3, 'a')).toBe('one');
-    expect(cluster.told(cluster.read(3, 'a', 'strong'))).toBe('NotApplied: NotJoined');
+    expect(cluster.describeOutcome(cluster.read(3, 'a', 'strong'))).toBe('NotApplied: NotJoined');
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 3, 'a')).toBe('written');
     expect(readValue(cluster, 3, 'b')).toBe('two');
@@ -100,12 +100,12 @@ describe('initial values', () => {
   it('are loaded again at the next start if power failed before they were durable (REG17)', () => {
     const cluster = createCluster();
     cluster.wipe(1);
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     cluster.start(1);
     cluster.run(SECOND);
     expect(cluster.member(1).log).toEqual([]);
     cluster.crash(1);
-    cluster.slowDisks.clear();
+    cluster.stalledDisks.clear();
     cluster.start(1);
     cluster.run(5 * SECOND);
     expect(readValue(cluster, 1, 'a')).toBe('one');

@@ -17,7 +17,7 @@ const BOUND_BYTES = PAGE_BYTES + VALUE_BYTES;
 function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
   const cluster = new RegistersCluster(3);
   let bytes = 0;
-  cluster.cut = (_, to, message) => {
+  cluster.shouldDrop = (_, to, message) => {
     const writer = new ByteWriter();
     writeRegisterMessage(writer, message);
     bytes = Math.max(bytes, writer.length);

@@ -7,7 +7,7 @@ import { type RegisterOutcome, RegistersHost } from './index.ts';
 export class Machine {
   readonly disk: SimulatedDisk;
   readonly host: RegistersHost;
-  readonly answers = new Map<number, RegisterOutcome>();
+  readonly outcomes = new Map<number, RegisterOutcome>();
   readonly completed: DiskOperation[] = [];
   readonly #queue: { readonly token: number; readonly operation: DiskOperation }[] = [];
   stopError: Error | null = null;
@@ -27,7 +27,7 @@ export class Machine {
       world,
       segmentBytes: 600,
       checkpoint: { growthBytesMin: 1_000, pieceBytes: 150 },
-      onAnswer: (id, outcome) => this.answers.set(id, outcome),
+      onAnswer: (id, outcome) => this.outcomes.set(id, outcome),
       onStopped: (error) => {
         this.stopError = error;
       },
@@ -59,15 +59,15 @@ export class Machine {
   }
 
   write(id: number, key: string, value: string): void {
-    const terms = { level: 'eventual', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
-    this.host.request(id, { type: 'write', key, value: utf8(value), tag: null, ...terms });
+    const options = { level: 'eventual', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
+    this.host.request(id, { type: 'write', key, value: utf8(value), tag: null, ...options });
   }
 
   read(key: string): string | null {
-    const terms = { level: 'eventual', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
-    this.host.request(-1, { type: 'read', key, ...terms });
+    const options = { level: 'eventual', degradeTo: null, timeoutUs: 1_000_000, token: null } as const;
+    this.host.request(-1, { type: 'read', key, ...options });
     this.host.turn();
-    const answer = this.answers.get(-1);
-    return answer?.type === 'read' && answer.value !== null ? text(answer.value) : null;
+    const outcome = this.outcomes.get(-1);
+    return outcome?.type === 'read' && outcome.value !== null ? text(outcome.value) : null;
   }
 }

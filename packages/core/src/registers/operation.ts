@@ -1,9 +1,9 @@
 /** The coordinator's state for a request in flight, and the counting of its quorum replies. */
 import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } from '../consensus/codecs.ts';
+import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
 import { REQUEST, type RegisterEntry, type RegisterRequest } from './request.ts';
-import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './seen.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'asking', 'storing', 'logging', 'gathering'] as const;
@@ -19,7 +19,7 @@ export type Stage = (typeof STAGES)[number];
 export interface Reply {
   readonly member: number;
   readonly directory: number;
-  readonly votes: boolean;
+  readonly countsInQuorum: boolean;
   readonly bindings: readonly number[];
   /**
    * After a query: the member's newest version. After a store: a newer version that the member has, or null if it has
@@ -40,7 +40,7 @@ export interface RangeScan {
   entries: RegisterEntry[];
   /** Number of single-key strong reads that are still in flight. */
   pendingReads: number;
-  reached: number[];
+  participants: number[];
 }
 
 export interface Operation {
@@ -53,7 +53,7 @@ export interface Operation {
   readonly deadlineUs: number;
   /** When a strong request falls back to `degradeTo`. Infinity if it has no fallback. */
   degradeAtUs: number;
-  retryUs: number;
+  retryAtUs: number;
   stage: Stage;
   /** What the client's session has seen, or null without a session. */
   seen: CausalContext | null;
@@ -62,21 +62,21 @@ export interface Operation {
   /** The version that is being stored. */
   version: Version | null;
   /** Whether this member's own copy is durable. */
-  logged: boolean;
+  isLogged: boolean;
   replies: Reply[];
   hasWaited: boolean;
-  gathering: RangeScan | null;
+  rangeScan: RangeScan | null;
 }
 
 /** Adds a version, and everything that its writer had seen, to the client's session. */
-export function addSeen(operation: Operation, version: Version): void {
+export function addToSession(operation: Operation, version: Version): void {
   if (operation.seen !== null) operation.seen = addToContext(operation.seen, version);
 }
 
 const REPLY = record<Reply>({
   member: varint,
   directory: varint,
-  votes: bool,
+  countsInQuorum: bool,
   bindings: list(varint),
   version: orNull(VERSION),
   floor: orNull(TAG),
@@ -88,25 +88,25 @@ const RANGE_SCAN = record<RangeScan>({
   through: orNull(string),
   entries: list(record<RegisterEntry>({ key: string, tag: TAG, value: bytes })),
   pendingReads: varint,
-  reached: list(varint),
+  participants: list(varint),
 });
 
 export const OPERATION = record<Operation>({
   number: varint,
   id: varint,
   deadlineUs: varint,
-  retryUs: varint,
+  retryAtUs: varint,
   round: varint,
   degradeAtUs: varintOr(Number.POSITIVE_INFINITY),
   request: REQUEST,
   stage: oneOf(STAGES),
   seen: orNull(CAUSAL_CONTEXT),
   version: orNull(VERSION),
-  logged: bool,
+  isLogged: bool,
   hasWaited: bool,
   replies: list(REPLY),
   parent: orNull(varint),
-  gathering: orNull(RANGE_SCAN),
+  rangeScan: orNull(RANGE_SCAN),
 });
 
 /**
@@ -116,8 +116,8 @@ export const OPERATION = record<Operation>({
 export function countableReplies(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;
   const localBindings = context.bindings();
-  return replies.filter(({ member, directory, votes }) => {
-    if (!voters.includes(member) || (rules.joinsFirst && !votes)) return false;
+  return replies.filter(({ member, directory, countsInQuorum }) => {
+    if (!voters.includes(member) || (rules.joinsFirst && !countsInQuorum)) return false;
     if (!rules.knowsGoneDirectories) return true;
     const position = members.indexOf(member);
     return [localBindings, ...replies.map(({ bindings }) => bindings)].every((bindings) => {
@@ -128,6 +128,6 @@ export function countableReplies(context: RegistersContext, { replies }: Operati
 }
 
 /** Returns the ids of this member and of the members whose replies count. */
-export function participantIds({ member: self }: RegistersContext, votes: readonly Reply[]): number[] {
-  return [self, ...votes.map(({ member }) => member)].sort((a, b) => a - b);
+export function participantIds({ member: self }: RegistersContext, replies: readonly Reply[]): number[] {
+  return [self, ...replies.map(({ member }) => member)].sort((a, b) => a - b);
 }

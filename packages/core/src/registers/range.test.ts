@@ -7,9 +7,14 @@ const SECOND = 1_000 * MS;
 
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
-function strongRange(cluster: RegistersCluster, id: number, prefix: string, more: Partial<RangeRequest> = {}): number {
-  const terms = { level: 'strong', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
-  return cluster.ask(id, { type: 'range', prefix, limit: 100, ...terms, ...more });
+function strongRange(
+  cluster: RegistersCluster,
+  id: number,
+  prefix: string,
+  overrides: Partial<RangeRequest> = {},
+): number {
+  const defaults = { level: 'strong', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
+  return cluster.submit(id, { type: 'range', prefix, limit: 100, ...defaults, ...overrides });
 }
 
 function createFilledCluster(settings: ClusterSettings = {}): RegistersCluster {
@@ -23,36 +28,36 @@ describe('strong ranges', () => {
   it('return the majority’s values in key order, in one round trip if all members agree (REG19)', () => {
     const cluster = createFilledCluster();
     cluster.run(2 * SECOND);
-    let stores = 0;
-    cluster.cut = (_, __, { type }) => {
-      if (type === 'store' || type === 'query') stores++;
+    let perKeyMessages = 0;
+    cluster.shouldDrop = (_, __, { type }) => {
+      if (type === 'store' || type === 'query') perKeyMessages++;
       return false;
     };
     const range = strongRange(cluster, 2, 'a/');
     expect(cluster.runAndGetOutcome(range, MS)).toBe('a/1=a/1 a/3=a/3');
-    expect(cluster.answers.get(range)).toMatchObject({ level: 'strong', more: false, stalenessMs: 0 });
+    expect(cluster.outcomes.get(range)).toMatchObject({ level: 'strong', more: false, stalenessMs: 0 });
     expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'nothing'), MS)).toBe('');
-    expect(stores).toBe(0);
+    expect(perKeyMessages).toBe(0);
   });
 
   it('ensure that a majority holds each key that they return (REG19, G2)', () => {
     const cluster = new RegistersCluster(3);
     for (const key of ['a/1', 'a/2']) cluster.runAndGetOutcome(cluster.write(2, key, 'old', 'strong'));
-    cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
+    cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
     for (const key of ['a/1', 'a/3']) {
       expect(cluster.runAndGetOutcome(cluster.write(1, key, 'new', 'strong'))).toBe('Unknown: NoMajority');
     }
-    cluster.cut = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
+    cluster.shouldDrop = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
     expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'a/'))).toBe('a/1=new a/2=old a/3=new');
-    cluster.cut = (from, to) => from === 1 || to === 1;
+    cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
   });
 
   it('make the weak versions that they return durable (REG19, REG5)', () => {
     const cluster = createFilledCluster();
-    cluster.cut = (_, to) => to === 3;
+    cluster.shouldDrop = (_, to) => to === 3;
     cluster.runAndGetOutcome(cluster.write(1, 'a/4', 'weak', 'weak'), MS);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     expect(cluster.runAndGetOutcome(strongRange(cluster, 1, 'a/'))).toBe('a/1=a/1 a/3=a/3 a/4=weak');
     cluster.crash(1);
     cluster.crash(2);
@@ -64,9 +69,9 @@ describe('strong ranges', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 2 } });
     for (let i = 0; i < 9; i++)
       cluster.runAndGetOutcome(cluster.write(2, `c/${i}`, i % 3 === 0 ? null : `${i}`, 'strong'), MS);
-    let [largest, listRequests] = [0, 0];
-    cluster.cut = (_, __, message) => {
-      if (message.type === 'listed') largest = Math.max(largest, message.page.versions.length);
+    let [largestPage, listRequests] = [0, 0];
+    cluster.shouldDrop = (_, __, message) => {
+      if (message.type === 'listed') largestPage = Math.max(largestPage, message.page.versions.length);
       if (message.type === 'list') listRequests++;
       return false;
     };
@@ -79,9 +84,9 @@ describe('strong ranges', () => {
     ] as const) {
       const range = strongRange(cluster, 1, 'c/', { limit });
       expect(cluster.runAndGetOutcome(range)).toBe(keys);
-      expect(cluster.answers.get(range)).toMatchObject({ more });
+      expect(cluster.outcomes.get(range)).toMatchObject({ more });
     }
-    expect(largest).toBe(2);
+    expect(largestPage).toBe(2);
     listRequests = 0;
     cluster.runAndGetOutcome(strongRange(cluster, 1, 'c/', { limit: 1 }));
     expect(listRequests).toBeLessThanOrEqual(2 * 2);
@@ -91,15 +96,15 @@ describe('strong ranges', () => {
     const cluster = new RegistersCluster(3);
     const value = 'x'.repeat(700_000);
     for (let i = 0; i < 5; i++) cluster.runAndGetOutcome(cluster.write(1, `a/${i}`, value, 'strong'), MS);
-    let largest = 0;
-    cluster.cut = (_, __, message) => {
-      if (message.type === 'listed') largest = Math.max(largest, message.page.versions.length);
+    let largestPage = 0;
+    cluster.shouldDrop = (_, __, message) => {
+      if (message.type === 'listed') largestPage = Math.max(largestPage, message.page.versions.length);
       return false;
     };
     const range = strongRange(cluster, 2, 'a/');
     cluster.run(SECOND);
-    expect(cluster.answers.get(range)).toMatchObject({ entries: { length: 5 } });
-    expect(largest).toBe(2);
+    expect(cluster.outcomes.get(range)).toMatchObject({ entries: { length: 5 } });
+    expect(largestPage).toBe(2);
   });
 
   it('fail without a majority, or degrade to a weaker level and report it (REG19, REG4, G1)', () => {
@@ -108,29 +113,29 @@ describe('strong ranges', () => {
     const rejected = strongRange(cluster, 1, 'a/');
     const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'eventual' });
     cluster.run(SECOND);
-    expect(cluster.told(rejected)).toBe('NotApplied: NoMajority');
-    expect(cluster.told(degraded)).toBe('a/1=a/1 a/3=a/3');
-    expect(cluster.answers.get(degraded)).toMatchObject({ level: 'eventual', reached: [1] });
+    expect(cluster.describeOutcome(rejected)).toBe('NotApplied: NoMajority');
+    expect(cluster.describeOutcome(degraded)).toBe('a/1=a/1 a/3=a/3');
+    expect(cluster.outcomes.get(degraded)).toMatchObject({ level: 'eventual', reached: [1] });
     const cancelled = strongRange(cluster, 1, 'a/');
     cluster.cancel(1, cancelled);
-    expect(cluster.told(cancelled)).toBe('NotApplied: Cancelled');
+    expect(cluster.describeOutcome(cancelled)).toBe('NotApplied: Cancelled');
     expect(cluster.replica(1).status().underway).toBe(0);
   });
 
   it('cancel their per-key strong reads when they time out (REG19)', () => {
     const cluster = createFilledCluster();
-    cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored' && type !== 'list';
+    cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored' && type !== 'list';
     cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
     const range = strongRange(cluster, 1, 'a/');
     const degraded = strongRange(cluster, 1, 'a/', { degradeTo: 'weak' });
     cluster.run(10 * MS);
     expect(cluster.replica(1).status().underway).toBe(4);
     cluster.run(200 * MS);
-    expect(cluster.told(degraded)).toBe('a/1=a/1 a/3=new');
+    expect(cluster.describeOutcome(degraded)).toBe('a/1=a/1 a/3=new');
     expect(cluster.replica(1).status().underway).toBe(2);
     cluster.run(SECOND);
-    expect(cluster.told(range)).toBe('NotApplied: NoMajority');
-    expect([...cluster.answers.keys()]).not.toContain(0);
+    expect(cluster.describeOutcome(range)).toBe('NotApplied: NoMajority');
+    expect([...cluster.outcomes.keys()]).not.toContain(0);
     const cancelled = strongRange(cluster, 1, 'a/');
     cluster.run(10 * MS);
     cluster.cancel(1, cancelled);
@@ -144,7 +149,7 @@ describe('strong ranges', () => {
     ] as const;
     const cluster = new RegistersCluster(3, { buckets });
     for (const prefix of ['', 'ca', 'carts/', 'carts/lo']) {
-      expect(cluster.told(strongRange(cluster, 1, prefix))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.describeOutcome(strongRange(cluster, 1, prefix))).toBe('NotApplied: SiblingsOnly');
     }
     cluster.runAndGetOutcome(cluster.write(1, 'carts/locks/a', 'held', 'strong'));
     expect(cluster.runAndGetOutcome(strongRange(cluster, 2, 'carts/locks/'))).toBe('carts/locks/a=held');
@@ -152,16 +157,16 @@ describe('strong ranges', () => {
 
   it('continue after their coordinator was saved and loaded at any moment (REG19)', () => {
     const cluster = createFilledCluster({ limits: { pageKeys: 1 } });
-    cluster.cut = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
+    cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query' && type !== 'stored';
     cluster.runAndGetOutcome(cluster.write(1, 'a/3', 'new', 'strong'));
-    cluster.cut = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
-    cluster.holdFilter = (_, to, { type }) => to === 2 && (type === 'listed' || type === 'stored');
+    cluster.shouldDrop = (from, to, { type }) => from === 3 || to === 3 || (from === 1 && type === 'delta');
+    cluster.shouldHold = (_, to, { type }) => to === 2 && (type === 'listed' || type === 'stored');
     const range = strongRange(cluster, 2, 'a/');
     for (let i = 0; i < 12; i++) {
       cluster.deliver();
       cluster.reload(2);
       cluster.release();
     }
-    expect(cluster.told(range)).toBe('a/1=a/1 a/3=new');
+    expect(cluster.describeOutcome(range)).toBe('a/1=a/1 a/3=new');
   });
 });

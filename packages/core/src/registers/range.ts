@@ -1,7 +1,7 @@
 /** Range reads: scanning the local store, and merging the pages that a quorum returns. */
 import { defined } from '../base/assert.ts';
 import type { KeyPage } from './message.ts';
-import { addSeen, type Operation, participantIds, type RangeScan, type Reply } from './operation.ts';
+import { addToSession, type Operation, participantIds, type RangeScan, type Reply } from './operation.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { RegisterEntry, RegisterRequest } from './request.ts';
 import { isSameVersion, laterVersion, type RegisterRules } from './rules.ts';
@@ -15,7 +15,7 @@ export function readPage(store: Store, prefix: string, after: string | null, lim
   let [count, bytes] = [0, 0];
   for (const key of store.keys(prefix, after)) {
     if (last !== null && (count >= limit || bytes >= PAGE_BYTES)) return { versions, through: last };
-    const version = store.newest(key);
+    const version = store.newestVersion(key);
     if (version !== null) versions.push(version);
     bytes += version?.value?.length ?? 0;
     count++;
@@ -28,19 +28,23 @@ export function readPage(store: Store, prefix: string, after: string | null, lim
 export function scanLocal(
   store: Store,
   { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
-): { readonly entries: readonly RegisterEntry[]; readonly more: boolean; readonly looked: readonly Version[] } {
+): {
+  readonly entries: readonly RegisterEntry[];
+  readonly more: boolean;
+  readonly scannedVersions: readonly Version[];
+} {
   const isCausal = level === 'causal';
   const entries: RegisterEntry[] = [];
-  const looked: Version[] = [];
+  const scannedVersions: Version[] = [];
   for (const key of store.keys(prefix)) {
     const siblings = store.siblings(key, isCausal);
-    const version = isCausal ? store.visible(key) : store.newest(key);
-    looked.push(...siblings, ...(version === null ? [] : [version]));
+    const version = isCausal ? store.visibleVersion(key) : store.newestVersion(key);
+    scannedVersions.push(...siblings, ...(version === null ? [] : [version]));
     for (const { tag, value } of siblingValues(siblings)) entries.push({ key, tag, value });
     if (version !== null && version.value !== null) entries.push({ key, tag: version.tag, value: version.value });
-    if (entries.length > limit) return { entries: entries.slice(0, limit), more: true, looked };
+    if (entries.length > limit) return { entries: entries.slice(0, limit), more: true, scannedVersions };
   }
-  return { entries, more: false, looked };
+  return { entries, more: false, scannedVersions };
 }
 
 export interface MergedPage {
@@ -59,7 +63,7 @@ export function mergePages(
   pages: readonly KeyPage[],
   ownVote: 0 | 1,
   rules: RegisterRules,
-  hasEnoughAgreement: (agreeing: number) => boolean,
+  hasEnoughAgreement: (agreeingCount: number) => boolean,
 ): MergedPage {
   const ends = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
   const through = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
@@ -75,8 +79,10 @@ export function mergePages(
   const [agreed, disputed]: [Version[], Version[]] = [[], []];
   for (const versionByPage of byKey.values()) {
     const newest = versionByPage.reduce((a, b) => laterVersion(rules, a, b));
-    const agreeing = versionByPage.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
-    if (newest !== null) (hasEnoughAgreement(agreeing) ? agreed : disputed).push(newest);
+    const agreeingCount = versionByPage
+      .slice(1 - ownVote)
+      .filter((version) => isSameVersion(rules, version, newest)).length;
+    if (newest !== null) (hasEnoughAgreement(agreeingCount) ? agreed : disputed).push(newest);
   }
   return { through, agreed, disputed };
 }
@@ -88,10 +94,10 @@ type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 /** The coordinator's operations that a strong range needs. */
 export interface RangeSteps {
   /** Requests the next page from the voters. */
-  readonly ask: (range: Operation) => void;
+  readonly requestPage: (range: Operation) => void;
   /** Starts a strong read of one key, which ends with `onKeyRead`. */
   readonly readKey: (range: Operation, newest: Version) => void;
-  readonly isMajority: (range: Operation, agreeing: number) => boolean;
+  readonly isMajority: (range: Operation, agreeingCount: number) => boolean;
   readonly respond: (
     range: Operation,
     entries: readonly RegisterEntry[],
@@ -114,59 +120,60 @@ export class StrongRanges {
   }
 
   begin(range: Operation): void {
-    range.gathering = { after: null, through: null, entries: [], pendingReads: 0, reached: [] };
-    this.#steps.ask(range);
+    range.rangeScan = { after: null, through: null, entries: [], pendingReads: 0, participants: [] };
+    this.#steps.requestPage(range);
   }
 
   /** Called when a majority has sent its pages. */
-  onPages(range: Operation, request: RangeRequest, votes: readonly Reply[]): void {
+  onPages(range: Operation, request: RangeRequest, replies: readonly Reply[]): void {
     const { store, rules, limits } = this.#context;
-    const gathering = requireScan(range);
-    const localPage = readPage(store, request.prefix, gathering.after, limits.pageKeys);
-    const received = votes.flatMap(({ page }) => (page === null ? [] : [page]));
+    const scan = requireScan(range);
+    const localPage = readPage(store, request.prefix, scan.after, limits.pageKeys);
+    const received = replies.flatMap(({ page }) => (page === null ? [] : [page]));
     const isPresent = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
       localPage,
       ...received.map(({ versions, through }) => ({ versions: versions.filter(isPresent), through })),
     ];
-    const hasEnoughAgreement = (agreeing: number) => !rules.confirmsRanges || this.#steps.isMajority(range, agreeing);
+    const hasEnoughAgreement = (agreeingCount: number) =>
+      !rules.confirmsRanges || this.#steps.isMajority(range, agreeingCount);
     const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
-    gathering.through = through;
-    gathering.pendingReads = disputed.length;
-    gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort(
+    scan.through = through;
+    scan.pendingReads = disputed.length;
+    scan.participants = [...new Set([...scan.participants, ...participantIds(this.#context, replies)])].sort(
       (a, b) => a - b,
     );
     range.stage = 'gathering';
-    for (const version of agreed) this.#add(range, gathering, version);
-    if (disputed.length === 0) return this.#finishPage(range, request, gathering);
+    for (const version of agreed) this.#add(range, scan, version);
+    if (disputed.length === 0) return this.#finishPage(range, request, scan);
     for (const version of disputed) this.#steps.readKey(range, version);
   }
 
   onKeyRead(range: Operation | undefined, version: Version): void {
     if (range?.stage !== 'gathering' || range.request.type !== 'range') return;
-    const gathering = requireScan(range);
-    this.#add(range, gathering, version);
-    gathering.pendingReads--;
-    if (gathering.pendingReads === 0) this.#finishPage(range, range.request, gathering);
+    const scan = requireScan(range);
+    this.#add(range, scan, version);
+    scan.pendingReads--;
+    if (scan.pendingReads === 0) this.#finishPage(range, range.request, scan);
   }
 
   #add(range: Operation, { entries }: RangeScan, version: Version): void {
-    addSeen(range, version);
+    addToSession(range, version);
     const { key, tag, value } = version;
     if (value !== null) entries.push({ key, tag, value });
   }
 
-  #finishPage(range: Operation, { limit }: RangeRequest, gathering: RangeScan): void {
-    const { through, entries, reached } = gathering;
+  #finishPage(range: Operation, { limit }: RangeRequest, scan: RangeScan): void {
+    const { through, entries, participants } = scan;
     if (through === null || entries.length > limit) {
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
-      return this.#steps.respond(range, entries.slice(0, limit), entries.length > limit, reached);
+      return this.#steps.respond(range, entries.slice(0, limit), entries.length > limit, participants);
     }
-    gathering.after = through;
-    this.#steps.ask(range);
+    scan.after = through;
+    this.#steps.requestPage(range);
   }
 }
 
-function requireScan({ gathering }: Operation): RangeScan {
-  return defined(gathering ?? undefined, 'a strong range has a scan in progress');
+function requireScan({ rangeScan }: Operation): RangeScan {
+  return defined(rangeScan ?? undefined, 'a strong range has a scan in progress');
 }

@@ -2,7 +2,7 @@
  * The record types of the registers' log. Replayed in order, they yield a replica's durable state. Only the store
  * applies them.
  */
-import { ByteReader, encoded, encodeShortLived } from '../base/bytes.ts';
+import { ByteReader, encodeShortLived, encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
@@ -94,7 +94,7 @@ export interface Slot extends KeyState {
   /** A weak version that is newer than the durable ones. */
   weak: Version | null;
   /** The key's position in the feed, the list of keys in the order of their last change. */
-  at: number;
+  feedPosition: number;
 }
 
 /** Returns the key that a state belongs to, or null if the state has no version. */
@@ -124,9 +124,9 @@ export const KEY_STATE: Codec<KeyState> = {
     VERSIONS.encode(writer, [...siblings]);
     writer.varint(visibleSiblings.length);
     for (const version of visibleSiblings) {
-      const at = siblings.indexOf(version);
-      writer.varint(at + 1);
-      if (at < 0) VERSION.encode(writer, version);
+      const index = siblings.indexOf(version);
+      writer.varint(index + 1);
+      if (index < 0) VERSION.encode(writer, version);
     }
   },
   decode: (reader) => {
@@ -177,7 +177,10 @@ export const STORE_METADATA: Codec<StoreMetadata> = {
       case HAS_MEMBERSHIP:
         return { ...common, membership: membershipCodec.decode(reader), joinedIn: EPOCH.decode(reader) };
       default:
-        throw new PolderError('MalformedBytes', `A checkpoint of the registers has a metadata trailer of unknown type ${kind}.`);
+        throw new PolderError(
+          'MalformedBytes',
+          `A checkpoint of the registers has a metadata trailer of unknown type ${kind}.`,
+        );
     }
   },
 };
@@ -230,7 +233,7 @@ export type InitialRecord = Extract<RegisterRecord, { type: 'initial' }>;
 export function initialRecord(data: InitialData, keepsSiblings: (key: string) => boolean): InitialRecord | null {
   if (data.size === 0) return null;
   const entries = [...data].sort(([a], [b]) => (a < b ? -1 : 1));
-  const bytes = encoded((writer) => {
+  const bytes = encodeToBytes((writer) => {
     for (const [key, value] of entries) {
       writer.string(key);
       writer.bytes(value);

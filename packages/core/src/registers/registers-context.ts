@@ -6,7 +6,8 @@ import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorCl
 import { type Archive, Archived, archivePart, json, list, record, varint } from '../consensus/codecs.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
-import { REPLACE_JOURNAL } from '../log/index.ts';
+import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
+import { laterTime } from './causal-context.ts';
 import { ClockSkewMonitor, type ClockState } from './clock-skew-monitor.ts';
 import type { Moment, RegisterOutbox } from './effects.ts';
 import type { RegisterMessage } from './message.ts';
@@ -24,7 +25,6 @@ import {
 import { type InitialRecord, initialRecord, REGISTER_RECORD, type RegisterRecord } from './record.ts';
 import type { RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
-import { laterTime } from './seen.ts';
 import { Store } from './store.ts';
 import { formatOrigin, type Tag, type Version } from './version.ts';
 
@@ -110,7 +110,7 @@ export class RegistersContext extends Archived {
   startedMs = 0;
   #lastWriteSequence: Mark = 0;
   #pending: PendingRecord[] = [];
-  #lastSequence = 0;
+  #lastDotSequence = 0;
   /** For each key with a version that is not durable yet, the latest tag time issued. */
   #issuedTimes = new Map<string, HybridTime>();
 
@@ -153,8 +153,8 @@ export class RegistersContext extends Archived {
   }
 
   /** Whether this data directory counts in the current epoch's quorums. */
-  get votes(): boolean {
-    return this.store.joined || !this.rules.joinsFirst;
+  get countsInQuorum(): boolean {
+    return this.store.countsInQuorum || !this.rules.joinsFirst;
   }
 
   /** This member's own weight in a quorum: 1 for a voter, 0 for a learner. */
@@ -173,7 +173,7 @@ export class RegistersContext extends Archived {
   }
 
   /** Adopts a newer membership. The current one stays in effect until the `move` record is durable. */
-  move(membership: Membership, onDurable: OnDurable): void {
+  changeMembership(membership: Membership, onDurable: OnDurable): void {
     const isLater = membership.epoch > Math.max(this.#loggedEpoch, this.membership.epoch);
     // A membership that removes this member is ignored: the member will shut down soon.
     if (!isLater || !membership.members.includes(this.member)) return;
@@ -225,7 +225,7 @@ export class RegistersContext extends Archived {
           'is created: restore the earlier buckets, or start with an empty directory.',
       );
     }
-    this.#lastSequence = this.store.lastSequence(this.member, this.directory);
+    this.#lastDotSequence = this.store.lastSequence(this.member, this.directory);
   }
 
   /**
@@ -244,7 +244,7 @@ export class RegistersContext extends Archived {
     });
   }
 
-  answer(id: number, outcome: RegisterOutcome): void {
+  respond(id: number, outcome: RegisterOutcome): void {
     this.#outbox.put({ type: 'answer', id, outcome, after: 0 });
   }
 
@@ -280,7 +280,7 @@ export class RegistersContext extends Archived {
 
   /** Creates a version with the next dot of this member. It must be logged before it is used. */
   createVersion(key: string, tag: Tag, value: Uint8Array | null, dependencies = VectorClock.empty): Version {
-    const dot = { origin: this.origin, sequence: ++this.#lastSequence };
+    const dot = { origin: this.origin, sequence: ++this.#lastDotSequence };
     return { key, tag, dot, dependencies, value, siblings: null };
   }
 
@@ -289,16 +289,16 @@ export class RegistersContext extends Archived {
    * sent (REG7). If the log has lost its tail, new writes would reuse dots that other members already know.
    */
   checkOwnWrites(seen: VectorClock): void {
-    if (seen.get(this.origin) <= this.#lastSequence) return;
+    if (seen.get(this.origin) <= this.#lastDotSequence) return;
     throw new PolderError(
       'LostEntries',
-      `The registers' log has lost writes that other members have seen (it has ${this.#lastSequence} of ` +
-        `${seen.get(this.origin)}): the disk did not keep synced data. ${REPLACE_JOURNAL}`,
+      `The registers' log has lost writes that other members have seen (it has ${this.#lastDotSequence} of ` +
+        `${seen.get(this.origin)}): the disk did not keep synced data. ${REPLACE_JOURNAL_ADVICE}`,
     );
   }
 
   get lastSequence(): number {
-    return this.#lastSequence;
+    return this.#lastDotSequence;
   }
 
   /**
@@ -306,9 +306,12 @@ export class RegistersContext extends Archived {
    * `floor` comes from a majority, an untrusted clock does not matter, because the floor's successor is a correct tag
    * (zoo rule G14).
    */
-  newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
-    const highestTag = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
-    const minTime = [highestTag?.time ?? causes, this.#issuedTimes.get(key) ?? causes].reduce(laterTime, causes);
+  newTag(key: string, dependencyTime: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
+    const highestTag = this.rules.compare(floor, this.store.tagFloor(key)) >= 0 ? floor : this.store.tagFloor(key);
+    const minTime = [highestTag?.time ?? dependencyTime, this.#issuedTimes.get(key) ?? dependencyTime].reduce(
+      laterTime,
+      dependencyTime,
+    );
     let time = this.#readClock();
     if (time === null) {
       this.counters.driftRefusals++;
@@ -363,7 +366,7 @@ export class RegistersContext extends Archived {
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
     this.#pending = field(list(PENDING), this.#pending);
-    this.#lastSequence = field(varint, this.#lastSequence);
+    this.#lastDotSequence = field(varint, this.#lastDotSequence);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }
 

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { HYBRID_TIME_ZERO, MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
+import { encodeToken } from './causal-context.ts';
 import type { RegisterMessage } from './message.ts';
 import { configurationId } from './options.ts';
 import type { RegisterOutcome } from './request.ts';
-import { encodeToken } from './seen.ts';
 import { TAG, type Tag, type Version } from './version.ts';
 
 const SECOND = 1_000 * MS;
@@ -21,12 +21,12 @@ function sessionToken(outcome: RegisterOutcome | undefined): Uint8Array {
  * Makes a strong write on member 1 time out without a majority, lets it reach all members later, and returns its tag.
  */
 function makeUnknownWrite(cluster: RegistersCluster, key: string, value: string): Tag | null {
-  cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
+  cluster.shouldDrop = (from, _, message) => from === 1 && carriesVersion(message.type);
   const write = cluster.write(1, key, value, 'strong');
   expect(cluster.runAndGetOutcome(write)).toBe('Unknown: NoMajority');
   cluster.heal();
   cluster.run(2 * SECOND);
-  const outcome = cluster.answers.get(write);
+  const outcome = cluster.outcomes.get(write);
   return outcome?.type === 'Unknown' ? outcome.tag : null;
 }
 
@@ -37,12 +37,12 @@ function carriesVersion(type: RegisterMessage['type']): boolean {
 describe('levels', () => {
   it('a weak write returns immediately, reaches the others, and is repaired if its only message is lost (REG1)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (_, to, message) => message.type === 'weak' && to === 3;
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'weak'))).toBe('written at weak');
+    cluster.shouldDrop = (_, to, message) => message.type === 'weak' && to === 3;
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'weak'))).toBe('written at weak');
     cluster.run(50 * MS);
-    expect([2, 3].map((id) => cluster.told(cluster.read(id, 'x', 'weak')))).toEqual(['a', 'absent']);
+    expect([2, 3].map((id) => cluster.describeOutcome(cluster.read(id, 'x', 'weak')))).toEqual(['a', 'absent']);
     cluster.run(30 * SECOND);
-    expect(cluster.told(cluster.read(3, 'x', 'weak'))).toBe('a');
+    expect(cluster.describeOutcome(cluster.read(3, 'x', 'weak'))).toBe('a');
   });
 
   it('both sides of a partition accept eventual writes, and converge once it heals (REG2)', () => {
@@ -50,10 +50,10 @@ describe('levels', () => {
     cluster.partition([1], [2, 3]);
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
     expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'b', 'eventual'))).toBe('written at eventual');
-    expect([1, 2].map((id) => cluster.told(cluster.read(id, 'x', 'eventual')))).toEqual(['a', 'b']);
+    expect([1, 2].map((id) => cluster.describeOutcome(cluster.read(id, 'x', 'eventual')))).toEqual(['a', 'b']);
     cluster.heal();
     cluster.run(3 * SECOND);
-    expect([1, 2, 3].map((id) => cluster.told(cluster.read(id, 'x', 'eventual')))).toEqual(['b', 'b', 'b']);
+    expect([1, 2, 3].map((id) => cluster.describeOutcome(cluster.read(id, 'x', 'eventual')))).toEqual(['b', 'b', 'b']);
   });
 
   it('an acknowledged eventual write survives a power cut right after its acknowledgement (REG2)', () => {
@@ -62,7 +62,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
     cluster.crash(1);
     cluster.start(1);
-    expect(cluster.told(cluster.read(1, 'x', 'eventual'))).toBe('a');
+    expect(cluster.describeOutcome(cluster.read(1, 'x', 'eventual'))).toBe('a');
   });
 
   it('a session that moves to another member waits until that member has caught up (REG3)', () => {
@@ -70,37 +70,40 @@ describe('levels', () => {
     cluster.partition([3], [1, 2]);
     const write = cluster.write(1, 'x', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(10 * MS);
-    const token = sessionToken(cluster.answers.get(write));
+    const token = sessionToken(cluster.outcomes.get(write));
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'causal', { token }))).toBe('NotApplied: BehindToken');
     const waiting = cluster.read(3, 'x', 'causal', { token, timeoutUs: 5 * SECOND });
     cluster.run(100 * MS);
-    expect(cluster.told(waiting)).toBeNull();
+    expect(cluster.describeOutcome(waiting)).toBeNull();
     cluster.heal();
     expect(cluster.runAndGetOutcome(waiting, 2 * SECOND)).toBe('a');
   });
 
   it('a causal read returns the newest version whose causes have arrived; an eventual read returns the newest (REG3, G11)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (_, to, message) =>
+    cluster.shouldDrop = (_, to, message) =>
       to === 3 && carriesVersion(message.type) && JSON.stringify(message).includes('"key":"cause"');
     const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(MS);
-    cluster.write(1, 'effect', 'b', 'causal', { token: sessionToken(cluster.answers.get(cause)) });
+    cluster.write(1, 'effect', 'b', 'causal', { token: sessionToken(cluster.outcomes.get(cause)) });
     cluster.run(MS);
-    expect(cluster.told(cluster.read(3, 'effect', 'eventual'))).toBe('b');
-    expect(cluster.told(cluster.read(3, 'effect', 'causal'))).toBe('absent');
+    expect(cluster.describeOutcome(cluster.read(3, 'effect', 'eventual'))).toBe('b');
+    expect(cluster.describeOutcome(cluster.read(3, 'effect', 'causal'))).toBe('absent');
     cluster.heal();
     cluster.run(2 * SECOND);
-    expect(cluster.told(cluster.read(3, 'effect', 'causal'))).toBe('b');
+    expect(cluster.describeOutcome(cluster.read(3, 'effect', 'causal'))).toBe('b');
   });
 
   it('without a majority of the configured members there are no strong writes or reads (REG4, G1)', () => {
     const cluster5 = new RegistersCluster(5);
     cluster5.partition([1, 2], [3, 4, 5]);
-    const [small, large] = [cluster5.write(1, 'x', 'a', 'strong'), cluster5.write(4, 'x', 'b', 'strong')];
+    const [minorityWrite, majorityWrite] = [
+      cluster5.write(1, 'x', 'a', 'strong'),
+      cluster5.write(4, 'x', 'b', 'strong'),
+    ];
     const read = cluster5.read(2, 'x', 'strong');
     cluster5.run(SECOND);
-    expect([small, large, read].map((id) => cluster5.told(id))).toEqual([
+    expect([minorityWrite, majorityWrite, read].map((id) => cluster5.describeOutcome(id))).toEqual([
       'NotApplied: NoMajority',
       'written at strong',
       'NotApplied: NoMajority',
@@ -113,7 +116,7 @@ describe('levels', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
     let storeMessages = 0;
-    cluster.cut = (_, __, message) => {
+    cluster.shouldDrop = (_, __, message) => {
       if (message.type === 'store') storeMessages++;
       return false;
     };
@@ -123,18 +126,18 @@ describe('levels', () => {
 
   it('a strong read ensures that a majority holds the version that it returns (REG4, G2)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, _, message) => from === 1 && carriesVersion(message.type);
+    cluster.shouldDrop = (from, _, message) => from === 1 && carriesVersion(message.type);
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('Unknown: NoMajority');
-    cluster.cut = (from, to, message) => from === 3 || to === 3 || (from === 1 && message.type === 'delta');
+    cluster.shouldDrop = (from, to, message) => from === 3 || to === 3 || (from === 1 && message.type === 'delta');
     expect(cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'))).toBe('a');
-    cluster.cut = (from, to) => from === 1 || to === 1;
+    cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
   it('a strong write gets a higher tag than a majority has, even with a slow clock (REG4, G3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs -= 400;
-    cluster.cut = (_, to, message) => to === 1 && carriesVersion(message.type);
+    cluster.shouldDrop = (_, to, message) => to === 1 && carriesVersion(message.type);
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'strong'), MS);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'b', 'strong'), MS);
     cluster.heal();
@@ -146,21 +149,21 @@ describe('levels', () => {
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
     cluster.member(1).wallMs -= 450;
     // The read gets replies that were sent before the strong write.
-    cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-    cluster.holdFilter = (_, to, message) => to === 1 && message.type === 'queried';
+    cluster.shouldDrop = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
+    cluster.shouldHold = (_, to, message) => to === 1 && message.type === 'queried';
     const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
     cluster.deliver();
-    cluster.holdFilter = (_, to, message) => to === 1 && carriesVersion(message.type);
-    const answers = cluster.heldMessages;
+    cluster.shouldHold = (_, to, message) => to === 1 && carriesVersion(message.type);
+    const staleReplies = cluster.heldMessages;
     cluster.heldMessages = [];
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'strong', 'strong'), MS)).toBe('written at strong');
-    cluster.holdFilter = (from, _, message) => from === 1 && message.type === 'push';
+    cluster.shouldHold = (from, _, message) => from === 1 && message.type === 'push';
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS)).toBe('written at eventual');
-    cluster.holdFilter = () => false;
-    cluster.heldMessages = answers;
+    cluster.shouldHold = () => false;
+    cluster.heldMessages = staleReplies;
     cluster.release();
     cluster.run(100 * MS);
-    expect(cluster.told(read)).toBe('strong');
+    expect(cluster.describeOutcome(read)).toBe('strong');
   });
 
   it('a degraded strong request reports the level it got (REG12)', () => {
@@ -172,8 +175,8 @@ describe('levels', () => {
     );
     const read = cluster.read(1, 'x', 'strong', { degradeTo: 'eventual' });
     cluster.run(SECOND);
-    expect(cluster.answers.get(read)).toMatchObject({ type: 'read', level: 'eventual', reached: [1] });
-    expect(cluster.told(read)).toBe('b');
+    expect(cluster.outcomes.get(read)).toMatchObject({ type: 'read', level: 'eventual', reached: [1] });
+    expect(cluster.describeOutcome(read)).toBe('b');
   });
 
   it('a degraded request, or one awaiting a disk sync before degrading, does not busy-loop (REG12)', () => {
@@ -181,28 +184,28 @@ describe('levels', () => {
     cluster.partition([1], [2, 3]);
     const write = cluster.write(2, 'x', 'a', 'causal', { token: new Uint8Array(0) });
     cluster.run(MS);
-    const token = sessionToken(cluster.answers.get(write));
+    const token = sessionToken(cluster.outcomes.get(write));
     const read = cluster.read(1, 'x', 'strong', { token, degradeTo: 'causal' });
     cluster.run(160 * MS);
-    expect(cluster.told(read)).toBeNull();
+    expect(cluster.describeOutcome(read)).toBeNull();
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
     cluster.heal();
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     const slow = cluster.write(1, 'y', 'b', 'strong', { degradeTo: 'eventual' });
     cluster.run(160 * MS);
-    expect(cluster.told(slow)).toBeNull();
+    expect(cluster.describeOutcome(slow)).toBeNull();
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
-    cluster.slowDisks.clear();
+    cluster.stalledDisks.clear();
     cluster.partition([1], [2, 3]);
     cluster.run(MS);
-    expect(cluster.told(slow)).toBe('written at eventual');
+    expect(cluster.describeOutcome(slow)).toBe('written at eventual');
   });
 
   it('a bucket for strong writes rejects weaker ones (REG13)', () => {
     const cluster = new RegistersCluster(3, { buckets: [{ prefix: 'locks/', admits: 'strong' }] });
-    expect(cluster.told(cluster.write(1, 'locks/a', 'b', 'eventual'))).toBe('NotApplied: LevelRefused');
+    expect(cluster.describeOutcome(cluster.write(1, 'locks/a', 'b', 'eventual'))).toBe('NotApplied: LevelRefused');
     expect(cluster.runAndGetOutcome(cluster.write(1, 'locks/a', 'b', 'strong'))).toBe('written at strong');
-    expect(cluster.told(cluster.read(1, 'locks/a', 'eventual'))).toBe('b');
+    expect(cluster.describeOutcome(cluster.read(1, 'locks/a', 'eventual'))).toBe('b');
   });
 
   it('a range is ordered by key and omits deleted keys', () => {
@@ -217,10 +220,10 @@ describe('levels', () => {
     }
     const range = { type: 'range', prefix: 'a/', limit: 10, degradeTo: null, timeoutUs: SECOND, token: null } as const;
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      expect(cluster.told(cluster.ask(2, { ...range, level }))).toBe('a/1=x a/2=y');
+      expect(cluster.describeOutcome(cluster.submit(2, { ...range, level }))).toBe('a/1=x a/2=y');
     }
-    const limitedRange = cluster.ask(2, { ...range, level: 'eventual', limit: 1 });
-    expect(cluster.answers.get(limitedRange)).toMatchObject({ more: true, entries: [{ key: 'a/1' }] });
+    const limitedRange = cluster.submit(2, { ...range, level: 'eventual', limit: 1 });
+    expect(cluster.outcomes.get(limitedRange)).toMatchObject({ more: true, entries: [{ key: 'a/1' }] });
   });
 });
 
@@ -238,17 +241,19 @@ describe('outcomes', () => {
     const cluster = new RegistersCluster(3);
     const tag = makeUnknownWrite(cluster, 'x', 'a');
     cluster.wipe(2);
-    cluster.cut = (from, to) => from === 1 || to === 1;
+    cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     cluster.start(2);
     const retry = cluster.write(2, 'x', 'a', 'strong', { tag });
     expect(cluster.runAndGetOutcome(retry)).toBe('Unknown: NotJoined');
-    expect(cluster.answers.get(retry)).toMatchObject({ tag });
+    expect(cluster.outcomes.get(retry)).toMatchObject({ tag });
   });
 
   it('a retried write may not degrade, because it would get a new tag (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
     const retryOptions = { tag: makeUnknownWrite(cluster, 'x', 'a'), degradeTo: 'eventual' } as const;
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', retryOptions))).toBe('NotApplied: InvalidRequest');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'strong', retryOptions))).toBe(
+      'NotApplied: InvalidRequest',
+    );
   });
 
   it('a write that was never sent to a peer is reported as NotApplied (REG6)', () => {
@@ -273,18 +278,20 @@ describe('outcomes', () => {
       expect.objectContaining({ code: 'MalformedBytes' }),
     );
     const cluster = new RegistersCluster(3);
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag: maxTag }))).toBe('NotApplied: InvalidRequest');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'strong', { tag: maxTag }))).toBe(
+      'NotApplied: InvalidRequest',
+    );
   });
 
   it('a client timestamp large enough to overflow later tags is rejected (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
     const time = { physicalMs: MAX_PHYSICAL_MS - 1, logical: 65_535 };
     const tag = { time, member: 1, incarnation: 101, boot: 1 };
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('NotApplied: InvalidRequest');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'strong', { tag }))).toBe('NotApplied: InvalidRequest');
     const token = encodeToken(configurationId([1, 2, 3]), { dots: VectorClock.empty, latest: time });
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'causal', { token }))).toBe('NotApplied: MalformedToken');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'causal', { token }))).toBe('NotApplied: MalformedToken');
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'b', 'eventual'))).toBe('written at eventual');
-    expect(cluster.told(cluster.read(2, 'x', 'eventual'))).toBe('b');
+    expect(cluster.describeOutcome(cluster.read(2, 'x', 'eventual'))).toBe('b');
   });
 
   it('a cancelled request is answered immediately (REG6)', () => {
@@ -292,7 +299,7 @@ describe('outcomes', () => {
     cluster.partition([1], [2, 3]);
     const read = cluster.read(1, 'x', 'strong');
     cluster.cancel(1, read);
-    expect(cluster.told(read)).toBe('NotApplied: Cancelled');
+    expect(cluster.describeOutcome(read)).toBe('NotApplied: Cancelled');
   });
 
   it('a damaged token, or one from another store, is rejected (REG11)', () => {
@@ -305,7 +312,7 @@ describe('outcomes', () => {
       [new Uint8Array(100_000), 'MalformedToken'],
       [encodeToken(configurationId([1, 2]), seen), 'ForeignToken'],
     ] as const) {
-      expect(cluster.told(cluster.read(1, 'x', 'causal', { token }))).toBe(`NotApplied: ${code}`);
+      expect(cluster.describeOutcome(cluster.read(1, 'x', 'causal', { token }))).toBe(`NotApplied: ${code}`);
     }
   });
 });
@@ -313,28 +320,35 @@ describe('outcomes', () => {
 describe('disks and directories', () => {
   it('no write is answered or sent before it is durable, even when it is retransmitted (REG7, G7)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     let leakedMessages = 0;
-    cluster.cut = (from, _, message) => {
+    cluster.shouldDrop = (from, _, message) => {
       if (from === 1 && JSON.stringify(message).includes('"key":"x"') && message.type !== 'query') leakedMessages++;
       return false;
     };
     const eventual = cluster.write(1, 'x', 'a', 'eventual', { timeoutUs: 20 * SECOND });
     const strong = cluster.write(1, 'x', 'b', 'strong', { timeoutUs: 20 * SECOND });
     cluster.run(5 * SECOND);
-    expect([leakedMessages, cluster.told(eventual), cluster.told(strong)]).toEqual([0, null, null]);
-    cluster.slowDisks.clear();
+    expect([leakedMessages, cluster.describeOutcome(eventual), cluster.describeOutcome(strong)]).toEqual([
+      0,
+      null,
+      null,
+    ]);
+    cluster.stalledDisks.clear();
     cluster.run(SECOND);
-    expect([cluster.told(eventual), cluster.told(strong)]).toEqual(['written at eventual', 'written at strong']);
+    expect([cluster.describeOutcome(eventual), cluster.describeOutcome(strong)]).toEqual([
+      'written at eventual',
+      'written at strong',
+    ]);
     expect(leakedMessages).toBeGreaterThan(0);
   });
 
   it('a wiped member votes only after it has fetched every write it may have acknowledged (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.cut = (from, to) => from === 3 || to === 3;
+    cluster.shouldDrop = (from, to) => from === 3 || to === 3;
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
     cluster.wipe(2);
-    cluster.cut = (from, to) => from === 1 || to === 1;
+    cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     cluster.start(2);
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(false);
@@ -343,41 +357,42 @@ describe('disks and directories', () => {
     cluster.heal();
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(true);
-    cluster.cut = (from, to) => from === 1 || to === 1;
+    cluster.shouldDrop = (from, to) => from === 1 || to === 1;
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
   it('a reply from a replaced directory does not count (REG8, G6)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.holdFilter = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
-    cluster.cut = (from, to, message) =>
+    cluster.shouldHold = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
+    cluster.shouldDrop = (from, to, message) =>
       (from === 1 && to === 3) || (from === 3 && to === 1 && message.type === 'stored');
     const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
     cluster.run(MS);
     const oldReplies = cluster.heldMessages;
     expect(oldReplies.length).toBeGreaterThan(0);
-    cluster.holdFilter = () => false;
-    cluster.cut = (from, to, message) =>
+    cluster.shouldHold = () => false;
+    cluster.shouldDrop = (from, to, message) =>
       message.type === 'store' || (from === 1 && carriesVersion(message.type) && to > 0);
     cluster.wipe(2);
     cluster.start(2);
     cluster.run(10 * SECOND);
     cluster.heldMessages = oldReplies;
     cluster.release();
-    expect(cluster.told(write)).toBeNull();
+    expect(cluster.describeOutcome(write)).toBeNull();
   });
 
   it('a fetch from a member that had not caught up does not count, even if it has since joined (REG8, G6)', () => {
     const cluster5 = new RegistersCluster(5);
     const isHiddenFromMinority = (to: number, { type }: RegisterMessage) => to >= 4 && carriesVersion(type);
-    cluster5.cut = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
+    cluster5.shouldDrop = (from, to, message) => from < 4 && isHiddenFromMinority(to, message);
     expect(cluster5.runAndGetOutcome(cluster5.write(1, 'x', 'a', 'strong'))).toBe('written at strong');
     for (const id of [2, 3]) cluster5.wipe(id);
-    cluster5.cut = (from, to, message) => from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
+    cluster5.shouldDrop = (from, to, message) =>
+      from === 1 || to === 1 || (from < 4 && isHiddenFromMinority(to, message));
     for (const id of [2, 3]) cluster5.start(id);
     cluster5.run(2 * SECOND);
     // Member 2 fetches from member 1 and reports this to member 3, which then receives no versions from either.
-    cluster5.cut = (from, to, message) =>
+    cluster5.shouldDrop = (from, to, message) =>
       (from < 3 && to === 3 && carriesVersion(message.type)) || (from < 4 && isHiddenFromMinority(to, message));
     cluster5.run(2 * SECOND);
     expect([2, 3].map((id) => cluster5.replica(id).status().joined)).toEqual([true, false]);
@@ -388,16 +403,16 @@ describe('disks and directories', () => {
   it('a delayed message from an unknown earlier directory does not replace the current one (REG8)', () => {
     const cluster = new RegistersCluster(3);
     cluster.wipe(3);
-    cluster.holdFilter = (from, to) => from === 3 && to === 1;
+    cluster.shouldHold = (from, to) => from === 3 && to === 1;
     cluster.start(3);
     cluster.run(SECOND);
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(SECOND);
     cluster.release();
     cluster.run(2 * SECOND);
-    cluster.cut = (from, to) => from === 2 || to === 2;
+    cluster.shouldDrop = (from, to) => from === 2 || to === 2;
     expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong'))).toBe('written at strong');
   });
 
@@ -422,7 +437,7 @@ describe('disks and directories', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'old', 'a', 'strong'), SECOND);
     cluster.crash(1);
     cluster.member(1).log.length = logLength;
-    cluster.cut = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
+    cluster.shouldDrop = (_, __, { type }) => ['pull', 'delta', 'audit'].includes(type);
     cluster.start(1);
     return cluster;
   }
@@ -437,10 +452,10 @@ describe('disks and directories', () => {
   it('two writes with the same dot both reach every member (REG14)', () => {
     const cluster = createClusterAfterLostWrite();
     expect(cluster.runAndGetOutcome(cluster.write(1, 'new', 'b', 'eventual'))).toBe('written at eventual');
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) {
-      expect(['old', 'new'].map((key) => cluster.told(cluster.read(id, key, 'causal')))).toEqual(['a', 'b']);
+      expect(['old', 'new'].map((key) => cluster.describeOutcome(cluster.read(id, key, 'causal')))).toEqual(['a', 'b']);
     }
   });
 
@@ -453,12 +468,15 @@ describe('disks and directories', () => {
     cluster.crash(3);
     cluster.member(3).log.length = logLength;
     // One peer's report is not enough, because that peer's log may be the damaged one.
-    cluster.cut = (from, _, { type }) => from === 2 && type === 'deleted';
+    cluster.shouldDrop = (from, _, { type }) => from === 2 && type === 'deleted';
     cluster.start(3);
     cluster.run(60 * SECOND);
-    cluster.cut = () => false;
+    cluster.shouldDrop = () => false;
     expect(() => cluster.run(60 * SECOND)).toThrow(/lost the deletion of "x"/);
-    expect([1, 2].map((id) => cluster.told(cluster.read(id, 'x', 'eventual')))).toEqual(['absent', 'absent']);
+    expect([1, 2].map((id) => cluster.describeOutcome(cluster.read(id, 'x', 'eventual')))).toEqual([
+      'absent',
+      'absent',
+    ]);
   });
 
   it('a member relearns a peer’s directory binding that its log has lost (REG8, REG14)', () => {
@@ -480,11 +498,11 @@ describe('disks and directories', () => {
 
   it('a write completes even if all members are saved and reloaded midway', () => {
     const cluster = new RegistersCluster(3);
-    cluster.holdFilter = (_, __, message) => message.type === 'stored';
+    cluster.shouldHold = (_, __, message) => message.type === 'stored';
     const write = cluster.write(1, 'x', 'a', 'strong');
     cluster.deliver();
     for (const id of cluster.ids) cluster.reload(id);
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     cluster.release();
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
@@ -496,7 +514,7 @@ describe('tombstones', () => {
     const cluster = new RegistersCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'));
     cluster.run(SECOND);
-    cluster.cut = (from, to) => from === 3 || to === 3;
+    cluster.shouldDrop = (from, to) => from === 3 || to === 3;
     cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'eventual'));
     cluster.run(30 * SECOND);
     expect(cluster.replica(1).status()).toMatchObject({ records: 1, away: [3] });
@@ -504,24 +522,24 @@ describe('tombstones', () => {
     cluster.run(30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     expect(cluster.replica(1).status().away).toEqual([]);
-    expect(cluster.told(cluster.read(3, 'x', 'eventual'))).toBe('absent');
+    expect(cluster.describeOutcome(cluster.read(3, 'x', 'eventual'))).toBe('absent');
   });
 
   it('a delayed version, even a weak one, stays deleted after its tombstone was collected (REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
-    cluster.holdFilter = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
+    cluster.shouldHold = (_, to, message) => to === 3 && (message.type === 'push' || message.type === 'weak');
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), MS);
     cluster.write(1, 'y', 'b', 'weak');
     cluster.run(MS);
     const delayedMessages = cluster.heldMessages;
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     for (const key of ['x', 'y']) cluster.runAndGetOutcome(cluster.write(2, key, null, 'eventual'));
     cluster.run(30 * SECOND);
     expect(cluster.replica(3).status()).toMatchObject({ records: 0, collected: 2 });
     cluster.heldMessages = delayedMessages;
     cluster.release();
     cluster.run(30 * SECOND);
-    for (const key of ['x', 'y']) expect(cluster.told(cluster.read(3, key, 'eventual'))).toBe('absent');
+    for (const key of ['x', 'y']) expect(cluster.describeOutcome(cluster.read(3, key, 'eventual'))).toBe('absent');
   });
 });
 
@@ -530,7 +548,7 @@ describe('clocks', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs += 60_000;
     cluster.run(2 * SECOND);
-    expect(cluster.told(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
+    expect(cluster.describeOutcome(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
     expect(cluster.replica(1).status().counters.driftRefusals).toBeGreaterThan(0);
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'eventual'))).toBe('written at eventual');
   });
@@ -554,11 +572,11 @@ describe('clocks', () => {
     expect(cluster.runAndGetOutcome(cluster.read(1, 'x', 'strong'))).toBe('future');
     const write = cluster.write(1, 'x', 'now', 'strong');
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
-    expect(cluster.answers.get(write)).toMatchObject({ tag: { time: { physicalMs: 9_000_000_000, logical: 1 } } });
+    expect(cluster.outcomes.get(write)).toMatchObject({ tag: { time: { physicalMs: 9_000_000_000, logical: 1 } } });
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('now');
     const other = cluster.write(3, 'other', 'b', 'eventual');
     expect(cluster.runAndGetOutcome(other)).toBe('written at eventual');
-    const outcome = cluster.answers.get(other);
+    const outcome = cluster.outcomes.get(other);
     expect(outcome?.type === 'written' && outcome.tag.time.physicalMs < 9_000_000_000).toBe(true);
   });
 });

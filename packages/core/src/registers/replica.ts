@@ -17,9 +17,9 @@ import type { RegistersOptions } from './options.ts';
 import { readPage } from './range.ts';
 import type { RegisterRecord } from './record.ts';
 import { type Continuation, type Counters, RegistersContext } from './registers-context.ts';
-import { refused } from './request.ts';
+import { rejectionOutcome } from './request.ts';
 import { siblingValues } from './siblings.ts';
-import type { Memory } from './store.ts';
+import type { DurableSummary } from './store.ts';
 import { compareTags, laterTag, type Sibling, type Tag, type Version } from './version.ts';
 
 export interface RegistersStatus {
@@ -83,17 +83,19 @@ export class Registers extends Archived {
       case 'start':
         this.#started = true;
         this.#context.start(event.boot, event.records, (record, continuation) => this.#onDurable(record, continuation));
-        if (this.#context.membership.epoch > 0) this.#antiEntropy.follow();
+        if (this.#context.membership.epoch > 0) this.#antiEntropy.onMembershipChanged();
         return this.#tick();
       case 'move':
         if (!this.#started) return;
-        return this.#context.move(event.membership, (record, continuation) => this.#onDurable(record, continuation));
+        return this.#context.changeMembership(event.membership, (record, continuation) =>
+          this.#onDurable(record, continuation),
+        );
       case 'receive':
         if (this.#started && this.#isAddressedToSelf(event)) this.#onReceive(event);
         return;
       case 'request':
         if (this.#started) return this.#coordinator.onRequest(event.id, event.request);
-        return this.#context.answer(event.id, refused(event.request, 'Starting'));
+        return this.#context.respond(event.id, rejectionOutcome(event.request, 'Starting'));
       case 'cancel':
         return this.#coordinator.cancel(event.id);
       case 'failed':
@@ -123,20 +125,20 @@ export class Registers extends Archived {
     return {
       started: this.#started,
       membership: this.#context.membership,
-      voting: this.#antiEntropy.voting(),
-      joined: store.joined,
+      voting: this.#antiEntropy.activeVoters(),
+      joined: store.countsInQuorum,
       bound: this.#antiEntropy.isBoundEverywhere,
-      records: store.records,
-      uncovered: store.uncovered,
+      records: store.keyCount,
+      uncovered: store.awaitingDependenciesCount,
       vector: store.vector,
       collectedThrough: store.collectedThrough,
-      collected: store.collected,
-      superseded: store.superseded,
+      collected: store.collectedCount,
+      superseded: store.supersededCount,
       hintBacklog: this.#antiEntropy.hintBacklog,
-      underway: this.#coordinator.underway,
+      underway: this.#coordinator.inFlightCount,
       stalenessMs: this.#antiEntropy.stalenessMs(),
       clock: this.#context.clockState,
-      away: this.#antiEntropy.away(),
+      away: this.#antiEntropy.suspectedPeers(),
       counters: { ...counters },
     };
   }
@@ -145,7 +147,7 @@ export class Registers extends Archived {
   highestTag(key: string): Tag | null {
     const { store } = this.#context;
     // A deleted key may have had a later tombstone that has since been collected.
-    return laterTag(store.floor(key), store.newest(key)?.value === null ? store.collectedThrough : null);
+    return laterTag(store.tagFloor(key), store.newestVersion(key)?.value === null ? store.collectedThrough : null);
   }
 
   /** Starts a checkpoint of the store. No log write may be pending, so that the store matches the log. */
@@ -163,8 +165,8 @@ export class Registers extends Archived {
   }
 
   /** Returns the state that must survive a restart. */
-  memory(): Memory {
-    return this.#context.store.memory();
+  memory(): DurableSummary {
+    return this.#context.store.durableSummary();
   }
 
   /** Returns the key's concurrent values at this member, visible or not, latest first. */
@@ -195,7 +197,7 @@ export class Registers extends Archived {
     if (rules.knowsGoneDirectories && store.isRetired(directory)) return;
     if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
     // A peer can send its nonce before this member knows the peer's directory.
-    if (message.type === 'prove') return this.#antiEntropy.join(from, message.proof);
+    if (message.type === 'prove') return this.#antiEntropy.sendJoin(from, message.proof);
     if (rules.knowsGoneDirectories && store.boundDirectory(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';
     if (hasVersion && !this.#antiEntropy.canDetectStale(from)) return;
@@ -205,7 +207,7 @@ export class Registers extends Archived {
   #onMessage(from: number, directory: number, message: Exclude<RegisterMessage, { type: 'join' | 'prove' }>): void {
     switch (message.type) {
       case 'bound':
-        return this.#antiEntropy.onWelcome(from, message.joined);
+        return this.#antiEntropy.onJoinAcknowledged(from, message.joined);
       case 'query':
         return this.#onQuery(from, message.operation, message.round, message.key);
       case 'queried':
@@ -241,14 +243,14 @@ export class Registers extends Archived {
 
   #onQuery(from: number, operation: number, round: number, key: string): void {
     const { store } = this.#context;
-    const vote = { votes: store.joined, bindings: this.#context.bindings() };
-    const answer = { version: store.newest(key), floor: store.floor(key) };
-    this.#context.send(from, { type: 'queried', operation, round, ...answer, ...vote });
+    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
+    const keyState = { version: store.newestVersion(key), floor: store.tagFloor(key) };
+    this.#context.send(from, { type: 'queried', operation, round, ...keyState, ...vote });
   }
 
   #onList(to: number, { operation, round, prefix, after }: Extract<RegisterMessage, { type: 'list' }>): void {
     const { store, limits } = this.#context;
-    const vote = { votes: store.joined, bindings: this.#context.bindings() };
+    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
     const page = readPage(store, prefix, after, limits.pageKeys);
     this.#context.send(to, { type: 'listed', operation, round, page, ...vote });
   }
@@ -257,7 +259,7 @@ export class Registers extends Archived {
     if (version.dot === null) return;
     const { store } = this.#context;
     this.#context.observeTag(version.tag);
-    if (store.knows(version)) return this.#sendStored(to, operation, round, version);
+    if (store.hasSeen(version)) return this.#sendStored(to, operation, round, version);
     const record = { type: 'install', versions: [version], vector: null } as const;
     this.#context.persist(record, { type: 'stored', to, operation, round }, (durableRecord, continuation) =>
       this.#onDurable(durableRecord, continuation),
@@ -266,9 +268,9 @@ export class Registers extends Archived {
 
   #sendStored(to: number, operation: number, round: number, version: Version): void {
     const { store } = this.#context;
-    const localVersion = store.durable(version.key);
+    const localVersion = store.durableVersion(version.key);
     const newer = compareTags(localVersion?.tag ?? null, version.tag) > 0 ? localVersion : null;
-    const vote = { votes: store.joined, bindings: this.#context.bindings() };
+    const vote = { votes: store.countsInQuorum, bindings: this.#context.bindings() };
     this.#context.send(to, { type: 'stored', operation, round, newer, ...vote });
   }
 
@@ -289,7 +291,7 @@ export class Registers extends Archived {
         this.#antiEntropy.onBound(continuation.to);
         break;
       case 'moved':
-        this.#antiEntropy.follow();
+        this.#antiEntropy.onMembershipChanged();
         this.#coordinator.onMembershipChanged();
         break;
       case 'logged':

@@ -2,8 +2,8 @@
 import { type ByteReader, type ByteWriter, utf8 } from '../base/bytes.ts';
 import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
+import { MAX_CONTEXT_BYTES } from './causal-context.ts';
 import type { Bucket } from './options.ts';
-import { MAX_CONTEXT_BYTES } from './seen.ts';
 import { isAcceptableTime, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, TAG, type Tag } from './version.ts';
 
 export const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
@@ -14,7 +14,7 @@ export const DEFAULT_TIMEOUT_US = 5_000_000;
 const MAX_TIMEOUT_US = 86_400_000_000;
 
 /** The options that every request has. */
-export interface Terms {
+export interface RegisterRequestOptions {
   readonly level: Level;
   /** The fallback level of a strong request if no majority responds, or null for no fallback. */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
@@ -27,37 +27,41 @@ export interface Terms {
  * The options of requests for keys with siblings. Such keys have no newest value, so the requests cannot be strong and
  * cannot degrade.
  */
-export type SiblingTerms = Omit<Terms, 'level' | 'degradeTo'> & { readonly degradeTo: null };
+export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degradeTo'> & { readonly degradeTo: null };
 
 export type RegisterRequest =
   /** A null `value` deletes the key. Set `tag` to retry a strong write whose outcome was unknown (zoo rule G5). */
-  | (Terms & {
+  | (RegisterRequestOptions & {
       readonly type: 'write';
       readonly key: string;
       readonly value: Uint8Array | null;
       readonly tag: Tag | null;
     })
-  | (Terms & { readonly type: 'read'; readonly key: string })
+  | (RegisterRequestOptions & { readonly type: 'read'; readonly key: string })
   /**
    * Writes to a key that keeps siblings. A null `value` only deletes. `context` comes from a read and identifies the
    * siblings to replace; an empty context replaces none.
    */
-  | (SiblingTerms & {
+  | (SiblingRequestOptions & {
       readonly type: 'writeSibling';
       readonly level: 'eventual' | 'causal';
       readonly key: string;
       readonly value: Uint8Array | null;
       readonly context: Uint8Array;
     })
-  | (SiblingTerms & { readonly type: 'readSiblings'; readonly level: Exclude<Level, 'strong'>; readonly key: string })
+  | (SiblingRequestOptions & {
+      readonly type: 'readSiblings';
+      readonly level: Exclude<Level, 'strong'>;
+      readonly key: string;
+    })
   /**
    * Reads all keys that start with `prefix`, in order. Each sibling is an entry, latest first. A strong range is
    * linearizable per key, but is not a snapshot.
    */
-  | (Terms & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
+  | (RegisterRequestOptions & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
 
 /** How a request was served. Part of every successful response. */
-export interface Service {
+export interface ServiceReport {
   /** The level achieved. It is lower than requested only if the caller allowed that with `degradeTo`. */
   readonly level: Level;
   /** The members that took part in the request. */
@@ -111,12 +115,12 @@ export type FailureCode =
   | 'TooLate';
 
 export type RegisterOutcome =
-  | (Service & { readonly type: 'written'; readonly tag: Tag })
+  | (ServiceReport & { readonly type: 'written'; readonly tag: Tag })
   /** `value` is null if the key does not exist. `tag` is that of the version, or of the tombstone if there is one. */
-  | (Service & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
+  | (ServiceReport & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
   /** All concurrent values, latest first. A write with this `context` replaces them. */
-  | (Service & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })
-  | (Service & { readonly type: 'range'; readonly entries: readonly RegisterEntry[]; readonly more: boolean })
+  | (ServiceReport & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })
+  | (ServiceReport & { readonly type: 'range'; readonly entries: readonly RegisterEntry[]; readonly more: boolean })
   /** The request is guaranteed to have no effect, now or later. */
   | { readonly type: 'NotApplied'; readonly code: FailureCode; readonly reached: readonly number[] }
   /**
@@ -138,13 +142,17 @@ export function notApplied(code: FailureCode, reached: readonly number[] = []): 
  * Returns the response to a rejected request. If the request retries an earlier write, the outcome of that write stays unknown.
  * An invalid request does not count as a retry.
  */
-export function refused(request: RegisterRequest, code: FailureCode, reached: readonly number[] = []): RegisterOutcome {
-  const tag = code === 'InvalidRequest' ? null : repeatedTag(request);
+export function rejectionOutcome(
+  request: RegisterRequest,
+  code: FailureCode,
+  reached: readonly number[] = [],
+): RegisterOutcome {
+  const tag = code === 'InvalidRequest' ? null : getRetryTag(request);
   return tag === null ? notApplied(code, reached) : { type: 'Unknown', code, reached, tag };
 }
 
 /** Returns the tag of the write that a request retries, or null if it is not a retry. */
-export function repeatedTag(request: RegisterRequest): Tag | null {
+export function getRetryTag(request: RegisterRequest): Tag | null {
   return request.type === 'write' ? request.tag : null;
 }
 

@@ -12,9 +12,9 @@ import {
   type SiblingsRead,
   writeHiddenCause,
 } from '../verification/protocols/registers/manual-cluster.ts';
+import { decodeContext, EMPTY_CAUSAL_CONTEXT, encodeContext } from './causal-context.ts';
 import { configurationId } from './options.ts';
 import type { RegisterRequest } from './request.ts';
-import { decodeContext, EMPTY_CAUSAL_CONTEXT, encodeContext } from './seen.ts';
 import { compareTags, type Tag } from './version.ts';
 
 const SECOND = 1_000 * MS;
@@ -26,7 +26,7 @@ function createCluster(settings: ClusterSettings = {}): RegistersCluster {
 }
 
 function writtenTag(cluster: RegistersCluster, request: number): Tag | null {
-  const outcome = cluster.answers.get(request);
+  const outcome = cluster.outcomes.get(request);
   return outcome?.type === 'written' ? outcome.tag : null;
 }
 
@@ -72,22 +72,22 @@ describe('siblings', () => {
   it('in any order of delivery, all members end with the writes that no later writer had seen (REG15, G9)', () => {
     const step = fc.record({
       member: fc.integer({ min: 1, max: 3 }),
-      act: fc.constantFrom('write', 'delete', 'read', 'deliver', 'deliver'),
+      action: fc.constantFrom('write', 'delete', 'read', 'deliver', 'deliver'),
       pick: fc.nat(1_000),
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const cluster = createCluster({ limits: { siblings: 100 } });
-        cluster.cut = (_, __, { type }) => type === 'delta' || type === 'repair';
-        cluster.holdFilter = (_, __, { type }) => type === 'push';
+        cluster.shouldDrop = (_, __, { type }) => type === 'delta' || type === 'repair';
+        cluster.shouldHold = (_, __, { type }) => type === 'push';
         const written = new Set<string>();
         const seen = new Set<string>();
         let read: SiblingsRead = { values: [], context: new Uint8Array(0) };
-        for (const [i, { member, act, pick }] of steps.entries()) {
-          if (act === 'read') read = cluster.siblings(member, KEY);
-          else if (act === 'deliver') deliverOne(cluster, pick);
+        for (const [i, { member, action, pick }] of steps.entries()) {
+          if (action === 'read') read = cluster.siblings(member, KEY);
+          else if (action === 'deliver') deliverOne(cluster, pick);
           else {
-            const value = act === 'write' ? `${i}` : null;
+            const value = action === 'write' ? `${i}` : null;
             const context = pick % 3 === 0 ? new Uint8Array(0) : read.context;
             expect(cluster.runAndGetOutcome(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe(
               'written at eventual',
@@ -112,31 +112,33 @@ describe('siblings', () => {
 
   it('writes that become durable with the same sync are all kept (REG15, G9)', () => {
     const cluster = createCluster();
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     const writes = ['a', 'b', 'c'].map((value) => cluster.writeSibling(1, KEY, value, { timeoutUs: 9 * SECOND }));
     cluster.run(SECOND);
-    cluster.slowDisks.clear();
+    cluster.stalledDisks.clear();
     cluster.run(2 * SECOND);
-    expect(writes.map((write) => cluster.told(write))).toEqual(Array.from({ length: 3 }, () => 'written at eventual'));
+    expect(writes.map((write) => cluster.describeOutcome(write))).toEqual(
+      Array.from({ length: 3 }, () => 'written at eventual'),
+    );
     for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
   it('a write that times out before it is durable is unknown, and has no tag to retry with (REG6, REG15)', () => {
     const cluster = createCluster();
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     const write = cluster.writeSibling(1, KEY, 'a');
     cluster.run(SECOND);
-    expect(cluster.answers.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
-    cluster.slowDisks.clear();
+    expect(cluster.outcomes.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
+    cluster.stalledDisks.clear();
     cluster.run(SECOND);
     expect(cluster.siblings(3, KEY).values).toEqual(['a']);
   });
 
   it('a value whose request timed out before it was durable can be deleted like any other (REG15, G13)', () => {
     const cluster = createCluster();
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
-    cluster.slowDisks.clear();
+    cluster.stalledDisks.clear();
     cluster.run(SECOND);
     const { values, context } = cluster.siblings(2, KEY);
     expect(values).toEqual(['a']);
@@ -160,11 +162,11 @@ describe('siblings', () => {
 
   it('a deleted value stays deleted after its tombstone is removed, even if late copies arrive (REG15, REG9, G8, G13)', () => {
     const cluster = createCluster();
-    cluster.holdFilter = (_, to, { type }) => to === 3 && type === 'push';
+    cluster.shouldHold = (_, to, { type }) => to === 3 && type === 'push';
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
     const delayedMessages = cluster.heldMessages;
     expect(delayedMessages.length).toBe(1);
-    cluster.holdFilter = () => false;
+    cluster.shouldHold = () => false;
     const { context } = cluster.siblings(1, KEY);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }));
     cluster.run(30 * SECOND);
@@ -194,7 +196,7 @@ describe('siblings', () => {
     const cluster = createCluster({ limits: { siblings: 4 } });
     for (let i = 0; i < 4; i++)
       expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
-    expect(cluster.told(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
+    expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
     expect(cluster.siblings(1, KEY).values).toEqual(['all']);
@@ -204,7 +206,7 @@ describe('siblings', () => {
     const cluster = createCluster();
     const largeValue = 'x'.repeat(600 * 1_024);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue), MS);
-    expect(cluster.told(cluster.writeSibling(1, KEY, largeValue))).toBe('NotApplied: SiblingLimit');
+    expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, largeValue))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
@@ -212,14 +214,16 @@ describe('siblings', () => {
   it('strong and ordinary requests for sibling keys are rejected, whatever level they would accept (REG16)', () => {
     const cluster = createCluster();
     for (const degradeTo of [null, 'causal', 'eventual', 'weak'] as const) {
-      expect(cluster.told(cluster.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
-      expect(cluster.told(cluster.read(1, KEY, 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.describeOutcome(cluster.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe(
+        'NotApplied: SiblingsOnly',
+      );
+      expect(cluster.describeOutcome(cluster.read(1, KEY, 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
     }
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      expect(cluster.told(cluster.write(1, KEY, 'a', level))).toBe('NotApplied: SiblingsOnly');
-      expect(cluster.told(cluster.read(1, KEY, level))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.describeOutcome(cluster.write(1, KEY, 'a', level))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.describeOutcome(cluster.read(1, KEY, level))).toBe('NotApplied: SiblingsOnly');
     }
-    expect(cluster.told(cluster.writeSibling(1, 'other', 'a'))).toBe('NotApplied: NoSiblings');
+    expect(cluster.describeOutcome(cluster.writeSibling(1, 'other', 'a'))).toBe('NotApplied: NoSiblings');
     expect(() => cluster.siblings(1, 'other')).toThrow('NoSiblings');
   });
 
@@ -229,7 +233,7 @@ describe('siblings', () => {
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { context } = cluster.siblings(1, KEY);
     const seen = decodeContext(id, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
-    for (const bad of [
+    for (const invalidContext of [
       context.subarray(0, context.length - 1),
       Uint8Array.from([9, ...context.subarray(1)]),
       encodeContext(id, 'carts/y', seen),
@@ -237,7 +241,9 @@ describe('siblings', () => {
       encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#101', 99]]) }),
       encodeContext(id, KEY, { ...seen, latest: { physicalMs: MAX_PHYSICAL_MS, logical: 0 } }),
     ]) {
-      expect(cluster.told(cluster.writeSibling(1, KEY, 'b', { context: bad }))).toBe('NotApplied: MalformedContext');
+      expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, 'b', { context: invalidContext }))).toBe(
+        'NotApplied: MalformedContext',
+      );
     }
     const unknownOriginContext = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
     expect(cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'b', { context: unknownOriginContext }))).toBe(
@@ -273,13 +279,13 @@ describe('siblings', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);
-    cluster.slowDisks.add(1);
+    cluster.stalledDisks.add(1);
     const write = cluster.writeSibling(1, KEY, 'c', { timeoutUs: 9 * SECOND });
     for (const id of cluster.ids) cluster.reload(id);
     cluster.writeSibling(1, KEY, 'd', { timeoutUs: 9 * SECOND });
-    cluster.slowDisks.clear();
+    cluster.stalledDisks.clear();
     cluster.run(SECOND);
-    expect(cluster.told(write)).toBe('written at eventual');
+    expect(cluster.describeOutcome(write)).toBe('written at eventual');
     cluster.crash(1);
     cluster.start(1);
     cluster.run(SECOND);
@@ -309,8 +315,10 @@ describe('siblings', () => {
       timeoutUs: SECOND,
       token: null,
     } as const;
-    expect(cluster.told(cluster.ask(1, { ...range, level: 'eventual' }))).toBe('carts/x=b carts/x=a carts/y=c');
-    expect(cluster.told(cluster.ask(1, { ...range, level: 'strong' }))).toBe('NotApplied: SiblingsOnly');
+    expect(cluster.describeOutcome(cluster.submit(1, { ...range, level: 'eventual' }))).toBe(
+      'carts/x=b carts/x=a carts/y=c',
+    );
+    expect(cluster.describeOutcome(cluster.submit(1, { ...range, level: 'strong' }))).toBe('NotApplied: SiblingsOnly');
   });
 });
 

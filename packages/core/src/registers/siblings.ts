@@ -6,9 +6,9 @@
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, mapBy } from '../consensus/codecs.ts';
+import { type CausalContext, laterTime } from './causal-context.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
-import { type CausalContext, laterTime } from './seen.ts';
 import {
   compareTags,
   MAX_VALUE_BYTES,
@@ -30,7 +30,7 @@ export function toSiblingSet(versions: Siblings): SiblingSet {
 }
 
 /** Adds a version and drops those that it includes. Returns the same list if another version includes the new one. */
-export function withVersion(versions: Siblings, version: Version): Siblings {
+export function addSiblingVersion(versions: Siblings, version: Version): Siblings {
   if (versions.some((other) => isIncluded(version, other))) return versions;
   return [...versions.filter((other) => !isIncluded(other, version)), version];
 }
@@ -46,7 +46,7 @@ export function latestTag(versions: Siblings): Tag | null {
 }
 
 /** Returns what a client has seen after it has read these versions. */
-export function seenAfterReading(versions: Siblings): CausalContext {
+export function contextAfterRead(versions: Siblings): CausalContext {
   return { dots: toSiblingSet(versions).join(), latest: latestTag(versions)?.time ?? HYBRID_TIME_ZERO };
 }
 
@@ -146,7 +146,7 @@ export class SiblingWriter extends Archived {
   #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
     const pending = this.#pending.get(key);
-    return pending === undefined ? visible : withVersion(visible, pending);
+    return pending === undefined ? visible : addSiblingVersion(visible, pending);
   }
 
   /**

@@ -9,18 +9,18 @@ import { Store } from './store.ts';
 
 describe('SortedKeys', () => {
   it('lists the remaining keys in order after any additions and deletions', () => {
-    const step = fc.record({ adds: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
+    const step = fc.record({ isAdd: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 5_000, size: 'max' }),
         fc.integer({ min: 0, max: 2_000 }),
-        (all, from) => {
+        (steps, from) => {
           const keys = new SortedKeys();
           const model = new Set<string>();
-          for (const { adds, key } of all) {
-            if (!adds) keys.delete(`${key}`);
+          for (const { isAdd, key } of steps) {
+            if (!isAdd) keys.delete(`${key}`);
             else if (!model.has(`${key}`)) keys.add(`${key}`);
-            if (adds) model.add(`${key}`);
+            if (isAdd) model.add(`${key}`);
             else model.delete(`${key}`);
           }
           expect([...keys.from(`${from}`)]).toEqual([...model].filter((key) => key >= `${from}`).sort());

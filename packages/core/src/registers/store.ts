@@ -3,7 +3,7 @@
  * versions exist only in memory and are lost on restart.
  */
 import { defined, unreachable } from '../base/assert.ts';
-import { type ByteReader, type ByteWriter, encoded } from '../base/bytes.ts';
+import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
   type Archive,
@@ -33,7 +33,7 @@ import {
   type StoreMetadata,
 } from './record.ts';
 import type { RegisterRules } from './rules.ts';
-import { isCollectable, latestTag, type Siblings, toSiblingSet, withVersion } from './siblings.ts';
+import { addSiblingVersion, isCollectable, latestTag, type Siblings, toSiblingSet } from './siblings.ts';
 import { SortedKeys } from './sorted-keys.ts';
 import {
   compareTags,
@@ -49,7 +49,7 @@ import {
 } from './version.ts';
 
 /** A summary of the state that must survive a restart. */
-export interface Memory {
+export interface DurableSummary {
   readonly vector: VectorClock;
   /** Whether this directory has ever counted in quorums. */
   readonly joined: boolean;
@@ -66,9 +66,13 @@ const SLOT: Codec<Slot> = {
   encode: (writer, slot) => {
     KEY_STATE.encode(writer, slot);
     WEAK_VERSION.encode(writer, slot.weak);
-    POSITION.encode(writer, slot.at);
+    POSITION.encode(writer, slot.feedPosition);
   },
-  decode: (reader) => ({ ...KEY_STATE.decode(reader), weak: WEAK_VERSION.decode(reader), at: POSITION.decode(reader) }),
+  decode: (reader) => ({
+    ...KEY_STATE.decode(reader),
+    weak: WEAK_VERSION.decode(reader),
+    feedPosition: POSITION.decode(reader),
+  }),
 };
 
 /** The durable part changes only in `apply`, which gets the records in the log's order. */
@@ -116,20 +120,20 @@ export class Store extends Archived {
     return this.#metadata.collectedThrough;
   }
 
-  get collected(): number {
+  get collectedCount(): number {
     return this.#collectedCount;
   }
 
   /** Number of versions that arrived after a newer version of the same key. */
-  get superseded(): number {
+  get supersededCount(): number {
     return this.#supersededCount;
   }
 
-  get records(): number {
+  get keyCount(): number {
     return this.#slots.size;
   }
 
-  get uncovered(): number {
+  get awaitingDependenciesCount(): number {
     return this.#awaitingDependencies.size;
   }
 
@@ -147,19 +151,19 @@ export class Store extends Archived {
   }
 
   /** Whether this directory counts in the current epoch's quorums. */
-  get joined(): boolean {
+  get countsInQuorum(): boolean {
     return this.#metadata.joinedIn === this.#epoch;
   }
 
   /** Whether this directory has ever counted in quorums. If not, it is new. */
-  get hasJoined(): boolean {
+  get hasEverJoined(): boolean {
     return this.#metadata.joinedIn !== null;
   }
 
   /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
   get participation(): Participation {
     if (this.#metadata.joinedIn === null) return 'never';
-    if (this.joined) return 'now';
+    if (this.countsInQuorum) return 'now';
     return this.#metadata.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
   }
 
@@ -172,17 +176,17 @@ export class Store extends Archived {
   }
 
   /** Returns the version that weak and eventual reads see. */
-  newest(key: string): Version | null {
+  newestVersion(key: string): Version | null {
     const slot = this.#slots.get(key);
     return slot === undefined ? null : this.#laterVersion(slot.weak, slot.newest);
   }
 
-  durable(key: string): Version | null {
+  durableVersion(key: string): Version | null {
     return this.#slots.get(key)?.newest ?? null;
   }
 
   /** Returns the version that causal reads see. */
-  visible(key: string): Version | null {
+  visibleVersion(key: string): Version | null {
     const slot = this.#slots.get(key);
     if (slot === undefined) return null;
     return this.#rules.readsVisible ? slot.visible : slot.newest;
@@ -203,16 +207,16 @@ export class Store extends Archived {
   }
 
   /** Returns the tag that a new version of the key must exceed. */
-  floor(key: string): Tag | null {
+  tagFloor(key: string): Tag | null {
     const siblings = this.#slots.get(key)?.siblings ?? [];
-    return latestTag(siblings) ?? this.newest(key)?.tag ?? this.#metadata.collectedThrough;
+    return latestTag(siblings) ?? this.newestVersion(key)?.tag ?? this.#metadata.collectedThrough;
   }
 
   /** Whether this member knows a data directory, from a binding or from one of its writes. */
   knowsOrigin(origin: string): boolean {
     if (this.#metadata.vector.get(origin) > 0) return true;
-    const known = (member: number, directory: number) => formatOrigin(member, directory) === origin;
-    return [...this.#metadata.bindings].some(([member, directory]) => known(member, directory));
+    const matchesOrigin = (member: number, directory: number) => formatOrigin(member, directory) === origin;
+    return [...this.#metadata.bindings].some(([member, directory]) => matchesOrigin(member, directory));
   }
 
   /** Returns a key whose versions contradict its bucket's sibling setting, or null if there is none. */
@@ -232,8 +236,8 @@ export class Store extends Archived {
   }
 
   /** Whether the store has, or once had, this version or one that replaced it. */
-  knows(version: Version): boolean {
-    if (version.dot === null) return this.#laterVersion(this.newest(version.key), version) !== version;
+  hasSeen(version: Version): boolean {
+    if (version.dot === null) return this.#laterVersion(this.newestVersion(version.key), version) !== version;
     if (this.#isCertainlyNew(version)) return false;
     if (this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot)) return true;
     return this.#awaitingDependencies.has(formatDot(version));
@@ -241,9 +245,9 @@ export class Store extends Archived {
 
   /** Whether the key has neither this durable version nor one that replaced it. */
   #lacks(version: Version): boolean {
-    if (version.siblings === null) return this.#compare(version.tag, this.durable(version.key)?.tag ?? null) > 0;
+    if (version.siblings === null) return this.#compare(version.tag, this.durableVersion(version.key)?.tag ?? null) > 0;
     const storedSiblings = this.siblings(version.key, false);
-    return withVersion(storedSiblings, version) !== storedSiblings;
+    return addSiblingVersion(storedSiblings, version) !== storedSiblings;
   }
 
   /**
@@ -252,7 +256,7 @@ export class Store extends Archived {
    * know yet what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
-    return this.hasJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
+    return this.hasEverJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
   }
 
   /**
@@ -262,14 +266,15 @@ export class Store extends Archived {
    */
   wasCollected(version: Version): boolean {
     const { key, tag, dot } = version;
-    if (dot === null) return this.durable(key) === null && this.#compare(tag, this.#metadata.collectedThrough) <= 0;
+    if (dot === null)
+      return this.durableVersion(key) === null && this.#compare(tag, this.#metadata.collectedThrough) <= 0;
     return covers(this.#metadata.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
   }
 
   /** Stores a weak version. Returns false if the store has a newer version. */
   putWeak(version: Version): boolean {
     const slot = this.#getOrCreateSlot(version.key);
-    if (this.#compare(version.tag, this.newest(version.key)?.tag ?? null) <= 0) return false;
+    if (this.#compare(version.tag, this.newestVersion(version.key)?.tag ?? null) <= 0) return false;
     slot.weak = version;
     this.#digest = null;
     return true;
@@ -290,7 +295,7 @@ export class Store extends Archived {
         return this.#bind(record.member, record.directory);
       case 'joined':
         this.#metadata.joinedIn = this.#epoch;
-        return this.noteCollected(record.collected);
+        return this.advanceCollectedThrough(record.collected);
       case 'collect':
         for (const tombstone of record.tombstones) this.#collect(tombstone);
         return;
@@ -323,29 +328,29 @@ export class Store extends Archived {
   readCheckpoint(sizeBytes: number): CheckpointPiece & { readonly isLast: boolean } {
     const checkpoint = defined(this.#checkpoint ?? undefined, 'a checkpoint is being read');
     const piece = checkpoint.read(sizeBytes, this.#feed);
-    const isLast = checkpoint.isRead;
+    const isLast = checkpoint.isDone;
     if (isLast) this.#checkpoint = null;
     return { ...piece, isLast };
   }
 
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
-  #restore({ standing: metadata, uncovered, held: storedSiblings }: CheckpointPiece): void {
+  #restore({ standing: metadata, uncovered, held: keyStates }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
     for (const version of uncovered) this.#awaitingDependencies.set(formatDot(version), version);
-    for (const each of storedSiblings) {
-      const key = defined(findKey(each) ?? undefined, 'a checkpoint lists keys that have a version');
-      const slot = Object.assign(this.#getOrCreateSlot(key), each);
+    for (const keyState of keyStates) {
+      const key = defined(findKey(keyState) ?? undefined, 'a checkpoint lists keys that have a version');
+      const slot = Object.assign(this.#getOrCreateSlot(key), keyState);
       this.#recordChange(key, slot);
     }
   }
 
   /** Returns the state that must survive a restart. */
-  memory(): Memory {
+  durableSummary(): DurableSummary {
     const tags = new Map<string, Tag>();
     for (const [key, { newest }] of this.#slots) if (newest !== null) tags.set(key, newest.tag);
     return {
       vector: this.#metadata.vector,
-      joined: this.hasJoined,
+      joined: this.hasEverJoined,
       collectedThrough: this.#metadata.collectedThrough,
       tags,
     };
@@ -361,7 +366,7 @@ export class Store extends Archived {
    * Raises `collectedThrough` to a peer's value. This is persisted only once, in the `joined` record. After that, every
    * collection involves this member, which logs it.
    */
-  noteCollected(tag: Tag | null): void {
+  advanceCollectedThrough(tag: Tag | null): void {
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
   }
 
@@ -375,7 +380,7 @@ export class Store extends Archived {
   }
 
   /** Returns the tombstones that `stableVector` covers and that are no longer needed. */
-  tombstones(stableVector: VectorClock): CollectedTombstone[] {
+  collectableTombstones(stableVector: VectorClock): CollectedTombstone[] {
     const found: CollectedTombstone[] = [];
     for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
       const { newest, visible, siblings, visibleSiblings } = this.#getOrCreateSlot(key);
@@ -392,10 +397,10 @@ export class Store extends Archived {
   }
 
   #install(version: Version): void {
-    if (version.dot === null || this.knows(version)) return;
+    if (version.dot === null || this.hasSeen(version)) return;
     const slot = this.#getOrCreateSlot(version.key);
-    this.#checkpoint?.savePreimage(slot.at, slot);
-    if (version.siblings !== null) slot.siblings = withVersion(slot.siblings, version);
+    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
+    if (version.siblings !== null) slot.siblings = addSiblingVersion(slot.siblings, version);
     else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
     else this.#supersededCount++;
     if (slot.weak !== null && this.#compare(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
@@ -411,7 +416,7 @@ export class Store extends Archived {
     for (let hasAdvanced = this.#awaitingDependencies.size > 0; hasAdvanced; ) {
       hasAdvanced = false;
       for (const [name, version] of this.#awaitingDependencies) {
-        if (!this.#isDeliverable(version)) continue;
+        if (!this.#tryDeliver(version)) continue;
         this.#awaitingDependencies.delete(name);
         this.#makeVisible(version);
         hasAdvanced = true;
@@ -419,7 +424,7 @@ export class Store extends Archived {
     }
   }
 
-  #isDeliverable({ dot, dependencies }: Version): boolean {
+  #tryDeliver({ dot, dependencies }: Version): boolean {
     if (dot === null) return false;
     if (covers(this.#metadata.vector, dot)) return true;
     if (
@@ -435,10 +440,10 @@ export class Store extends Archived {
     const slot = this.#getOrCreateSlot(version.key);
     const isOlder = version.siblings === null && this.#compare(version.tag, slot.visible?.tag ?? null) <= 0;
     if (isOlder) return;
-    this.#checkpoint?.savePreimage(slot.at, slot);
+    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
     const interned = internVersion([slot.newest, ...slot.siblings], version);
     if (interned.siblings === null) slot.visible = interned;
-    else slot.visibleSiblings = withVersion(slot.visibleSiblings, interned);
+    else slot.visibleSiblings = addSiblingVersion(slot.visibleSiblings, interned);
     this.#recordChange(version.key, slot);
   }
 
@@ -451,7 +456,7 @@ export class Store extends Archived {
   #collect({ key, tag }: CollectedTombstone): void {
     const slot = this.#slots.get(key);
     if (this.#compare(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
-      this.#checkpoint?.savePreimage(slot.at, slot);
+      this.#checkpoint?.savePreimage(slot.feedPosition, slot);
       this.#remove(key);
       this.#collectedCount++;
       if (slot.weak !== null) this.#getOrCreateSlot(key).weak = slot.weak;
@@ -463,7 +468,7 @@ export class Store extends Archived {
   #collectSibling(key: string, slot: Slot, tag: Tag): void {
     const tombstone = slot.siblings.find((version) => compareTags(version.tag, tag) === 0);
     if (tombstone === undefined || !isCollectable(slot.siblings, tombstone)) return;
-    this.#checkpoint?.savePreimage(slot.at, slot);
+    this.#checkpoint?.savePreimage(slot.feedPosition, slot);
     slot.siblings = slot.siblings.filter((version) => version !== tombstone);
     slot.visibleSiblings = slot.visibleSiblings.filter((version) => version !== tombstone);
     this.#collectedCount++;
@@ -481,7 +486,7 @@ export class Store extends Archived {
   #getOrCreateSlot(key: string): Slot {
     let slot = this.#slots.get(key);
     if (slot === undefined) {
-      slot = { newest: null, visible: null, weak: null, siblings: [], visibleSiblings: [], at: -1 };
+      slot = { newest: null, visible: null, weak: null, siblings: [], visibleSiblings: [], feedPosition: -1 };
       this.#slots.set(key, slot);
       this.#sortedKeys.add(key);
     }
@@ -489,7 +494,7 @@ export class Store extends Archived {
   }
 
   #recordChange(key: string, slot: Slot): void {
-    this.#noteTombstone(key, slot);
+    this.#updateTombstoneIndex(key, slot);
     if (this.#feed.needsCompaction) {
       this.#checkpoint?.onFeedCompacted(this.#feed);
       this.#feed.compact();
@@ -497,7 +502,7 @@ export class Store extends Archived {
     this.#feed.append(key, slot);
   }
 
-  #noteTombstone(key: string, { newest, siblings }: Slot): void {
+  #updateTombstoneIndex(key: string, { newest, siblings }: Slot): void {
     const isDeleted = newest?.value === null || siblings.some((version) => version.siblings?.values().length === 0);
     if (isDeleted) this.#tombstoneKeys.add(key);
     else this.#tombstoneKeys.delete(key);
@@ -529,14 +534,14 @@ export class Store extends Archived {
     super.load(reader);
     for (const [key, slot] of this.#slots) {
       this.#sortedKeys.add(key);
-      this.#noteTombstone(key, slot);
+      this.#updateTombstoneIndex(key, slot);
     }
     this.#digest = null;
   }
 
   /** Returns a serialization of the current versions, by key. Members with the same digest have the same data. */
   digest(): Uint8Array {
-    this.#digest ??= encoded((writer) => this.#writeDigest(writer));
+    this.#digest ??= encodeToBytes((writer) => this.#writeDigest(writer));
     return this.#digest;
   }
 
@@ -549,7 +554,7 @@ export class Store extends Archived {
         TAG.encode(writer, value.tag);
         writer.bytes(value.value);
       }
-      const version = this.newest(key);
+      const version = this.newestVersion(key);
       if (version === null || version.value === null) continue;
       writer.string(key);
       TAG.encode(writer, version.tag);

@@ -3,6 +3,7 @@
  * injected bugs. Entry point `@polder/core/simulation`.
  */
 
+export * from './deprecated.ts';
 export { BUGS, SEARCHES, type SearchName, searchOf } from './protocols/catalog.ts';
 export * from './protocols/comparison/index.ts';
 export { PAXOS_BUGS } from './protocols/paxos/bugs/bugs.ts';

@@ -5,7 +5,5 @@ import type { Instrumentation } from './engine.ts';
 export function findRaftBug(id: string): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   if (caughtBy !== undefined && 'raft' in caughtBy) return { ...noSabotage(), ...caughtBy.raft };
-  throw new Error(
-    `The page cannot inject the bug "${id}". Choose a zoo bug that applies to Raft members.`,
-  );
+  throw new Error(`The page cannot inject the bug "${id}". Choose a zoo bug that applies to Raft members.`);
 }

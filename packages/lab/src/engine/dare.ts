@@ -31,8 +31,8 @@ export function createDareCluster(members: number, instrumentation: Instrumentat
   const registers = kv.registers();
   const next: typeof registers.next = (intent, answers) => {
     const step = registers.next(intent, answers);
-    const isFirst = Array.isArray(intent.value) && intent.value[0] === 0;
-    if (!isFirst || step.type !== 'ask' || step.request.request.type !== 'txn') return step;
+    const isFirstIncrement = Array.isArray(intent.value) && intent.value[0] === 0;
+    if (!isFirstIncrement || step.type !== 'ask' || step.request.request.type !== 'txn') return step;
     // A counter of 0 is represented by a missing key.
     const compare = [{ key: utf8(intent.key), target: 'version', result: 'equal', version: 0 }] as const;
     return { ...step, request: { ...step.request, request: { ...step.request.request, compare } } };
@@ -66,7 +66,7 @@ interface State {
 
 export class Writers implements Actor<unknown> {
   readonly #run: AnyRun;
-  readonly #owner: number;
+  readonly #actorId: number;
   #state: State = {
     writers: WRITERS.map(() => ({ member: 0, sinceUs: null, askedUs: 0, read: null })),
     processedEvents: 0,
@@ -79,13 +79,13 @@ export class Writers implements Actor<unknown> {
   /** The run must call `wake` at each fault. */
   constructor(run: AnyRun) {
     this.#run = run;
-    this.#owner = run.simulation.attach(this);
+    this.#actorId = run.simulation.attach(this);
     this.wake();
   }
 
   wake(): void {
     const { simulation } = this.#run;
-    if (!this.#state.isAwake) simulation.timer(this.#owner, simulation.nowUs + POLL_US, 0);
+    if (!this.#state.isAwake) simulation.timer(this.#actorId, simulation.nowUs + POLL_US, 0);
     this.#state.isAwake = true;
   }
 

@@ -3,11 +3,11 @@ import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } fr
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
 /** A hook through which instrumented members reach the currently attached recorder. Returns null if there is none. */
-export type Tap = () => Recorder | null;
+export type RecorderHook = () => Recorder | null;
 
 /** What the page installs in the members: the hook to the recorder, and optionally an injected bug. */
 export interface Instrumentation {
-  readonly tap: Tap;
+  readonly tap: RecorderHook;
   readonly bug: RaftSimulationOptions['sabotage'];
 }
 

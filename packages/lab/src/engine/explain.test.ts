@@ -19,5 +19,5 @@ test('a paused run explains what its members have just done', async () => {
   run.seek(run.atUs.value + 20_000);
   run.explain();
   await settle();
-  expect(run.explained.value.join(' ')).toMatch(/receives requestVote .* It sends voteReply/);
+  expect(run.explanation.value.join(' ')).toMatch(/receives requestVote .* It sends voteReply/);
 });

@@ -1,5 +1,5 @@
 /** Explains what the members did just before a moment, using the simulator's `StoryRecorder`. */
-import { type ProtocolTypes, StoryRecorder, type Timeline, tell } from '@polder/core/simulation';
+import { narrateStory, type ProtocolTypes, StoryRecorder, type Timeline } from '@polder/core/simulation';
 import { replaceIdsWithNames } from '../run/scene.ts';
 
 /** Number of events that are replayed before the moment, so that the recorder learns the members' states. */
@@ -26,7 +26,7 @@ export function explain(timeline: Timeline<ProtocolTypes>, changeEvents: readonl
     const end = starts[i + 1] ?? event;
     while (run.simulation.events < end && run.step());
     recorder.observe();
-    return tell(recorder.steps.slice(skippedSteps)).map(({ text }) => replaceIdsWithNames(text));
+    return narrateStory(recorder.steps.slice(skippedSteps)).map(({ text }) => replaceIdsWithNames(text));
   });
   return sentences.slice(-MAX_SENTENCES);
 }

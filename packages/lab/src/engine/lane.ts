@@ -28,12 +28,12 @@ export class Lane {
     timeline: Timeline<ProtocolTypes>,
     recorderSlot: RecorderSlot,
     adapter: ProtocolAdapter,
-    origin?: Recorder,
+    parentRecorder?: Recorder,
   ) {
     this.#timeline = timeline;
     this.#recorderSlot = recorderSlot;
     this.#adapter = adapter;
-    this.#recorder = new Recorder(() => timeline.run, adapter, origin);
+    this.#recorder = new Recorder(() => timeline.run, adapter, parentRecorder);
   }
 
   get size(): number {
@@ -65,7 +65,7 @@ export class Lane {
       }
       if (timeline.run.over) this.#recorder.onOver();
     });
-    return this.#recorder.take();
+    return this.#recorder.takePart();
   }
 
   /** Changes the run at this time, and discards everything after it. */
@@ -78,7 +78,7 @@ export class Lane {
         this.#recorder.change(() => apply(run, change, this.#recorder));
       });
     });
-    return this.#recorder.take();
+    return this.#recorder.takePart();
   }
 
   /** Rewinds to the last event at or before this time, with exactly the changes made until then. Returns that event. */
@@ -100,7 +100,7 @@ export class Lane {
   /** Returns what `explain` needs to rerun the last events before this time, without disturbing the recording. */
   prepareExplain(atUs: number): {
     readonly timeline: Timeline<ProtocolTypes>;
-    readonly changed: number[];
+    readonly changeEvents: number[];
     readonly event: number;
   } {
     const event = this.#recorder.recording.eventAt(atUs);
@@ -108,7 +108,7 @@ export class Lane {
     if (this.isOver) this.#timeline.seek(Math.max(0, event - 1));
     return {
       timeline: this.#timeline.fork(),
-      changed: this.#changes.map((applied) => applied.event).filter((each) => each <= event),
+      changeEvents: this.#changes.map((applied) => applied.event).filter((each) => each <= event),
       event,
     };
   }

@@ -2,7 +2,7 @@
 import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
 import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
-import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type Tap, TIMING } from './engine.ts';
+import { type AnyScenario, type AnySpec, CLIENTS, type Engine, LATENCY, type RecorderHook, TIMING } from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';
 import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
@@ -10,7 +10,7 @@ import { tapOptions } from './tapped-store.ts';
 type Sabotage = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Returns simulation options with which the members report to the recorder. */
-export const createPaxosOptions = (tap: Tap, bug?: Sabotage): PaxosSimulationOptions => {
+export const createPaxosOptions = (tap: RecorderHook, bug?: Sabotage): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return tapOptions(tap, isVote, bug);
 };

@@ -32,13 +32,13 @@ export const engine: Engine = {
   labelMessage: (_, sender, kind, content, receiver) => {
     // Byzantine members also send undecodable messages.
     if (content === null) return { word: '', tone: 'quiet' };
-    if (kind === 'proposal') return { word: formatBatch(entriesOf(content)), tone: 'entry' };
+    if (kind === 'proposal') return { word: formatBatch(extractEntries(content)), tone: 'entry' };
     if (kind === 'reply') return labelReply(content);
     // Prepares sent to the primary stay unlabelled, because the primary made the proposal itself.
     if (kind === 'prepare' && receiver.role !== 'leader') return { word: formatPrepare(sender, content), tone: 'ask' };
     return LABELS[kind] ?? { word: '', tone: 'quiet' };
   },
-  extractEntries: entriesOf,
+  extractEntries,
   getQuorumRule: (members) => ({ by: 'vote', quorum: quorumSize(members) }),
   toMemberState: ({ view, executed, primary }) => ({
     term: Number(view),
@@ -56,7 +56,7 @@ function quorumSize(members: number): number {
  * Returns the log entries in a message. Only the primary's proposal contains operations. The operations of one batch
  * share a sequence number, so they get fractional indexes just below it.
  */
-function entriesOf(content: Json): LogEntry[] {
+function extractEntries(content: Json): LogEntry[] {
   if (content === null || typeof content !== 'object' || !('batch' in content) || !('view' in content)) return [];
   const { batch, sequence, view } = content as { batch: readonly Json[]; sequence: number; view: number };
   const labels = batch.map((each) => (Array.isArray(each) ? formatOperation(each) : 'nonsense'));

@@ -35,7 +35,7 @@ function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
 }
 
 /** Loads the code that `polder lab --scenario` serves. Throws an error with a message for the user. */
-export async function ownEngine(name: string, code: string | null): Promise<Engine> {
+export async function loadCustomEngine(name: string, code: string | null): Promise<Engine> {
   const advice = 'Open the address that "polder lab --scenario FILE" prints.';
   if (code === null) throw new Error(`This page does not have the scenario "${name}". ${advice}`);
   let scenario: AnyScenario;

@@ -4,7 +4,7 @@ import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from
 import type { ProtocolId, Setup } from '../run/setup.ts';
 import { decodeTrace } from '../run/trace-link.ts';
 import { createDareCluster, Writers } from './dare.ts';
-import type { Engine, Tap } from './engine.ts';
+import type { Engine, RecorderHook } from './engine.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 import { withWatcher } from './watch.ts';
@@ -22,7 +22,7 @@ const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promis
 
 /** Loads the engine for the setup's protocol. `code` is the path of the user's own scenario, or null. */
 export async function loadEngine({ protocol, scenario = '' }: Setup, code: string | null): Promise<Engine> {
-  return protocol === 'own' ? (await import('./plain.ts')).ownEngine(scenario, code) : ENGINES[protocol]();
+  return protocol === 'own' ? (await import('./plain.ts')).loadCustomEngine(scenario, code) : ENGINES[protocol]();
 }
 
 export interface PreparedRun {
@@ -31,7 +31,7 @@ export interface PreparedRun {
   readonly adapter: ProtocolAdapter;
 }
 
-export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promise<PreparedRun> {
+export async function prepareRun(setup: Setup, engine: Engine, tap: RecorderHook): Promise<PreparedRun> {
   const { course, seed, members, variant } = setup;
   const instrumentation = {
     tap,

@@ -3,10 +3,10 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 import type { Fault, Json, ProtocolTypes, QueuedFrame, RaftTypes, Run } from '@polder/core/simulation';
 import {
-  type Fact,
+  type FieldRow,
   type Link,
   type LogEntry,
-  latest,
+  latestAt,
   type MemberState,
   type Membership,
   type Moment,
@@ -63,7 +63,7 @@ const LOST_AT_FRACTION = 0.4;
 
 export class Recorder implements Watcher {
   readonly recording: Recording;
-  readonly #run: () => AnyRun;
+  readonly #getRun: () => AnyRun;
   readonly #adapter: ProtocolAdapter;
   #part = newPart();
   #states: MemberState[];
@@ -74,24 +74,24 @@ export class Recorder implements Watcher {
   #isChanging = false;
   readonly #memberships = new WeakMap<Configuration, Membership | null>();
 
-  constructor(run: () => AnyRun, adapter: ProtocolAdapter, origin?: Recorder) {
-    this.#run = run;
+  constructor(getRun: () => AnyRun, adapter: ProtocolAdapter, parent?: Recorder) {
+    this.#getRun = getRun;
     this.#adapter = adapter;
-    this.recording = origin === undefined ? new Recording(run().simulation.size) : origin.recording.copy();
+    this.recording = parent === undefined ? new Recording(getRun().simulation.size) : parent.recording.copy();
     this.#states = this.#statesAt(this.recording.endUs);
-    if (origin === undefined) {
-      const decides = adapter.getQuorumRule?.(this.recording.size);
-      if (decides !== undefined) for (const id of run().simulation.ids) this.#updateState(id, { decides });
-      for (const id of run().simulation.ids) this.#recordMember(id);
+    if (parent === undefined) {
+      const quorumRule = adapter.getQuorumRule?.(this.recording.size);
+      if (quorumRule !== undefined) for (const id of getRun().simulation.ids) this.#updateState(id, { quorumRule });
+      for (const id of getRun().simulation.ids) this.#recordMember(id);
     } else {
-      this.#commitIndex = origin.#commitIndex;
-      this.#typicalLatencyUs = origin.#typicalLatencyUs;
-      this.#recordedSteps = origin.#recordedSteps;
+      this.#commitIndex = parent.#commitIndex;
+      this.#typicalLatencyUs = parent.#typicalLatencyUs;
+      this.#recordedSteps = parent.#recordedSteps;
     }
   }
 
   /** Returns what was recorded since the last call. */
-  take(): RecordingPart {
+  takePart(): RecordingPart {
     const part: RecordingPart = { ...this.#part, endUs: Math.max(this.recording.endUs, this.#nowUs) };
     this.#part = newPart();
     this.recording.add(part);
@@ -100,7 +100,7 @@ export class Recorder implements Watcher {
 
   /** Called after each event that the run had not reached before. */
   onEvent(): void {
-    const run = this.#run();
+    const run = this.#getRun();
     const { simulation } = run;
     this.#recordedSteps = simulation.steps;
     this.#part.events.push(simulation.nowUs);
@@ -111,10 +111,10 @@ export class Recorder implements Watcher {
   }
 
   #recordHistory(): void {
-    const { clients } = this.#run();
+    const { clients } = this.#getRun();
     if (clients === null) return;
-    const known = this.recording.history.length + this.#part.history.length;
-    for (const event of clients.history.slice(known)) {
+    const recordedCount = this.recording.history.length + this.#part.history.length;
+    for (const event of clients.history.slice(recordedCount)) {
       this.#part.history.push(event.type === 'invoke' ? { ...event, member: clients.memberOf(event.process) } : event);
       if (event.f === 'read' && event.type !== 'invoke') this.#recordReadResult(event);
     }
@@ -134,24 +134,24 @@ export class Recorder implements Watcher {
 
   onOver(): void {
     this.#recordHistory();
-    const { violation } = this.#run().report();
+    const { violation } = this.#getRun().report();
     this.#part.ending = { violation };
     // A violation ends the run before the members' last states are recorded.
-    for (const id of this.#run().simulation.ids) this.#recordMember(id);
+    for (const id of this.#getRun().simulation.ids) this.#recordMember(id);
     if (violation !== null) this.#addMoment('violation', 0, violation.sentence);
   }
 
   /** Discards the recording after the current time, calls `applyChange` to change the run, and records the effects. */
   change(applyChange: () => void): void {
-    this.take();
+    this.takePart();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
-    this.#commitIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
-    this.#recordedSteps = this.#run().simulation.steps;
+    this.#commitIndex = this.recording.moments.reduce((maxIndex, { index }) => Math.max(maxIndex, index), 0);
+    this.#recordedSteps = this.#getRun().simulation.steps;
     this.#isChanging = true;
     applyChange();
     this.#isChanging = false;
-    for (const id of this.#run().simulation.ids) this.#recordMember(id);
+    for (const id of this.#getRun().simulation.ids) this.#recordMember(id);
   }
 
   /** Records the new arrival times of a frame in flight. */
@@ -176,7 +176,7 @@ export class Recorder implements Watcher {
 
   onSent(from: number, to: number, frame: Uint8Array): void {
     if (!this.#isNewStep) return;
-    const { network } = this.#run().simulation;
+    const { network } = this.#getRun().simulation;
     const sentUs = this.#nowUs;
     const copies = network.inFlight.filter(({ event }) => event.frame === frame && event.member === to);
     const arrivesUs = copies.map(({ timeUs }) => timeUs);
@@ -190,7 +190,7 @@ export class Recorder implements Watcher {
     const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
     const label = this.#adapter.labelMessage(frame, sender, kind, content, receiver);
-    const facts = toFacts(content);
+    const facts = toFieldRows(content);
     this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...label });
     for (const entry of this.#adapter.extractEntries?.(content) ?? []) this.onEntry(from, entry);
   }
@@ -202,7 +202,7 @@ export class Recorder implements Watcher {
   }
 
   #decode(frame: Uint8Array): { readonly kind: string; readonly content: Json } {
-    const { protocol } = this.#run().simulation;
+    const { protocol } = this.#getRun().simulation;
     const kind = protocol.frameKinds[protocol.kindOf(frame)] ?? '';
     try {
       return { kind, content: protocol.readable?.message(frame) ?? null };
@@ -244,7 +244,7 @@ export class Recorder implements Watcher {
   #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
-    const isEarlier = this.#run().simulation.steps < this.#recordedSteps;
+    const isEarlier = this.#getRun().simulation.steps < this.#recordedSteps;
     return isEarlier || this.#part.faults.some(isSameFault) || this.recording.faults.some(isSameFault);
   }
 
@@ -272,21 +272,21 @@ export class Recorder implements Watcher {
   // ── states ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
   get #nowUs(): number {
-    return this.#run().simulation.nowUs;
+    return this.#getRun().simulation.nowUs;
   }
 
   /** Whether the current step has not been recorded yet. */
   get #isNewStep(): boolean {
-    return this.#isChanging || this.#run().simulation.steps > this.#recordedSteps;
+    return this.#isChanging || this.#getRun().simulation.steps > this.#recordedSteps;
   }
 
   #statesAt(atUs: number): MemberState[] {
-    return this.recording.members.map((states) => latest(states, atUs) ?? NEW_MEMBER);
+    return this.recording.members.map((states) => latestAt(states, atUs) ?? NEW_MEMBER);
   }
 
   /** Records a member's current state, and the notable moments that follow from it. */
   #recordMember(member: number): void {
-    const simulated = this.#run().simulation.member(member);
+    const simulated = this.#getRun().simulation.member(member);
     const before = this.#states[member] ?? NEW_MEMBER;
     const { alive: up, paused } = simulated;
     const status = simulated.status() as Status | null;
@@ -296,7 +296,7 @@ export class Recorder implements Watcher {
     const { log = before.log, state: lines } = state;
     const isCandidate = role === 'candidate' || role === 'precandidate';
     // A Paxos candidate adopts its new ballot only when it has the others' promises.
-    const isNewTerm = term !== before.term && before.decides?.by !== 'promise';
+    const isNewTerm = term !== before.term && before.quorumRule?.by !== 'promise';
     const isNewCampaign = isCandidate && (role !== before.role || isNewTerm);
     const votes = isNewCampaign ? [member] : isCandidate || role === 'leader' ? before.votes : [];
     const membership = this.#toMembership(status.configuration);
@@ -319,8 +319,8 @@ export class Recorder implements Watcher {
   }
 
   #formatState(status: ProtocolTypes['status']): readonly string[] {
-    const { readable } = this.#run().simulation.protocol;
-    return toFacts(readable?.state(status) ?? null).map(([name, value]) =>
+    const { readable } = this.#getRun().simulation.protocol;
+    return toFieldRows(readable?.state(status) ?? null).map(([name, value]) =>
       `${printableText(name)}: ${value}`.slice(0, MAX_LINE_LENGTH),
     );
   }
@@ -328,17 +328,17 @@ export class Recorder implements Watcher {
   /** Converts a configuration for display. Returns null in the usual case, in which every member is a voter. */
   #toMembership(configuration: Configuration | undefined): Membership | null {
     if (configuration === undefined) return null;
-    const known = this.#memberships.get(configuration);
-    if (known !== undefined) return known;
+    const cached = this.#memberships.get(configuration);
+    if (cached !== undefined) return cached;
     const { members, joint } = configuration;
     const selectIds = (predicate: (member: (typeof members)[number]) => boolean) =>
       members.filter(predicate).map(({ id }) => id);
     const voters = [selectIds(({ votes }) => votes), ...(joint ? [selectIds(({ voted }) => voted)] : [])];
     const learners = selectIds(({ votes, voted }) => !votes && !voted);
     const areAllVoters = !joint && voters[0]?.length === this.recording.size;
-    const found = areAllVoters ? null : { voters, learners };
-    this.#memberships.set(configuration, found);
-    return found;
+    const membership = areAllVoters ? null : { voters, learners };
+    this.#memberships.set(configuration, membership);
+    return membership;
   }
 
   #recordCommits(member: number, commitIndex: number): void {
@@ -351,11 +351,11 @@ export class Recorder implements Watcher {
     this.#commitIndex = commitIndex;
   }
 
-  #updateState(member: number, changed: Partial<MemberState>): void {
+  #updateState(member: number, updates: Partial<MemberState>): void {
     const before = this.#states[member] ?? NEW_MEMBER;
-    const names = Object.keys(changed) as (keyof MemberState)[];
-    if (before !== NEW_MEMBER && names.every((name) => isSame(before[name], changed[name]))) return;
-    const state = { ...before, ...changed, atUs: this.#nowUs };
+    const names = Object.keys(updates) as (keyof MemberState)[];
+    if (before !== NEW_MEMBER && names.every((name) => isSame(before[name], updates[name]))) return;
+    const state = { ...before, ...updates, atUs: this.#nowUs };
     this.#states[member] = state;
     this.#part.members.push([member, state]);
   }
@@ -383,7 +383,7 @@ function newPart(): Mutable<RecordingPart> {
 }
 
 /** Returns the fields of a message or state as table rows. */
-function toFacts(content: Json): Fact[] {
+function toFieldRows(content: Json): FieldRow[] {
   if (content === null) return [];
   if (typeof content !== 'object' || Array.isArray(content)) return [['content', formatValue(content)]];
   return Object.entries(content).map(([name, value]) => [name, formatValue(value)]);

@@ -19,7 +19,7 @@ export class DirectEngine implements Engine {
     for (;;) {
       const message = this.#queue.shift();
       if (message !== undefined) await this.#session.handle(message);
-      else if (!this.#session.work()) return;
+      else if (!this.#session.runSlice()) return;
     }
   }
 }

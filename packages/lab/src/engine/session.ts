@@ -26,7 +26,7 @@ export class Session {
       await this.#handle(message);
     } catch (error) {
       const sentence = error instanceof Error ? error.message : String(error);
-      this.#post({ type: 'failed', sentence, opening: message.type === 'open' ? message.opening : null });
+      this.#post({ type: 'failed', sentence, requestId: message.type === 'open' ? message.requestId : null });
     }
   }
 
@@ -50,13 +50,13 @@ export class Session {
   }
 
   /** Runs one slice of events. Returns whether work remains. */
-  work(): boolean {
+  runSlice(): boolean {
     try {
       return this.#runAhead();
     } catch (error) {
       this.#lanes = [];
       const sentence = `The engine has stopped: ${error instanceof Error ? error.message : String(error)}`;
-      this.#post({ type: 'failed', sentence, opening: null });
+      this.#post({ type: 'failed', sentence, requestId: null });
       return false;
     }
   }
@@ -71,7 +71,7 @@ export class Session {
     return isBusy;
   }
 
-  async #open({ plan, opening, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
+  async #open({ plan, requestId, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
     this.#lanes = [];
     const { setup, first } = plan;
     const recorderSlot: RecorderSlot = { recorder: null };
@@ -80,7 +80,7 @@ export class Session {
     const lane = new Lane(new Timeline(begin), recorderSlot, adapter);
     this.#lanes = [lane];
     this.#untilUs = 0;
-    this.#post({ type: 'opened', size: lane.size, opening });
+    this.#post({ type: 'opened', size: lane.size, requestId });
     if (first !== null) {
       this.#replay(first.changes);
       this.#runUntil(first.forkUs);
@@ -115,8 +115,8 @@ export class Session {
     const { explain } = await import('./explain.ts');
     const [lane] = this.#lanes;
     if (lane === undefined) return;
-    const { timeline, changed, event } = lane.prepareExplain(atUs);
-    this.#post({ type: 'explained', atUs, sentences: explain(timeline, changed, event) });
+    const { timeline, changeEvents, event } = lane.prepareExplain(atUs);
+    this.#post({ type: 'explained', atUs, sentences: explain(timeline, changeEvents, event) });
   }
 
   #fork(): void {

@@ -9,7 +9,7 @@ let messageChain = Promise.resolve();
 
 /** Works in slices, so that messages from the page are handled in between. */
 function work(): void {
-  isWorking = session.work();
+  isWorking = session.runSlice();
   if (isWorking) port2.postMessage(null);
 }
 

@@ -7,17 +7,17 @@ export interface ActionButtonProps {
   /** The keyboard shortcut, as in `KeyboardEvent.key`. */
   readonly shortcut: string;
   /** Additional CSS classes. The class `idle` disables the button but keeps it in the layout. */
-  readonly look?: string;
+  readonly extraClasses?: string;
   readonly onClick: () => void;
 }
 
 /** One of the large buttons under a caption. */
-export function ActionButton({ icon, label, shortcut, look = '', onClick }: ActionButtonProps): JSX.Element {
+export function ActionButton({ icon, label, shortcut, extraClasses = '', onClick }: ActionButtonProps): JSX.Element {
   return (
     <button
       type="button"
-      class={`act ${look}`}
-      aria-disabled={look === 'idle' || undefined}
+      class={`act ${extraClasses}`}
+      aria-disabled={extraClasses === 'idle' || undefined}
       aria-keyshortcuts={shortcut}
       onClick={onClick}
     >

@@ -1,5 +1,5 @@
 /** Accepts files dropped anywhere on the page. Returns a function that removes the listeners. */
-export function acceptDrops(onFile: (file: File) => void): () => void {
+export function listenForFileDrops(onFile: (file: File) => void): () => void {
   const { classList } = document.body;
   const controller = new AbortController();
   const listen = (type: 'dragover' | 'dragleave' | 'drop', listener: (event: DragEvent) => void): void => {

@@ -6,7 +6,7 @@ import { findNextStepUs } from '../strip/steps.ts';
 const STEP_MS = 900;
 
 /** Advances playback on each animation frame. */
-export function useFrames(run: RunStore, isSuspended: boolean): void {
+export function usePlaybackLoop(run: RunStore, isSuspended: boolean): void {
   useEffect(() => {
     if (isSuspended) return;
     const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');

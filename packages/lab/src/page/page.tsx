@@ -10,8 +10,8 @@ import type { RunStore } from '../run/store.ts';
 import { isOwnScenario, publicAddress } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
-import { acceptDrops } from './drops.ts';
-import { useFrames } from './frames.ts';
+import { listenForFileDrops } from './drops.ts';
+import { usePlaybackLoop } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
 import { onKey } from './keys.ts';
 import { hasShareSheet, share } from './share.ts';
@@ -45,12 +45,12 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     view.value = matchingView;
     writeHash(`#${matchingView}`);
   });
-  useEffect(() => acceptDrops((file) => void openFile(run, file)), []);
+  useEffect(() => listenForFileDrops((file) => void openFile(run, file)), []);
   const entry = findViewEntry(view.value);
-  useFrames(run, entry.isReal === true);
+  usePlaybackLoop(run, entry.isLive === true);
   useSignalEffect(() => {
     // The address is only updated while paused, because playback would change it constantly.
-    if (findViewEntry(view.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
+    if (findViewEntry(view.value).isLive === true || run.isPlaying.value || run.scene.value === null) return;
     writeHash(run.address(view.value));
   });
   return (
@@ -81,14 +81,14 @@ function writeHash(address: string): void {
 
 function openAddress(run: RunStore, view: { value: string }): void {
   try {
-    const { view: id, plan, atUs, engine, pick, viewState, code } = parseAddress(location.hash);
+    const { view: id, plan, atUs, runHash, selection, viewState, code } = parseAddress(location.hash);
     const { scenario: name = '', members } = plan.setup;
     if (code !== undefined) rememberScenario({ name, members, code });
     view.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
-    if (atUs !== null) run.open(plan, atUs, engine);
+    if (atUs !== null) run.open(plan, atUs, runHash);
     else if (code !== undefined) run.begin(plan.setup);
     else if (viewState === '') enterView(run, view.value, plan.setup);
-    run.selection.value = pick;
+    run.selection.value = selection;
     run.viewState.value = viewState;
     lastWrittenHash = null;
   } catch (error) {
@@ -179,7 +179,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         <span>Polder</span>
       </a>
       <Views view={view} />
-      {view.isReal !== true && (
+      {view.isLive !== true && (
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
             <span>
@@ -219,7 +219,7 @@ function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const hasRealCluster = new URLSearchParams(location.search).has('secret');
   const listedViews = VIEWS.filter(
-    ({ id, isReady, isReal }) => id === view.id || (isReady && (hasRealCluster || !isReal)),
+    ({ id, isListed, isLive }) => id === view.id || (isListed && (hasRealCluster || !isLive)),
   );
   const menu = useRef<HTMLDivElement>(null);
   const publicUrl = publicAddress();

@@ -1,6 +1,6 @@
 /** Shares a link: phones open their share sheet, and other devices copy it. */
 import type { RunStore } from '../run/store.ts';
-import { isLocal, linkForOthers } from '../save/link-for-others.ts';
+import { isLocal, shareableLink } from '../save/link-for-others.ts';
 
 /** Whether to use the native share sheet. Desktop browsers have one too, but their users expect the clipboard. */
 export function hasShareSheet(): boolean {
@@ -12,7 +12,7 @@ export function hasShareSheet(): boolean {
  * this directly from a click handler, because browsers require a user gesture.
  */
 export async function share(run: RunStore, address: string, text = ''): Promise<boolean> {
-  const url = linkForOthers(address);
+  const url = shareableLink(address);
   if (isLocal(url))
     run.notice.value = 'This link opens only on this computer. To send what you see, save it as a file.';
   if (hasShareSheet()) {

@@ -7,7 +7,7 @@ const STORAGE_KEY = 'polder-theme';
 /** Incremented on every theme change, for views that draw on a canvas with the style sheet's colours. */
 export const themeChanges = signal(0);
 
-export function startTheme(): void {
+export function initTheme(): void {
   const theme = new URLSearchParams(location.search).get('theme') ?? readStored(STORAGE_KEY);
   if (theme === 'light' || theme === 'dark') document.documentElement.dataset['theme'] = theme;
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeChanges.value++);

@@ -26,65 +26,65 @@ export interface ViewEntry {
   readonly name: string;
   readonly load: () => View | Promise<View>;
   /** Whether the header lists the view. Unlisted views can still be opened by URL during development. */
-  readonly isReady: boolean;
+  readonly isListed: boolean;
   /** Whether the view shows a run, either simulated by the page or loaded from a file. */
   readonly hasRun: boolean;
   /**
    * Whether the view shows a real cluster. The simulated run is then paused, and omitted from the header and the link.
    */
-  readonly isReal?: boolean;
+  readonly isLive?: boolean;
 }
 
 export const VIEWS: readonly ViewEntry[] = [
-  { id: 'dare', name: 'Dare', load: () => dare, isReady: true, hasRun: true },
+  { id: 'dare', name: 'Dare', load: () => dare, isListed: true, hasRun: true },
   {
     id: 'cluster',
     name: 'Cluster',
     load: async () => (await import('../views/cluster/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: true,
   },
   {
     id: 'lessons',
     name: 'Lessons',
     load: async () => (await import('../views/lessons/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: true,
   },
   {
     id: 'zoo',
     name: 'Bug zoo',
     load: async () => (await import('../views/zoo/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: true,
   },
   {
     id: 'runs',
     name: 'Runs',
     load: async () => (await import('../views/runs/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: true,
   },
   {
     id: 'levels',
     name: 'Consistency',
     load: async () => (await import('../views/levels/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: false,
   },
   {
     id: 'load',
     name: 'Load',
     load: async () => (await import('../views/load/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: false,
   },
   {
     id: 'live',
     name: 'Live',
     load: async () => (await import('../views/live/view.tsx')).view,
-    isReady: true,
+    isListed: true,
     hasRun: false,
-    isReal: true,
+    isLive: true,
   },
 ];

@@ -5,11 +5,11 @@ import '../strip/strip.css';
 import '../views/runs/runs.css';
 import './report.css';
 import { render } from 'preact';
-import { startTheme } from '../page/theme.ts';
+import { initTheme } from '../page/theme.ts';
 import { decodeContent } from './content.ts';
 import { Report } from './report.tsx';
 
-startTheme();
+initTheme();
 const content = await decodeContent(document.getElementById('run')?.textContent ?? '');
 if (content === null) document.body.append('This file contains no run. Save one in the lab.');
 else render(<Report content={content} />, document.body);

@@ -12,7 +12,7 @@ export function createRecordedEngine(size: number, part: RecordingPart): Engine 
     },
     send: (message) => {
       if (message.type !== 'open') return;
-      emit({ type: 'opened', size, opening: message.opening });
+      emit({ type: 'opened', size, requestId: message.requestId });
       emit({ type: 'part', lane: 0, part });
       emit({ type: 'replayed' });
     },

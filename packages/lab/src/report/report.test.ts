@@ -10,12 +10,12 @@ import { loadReport } from './saved-run.ts';
 const TRACE = readFileSync(new URL('../views/runs/examples/stale-read.trace.json', import.meta.url), 'utf8');
 
 describe('a saved run', () => {
-  let told: ReplayedRun;
+  let replayedRun: ReplayedRun;
 
   beforeAll(async () => {
     const setup = { ...(await traceToSetup(TRACE, null)), bug: 'r9-leader-reads-unconfirmed' };
     const replayed = await replay({ setup, code: null, changes: [], untilUs: null }, () => {});
-    told = { ...replayed, name: 'a run', broken: null };
+    replayedRun = { ...replayed, name: 'a run', broken: null };
   });
 
   const viewAt = (content: ReplayedRun, atUs: number) => {
@@ -26,23 +26,23 @@ describe('a saved run', () => {
   };
 
   test('shows the leaders over time, the verdict and the story', () => {
-    const end = viewAt(told, told.violation?.atUs ?? 0);
+    const end = viewAt(replayedRun, replayedRun.violation?.atUs ?? 0);
     expect(end.leaders).toEqual(['B 2', 'C 1']);
     expect(end.finding?.title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
     expect(end.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
-    expect(viewAt(told, 130_000).leaders).toEqual(['C 1']);
-    expect(viewAt(told, 1_000).leaders).toEqual([]);
+    expect(viewAt(replayedRun, 130_000).leaders).toEqual(['C 1']);
+    expect(viewAt(replayedRun, 1_000).leaders).toEqual([]);
   });
 
   test('still shows the violation if only its last steps were saved', () => {
-    const { finding, story } = viewAt({ ...told, steps: told.steps.slice(-40) }, 0);
+    const { finding, story } = viewAt({ ...replayedRun, steps: replayedRun.steps.slice(-40) }, 0);
     expect(finding?.result).toBe('broken');
     expect(story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
   });
 
   test('round-trips through the page, even if it contains markup', async () => {
     const name = '</script><b>$&\u202e';
-    const content = { shown: { told: { ...told, name } }, hints: [], link: '' };
+    const content = { shown: { told: { ...replayedRun, name } }, hints: [], link: '' };
     const page = await renderReport('<script id="run">NOTHING</script>', content);
     const [, encoded = ''] = /^<script id="run">([\w+/=]+)<\/script>$/.exec(page) ?? [];
     expect(await decodeContent(encoded)).toEqual(JSON.parse(JSON.stringify(content)));

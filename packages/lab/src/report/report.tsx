@@ -3,7 +3,7 @@
 import { useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { useFrames } from '../page/frames.ts';
+import { usePlaybackLoop } from '../page/frames.ts';
 import { Logo } from '../page/icons.tsx';
 import { onKey } from '../page/keys.ts';
 import { ThemeButton } from '../page/theme-button.tsx';
@@ -11,7 +11,7 @@ import { Ring } from '../ring/ring.tsx';
 import type { RunStore } from '../run/store.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
-import type { Files } from '../views/runs/files.ts';
+import type { FileViewer } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
 import { findLastMark, getMarkTime, loadReport, type ReportState } from './saved-run.ts';
@@ -35,7 +35,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
       <main>
         <section class={`view report${run === null ? ' still' : ''}`}>
           <div class="words">
-            <Words files={files} run={run} story={story} content={content} />
+            <TextColumn files={files} run={run} story={story} content={content} />
           </div>
           <div class="stage">
             {run !== null && (
@@ -47,19 +47,19 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
             <Diagram files={files} />
             {run === null && <Overview files={files} />}
           </div>
-          {run !== null && <Time files={files} run={run} />}
+          {run !== null && <PlaybackBar files={files} run={run} />}
         </section>
       </main>
     </>
   );
 }
 
-interface WordsProps extends Omit<ReportState, 'run'> {
+interface TextColumnProps extends Omit<ReportState, 'run'> {
   readonly run: RunStore | null;
   readonly content: ReportContent;
 }
 
-function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX.Element {
+function TextColumn({ files, run, story, content: { hints, link } }: TextColumnProps): JSX.Element {
   const opened = files.opened.value;
   const atUs = run?.atUs.value ?? 0;
   const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
@@ -113,12 +113,12 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
 }
 
 /** Keeps the playhead and the diagram's selection in sync. */
-function Time({ files, run }: { readonly files: Files; readonly run: RunStore }): JSX.Element {
-  useFrames(run, false);
+function PlaybackBar({ files, run }: { readonly files: FileViewer; readonly run: RunStore }): JSX.Element {
+  usePlaybackLoop(run, false);
   /** The diagram mark that playback selected last. Any other selection was made by the user. */
   const playbackMark = useRef(-1);
   useSignalEffect(() => {
-    const selectedMark = files.chosen.value;
+    const selectedMark = files.selectedMark.value;
     const atUs = getMarkTime(files, selectedMark);
     if (atUs === null || selectedMark === playbackMark.current) return;
     playbackMark.current = selectedMark;
@@ -127,7 +127,7 @@ function Time({ files, run }: { readonly files: Files; readonly run: RunStore })
   });
   useSignalEffect(() => {
     const atUs = run.atUs.value;
-    if (getMarkTime(files, files.chosen.peek()) === atUs) return;
+    if (getMarkTime(files, files.selectedMark.peek()) === atUs) return;
     playbackMark.current = findLastMark(files, atUs);
     files.select(playbackMark.current);
   });

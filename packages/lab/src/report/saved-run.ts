@@ -1,9 +1,9 @@
 /** Converts the content of a report to the state that its components draw. */
 import { causalSlice, type StoryMoment } from '@polder/core/simulation';
-import { FIRST_SETUP } from '../run/setup.ts';
+import { DEFAULT_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
-import { Files } from '../views/runs/files.ts';
+import { FileViewer } from '../views/runs/files.ts';
 import { LAST_MOMENTS, type ReplayedRun, renumberSteps, toOpenedFile } from '../views/runs/replayed-run.ts';
 import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
@@ -11,17 +11,17 @@ import { createRecordedEngine } from './recorded-engine.ts';
 import { stepsToRecording } from './steps-to-recording.ts';
 
 export interface ReportState {
-  readonly files: Files;
+  readonly files: FileViewer;
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   readonly story: readonly StoryMoment[];
 }
 
 /** Maximum number of moments listed in the story. */
-const MOMENTS_MAX = { broken: 200, kept: 40 } as const;
+const MOMENTS_MAX = { failed: 200, passed: 40 } as const;
 
 export function loadReport({ shown }: ReportContent): ReportState {
-  const files = new Files(() => {
+  const files = new FileViewer(() => {
     throw new Error('A report opens no other files.');
   });
   if ('opened' in shown) {
@@ -47,19 +47,19 @@ export function loadReport({ shown }: ReportContent): ReportState {
 function createRunStore(replayedRun: ReplayedRun): RunStore {
   const recording = stepsToRecording(replayedRun);
   const run = new RunStore(createRecordedEngine(replayedRun.members, recording));
-  run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
+  run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }
 
 /** Returns the time of a mark in the current chart, or null if there is no such mark. */
-export function getMarkTime(files: Files, mark: number): number | null {
+export function getMarkTime(files: FileViewer, mark: number): number | null {
   const chart = files.chart.peek();
   const x = chart?.marks[mark]?.x;
   return x === undefined || chart?.clock == null ? null : Math.round(timeAt(chart.clock, x));
 }
 
 /** Returns the last mark of a replica at or before this time, or -1. */
-export function findLastMark(files: Files, atUs: number): number {
+export function findLastMark(files: FileViewer, atUs: number): number {
   const marks = files.chart.peek()?.marks ?? [];
   return marks.findLastIndex(({ id }, i) => id >= 0 && (getMarkTime(files, i) ?? 0) <= atUs);
 }

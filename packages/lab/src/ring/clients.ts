@@ -6,14 +6,14 @@ export interface ClientShape extends Point {
   readonly name: string;
   readonly mood: SceneClient['mood'];
   /** Half of the figure's width, in pixels. */
-  readonly half: number;
+  readonly halfWidth: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
   /** The SVG path to the replica that the client talks to, or empty. */
   readonly line: string;
   readonly label: string;
 }
 
-const halfWidth = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
+const getHalfWidth = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
 
 /** Returns the shapes of the first two clients, on the left and on the right. There is no space for more. */
 export function clientShapes(clients: readonly SceneClient[], layout: Layout): ClientShape[] {
@@ -24,30 +24,30 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
  * Positions a client beside a neighbour of the first replica, clear of the partition line and the replica descriptions.
  */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
-  const half = halfWidth(isNarrow);
+  const halfWidth = getHalfWidth(isNarrow);
   const [first = centre, second = first] = positions;
   const ringExtent = Math.max(100, ...positions.map(({ x }) => x - centre.x));
-  const x = centre.x + side * Math.min(width / 2 - half - 2, ringExtent + (isNarrow ? 60 : 150));
+  const x = centre.x + side * Math.min(width / 2 - halfWidth - 2, ringExtent + (isNarrow ? 60 : 150));
   if (isNarrow) return { x, y: first.y - 2 };
   return { x, y: second.y < centre.y - 1 ? second.y + 126 : second.y - 70 };
 }
 
 function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
   const { isNarrow, positions, width: stageWidth } = layout;
-  const half = halfWidth(isNarrow);
+  const halfWidth = getHalfWidth(isNarrow);
   const { x, y } = clientPosition(side, layout);
   const height = isNarrow ? 24 : 32;
   const width = Math.round(says.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
-  const corner = { x: Math.max(1, Math.min(stageWidth - width - 1, x - width / 2)), y: y - half - height - 10 };
+  const corner = { x: Math.max(1, Math.min(stageWidth - width - 1, x - width / 2)), y: y - halfWidth - height - 10 };
   const position = positions[member - 1];
   return {
     name,
     mood,
     x,
     y,
-    half,
+    halfWidth,
     bubble: says === '' ? null : { ...corner, width, height, text: says },
-    line: position === undefined ? '' : linePath({ x, y }, half, position, layout),
+    line: position === undefined ? '' : linePath({ x, y }, halfWidth, position, layout),
     label: `Client ${name}${says === '' ? '' : `: ${says}`}`,
   };
 }
@@ -56,11 +56,11 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
  * Returns the path from a client to a replica. In a wide picture the path to a far replica bends inwards, so that it
  * does not appear to end at a nearer one.
  */
-function linePath(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
+function linePath(from: Point, halfWidth: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
   const controlPoint =
     isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
-  const start = lerp(from, controlPoint, (half + 10) / distance(from, controlPoint));
+  const start = lerp(from, controlPoint, (halfWidth + 10) / distance(from, controlPoint));
   const end = lerp(to, controlPoint, (halo + 7) / distance(to, controlPoint));
   return `M${start.x} ${start.y}Q${controlPoint.x} ${controlPoint.y} ${end.x} ${end.y}`;
 }

@@ -31,7 +31,7 @@ export interface Pen {
   readonly isNarrow: boolean;
 }
 
-export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked: string): void {
+export function drawMessages(pen: Pen, messages: readonly MessageShape[], selectedId: string): void {
   const { context } = pen;
   context.save();
   for (const message of messages) {
@@ -41,7 +41,7 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked
     if (message.word === '') drawDot(pen, message);
     else drawLabel(pen, message);
     if (message.isLost) drawLoss(pen, message.word === '' ? 0 : 18);
-    if (String(message.id) === picked) drawFocus(pen);
+    if (String(message.id) === selectedId) drawFocus(pen);
     context.translate(-message.x, -message.y);
   }
   context.restore();
@@ -111,7 +111,7 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   drawTrail(pen, message, colour);
   // Messages that count towards a quorum are filled.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
-  const text = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
+  const textColour = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;
   const height = isNarrow ? 19 : 24;
   const width = Math.max(height * 1.4, context.measureText(word).width + (isNarrow ? 13 : 19));
@@ -123,7 +123,7 @@ function drawLabel(pen: Pen, message: MessageShape): void {
   context.strokeStyle = colour;
   context.lineWidth = 1.5;
   context.stroke();
-  context.fillStyle = text;
+  context.fillStyle = textColour;
   context.textAlign = 'center';
   context.textBaseline = 'middle';
   context.fillText(word, 0, 0.5);

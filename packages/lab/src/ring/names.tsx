@@ -37,8 +37,8 @@ export function Sentence({ words, scene }: { readonly words: Words; readonly sce
 const PUNCTUATION = /^[.,:;?!]+/;
 
 function Name({ member, scene }: { readonly member: number; readonly scene: Scene }): JSX.Element {
-  const found = scene.members.find(({ id }) => id === member);
-  const look = found === undefined ? 'follower' : memberLook(found);
+  const sceneMember = scene.members.find(({ id }) => id === member);
+  const look = sceneMember === undefined ? 'follower' : memberLook(sceneMember);
   return (
     <span
       class={`who ${look}`}

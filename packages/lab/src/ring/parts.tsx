@@ -32,7 +32,7 @@ export interface ReplicaProps {
 }
 
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
-  const { id, x, y, name, look, lies, votes, label, hint, read } = replica;
+  const { id, x, y, name, look, isByzantine, votes, label, hint, read } = replica;
   const { disc, halo, isNarrow } = layout;
   const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
@@ -51,12 +51,12 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
         <text class="name" x={x} y={y + disc * 0.2} font-size={disc * 0.55} text-anchor="middle">
           {name}
         </text>
-        {(look === 'stopped' || lies) && (
+        {(look === 'stopped' || isByzantine) && (
           <Badge
             x={x + disc * 0.72}
             y={y + disc * 0.72}
             radius={isNarrow ? 8 : 11}
-            sign={lies ? 'not equal' : 'cross'}
+            sign={isByzantine ? 'not equal' : 'cross'}
           />
         )}
       </g>
@@ -68,11 +68,11 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
 
 /** The bubble with a pending read or its response. */
 function Bubble({ read }: { readonly read: ReadShape }): JSX.Element {
-  const { x, y, width, height, text, isAnswered, tip, root } = read;
+  const { x, y, width, height, text, isAnswered, tip, tailBaseX } = read;
   return (
     <g class={isAnswered ? 'bubble answered' : 'bubble'} aria-hidden="true">
       <rect x={x} y={y} width={width} height={height} rx={height / 2} />
-      <path d={`M${root - 4.5} ${y + height - 1}L${tip.x} ${tip.y + 4}L${root + 4.5} ${y + height - 1}`} />
+      <path d={`M${tailBaseX - 4.5} ${y + height - 1}L${tip.x} ${tip.y + 4}L${tailBaseX + 4.5} ${y + height - 1}`} />
       <text x={x + width / 2} y={y + height / 2 + 4.5} text-anchor="middle">
         {text}
       </text>
@@ -81,11 +81,18 @@ function Bubble({ read }: { readonly read: ReadShape }): JSX.Element {
 }
 
 export function Client({ client }: { readonly client: ClientShape }): JSX.Element {
-  const { x, y, half, name, mood, bubble, line, label } = client;
+  const { x, y, halfWidth, name, mood, bubble, line, label } = client;
   return (
     <g class={`client ${mood}`} role="img" aria-label={label}>
       {line !== '' && <path class="talk" d={line} />}
-      <rect class="person" x={x - half} y={y - half} width={2 * half} height={2 * half} rx={half / 2} />
+      <rect
+        class="person"
+        x={x - halfWidth}
+        y={y - halfWidth}
+        width={2 * halfWidth}
+        height={2 * halfWidth}
+        rx={halfWidth / 2}
+      />
       <text x={x} y={y + 5} text-anchor="middle">
         {name}
       </text>
@@ -196,11 +203,11 @@ function CutMarker({ from, to }: { readonly from: Point; readonly to: Point }): 
   );
 }
 
-export function SideLabel({ side: { x, y, lines, goesOn } }: { readonly side: SideLabelShape }): JSX.Element {
+export function SideLabel({ side: { x, y, lines, hasQuorum } }: { readonly side: SideLabelShape }): JSX.Element {
   const width = Math.max(...lines.map(({ length }) => length)) * (lines.length > 1 ? 6.6 : 7.4) + 16;
   const height = lines.length > 1 ? 34 : 28;
   return (
-    <g class={goesOn ? 'side goes-on' : 'side'}>
+    <g class={hasQuorum ? 'side goes-on' : 'side'}>
       <rect x={x - width / 2} y={y - height / 2} width={width} height={height} rx="7" />
       {lines.map((line, i) => (
         <text key={line} x={x} y={y + 4.5 + (i - (lines.length - 1) / 2) * 14} text-anchor="middle">
@@ -211,7 +218,7 @@ export function SideLabel({ side: { x, y, lines, goesOn } }: { readonly side: Si
   );
 }
 
-export function Water({
+export function PartitionRiver({
   river,
   onHeal,
 }: {

@@ -14,7 +14,7 @@ import { createElementCache } from './element-cache.ts';
 import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
-import { Chord, Client, Replica, SideLabel, Water } from './parts.tsx';
+import { Chord, Client, PartitionRiver, Replica, SideLabel } from './parts.tsx';
 import { cutBetween, sideOfLine } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
@@ -33,7 +33,7 @@ export interface RingProps extends RingActions {
   /** The ID of the selected message, or empty. */
   readonly selectedMessageId?: string;
   /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
-  readonly isStill?: boolean;
+  readonly isPaused?: boolean;
   /**
    * Whether to label each side of a partition with its quorum status. Lessons turn this off, so that users must work it
    * out.
@@ -44,7 +44,7 @@ export interface RingProps extends RingActions {
 export function Ring({
   scene,
   selectedMessageId = '',
-  isStill = false,
+  isPaused = false,
   showsSideLabels = false,
   ...actions
 }: RingProps): JSX.Element {
@@ -61,8 +61,8 @@ export function Ring({
         <>
           <Drawing shapes={shapes} sides={sides} actions={actions} />
           <Messages shapes={shapes} picked={selectedMessageId} />
-          {isStill && actions.onMessage !== undefined && (
-            <FocusTargets messages={shapes.messages} picked={selectedMessageId} onMessage={actions.onMessage} />
+          {isPaused && actions.onMessage !== undefined && (
+            <FocusTargets messages={shapes.messages} selectedId={selectedMessageId} onMessage={actions.onMessage} />
           )}
         </>
       )}
@@ -83,14 +83,14 @@ type PointerEvents = Pick<
 >;
 
 /** Handles dragging a line through the ring, and clicking a message. `dragLine` is the line dragged so far. */
-function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | null; events: PointerEvents } {
+function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line | null; events: PointerEvents } {
   const line = useSignal<Line | null>(null);
   const wasDragged = useRef(false);
-  const drawn =
+  const dragLine =
     line.value !== null && lineLength(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
   const onUp = (): void => {
-    wasDragged.current = drawn !== null;
-    const links = drawn === null ? [] : findCrossedLinks(shapes, drawn);
+    wasDragged.current = dragLine !== null;
+    const links = dragLine === null ? [] : findCrossedLinks(shapes, dragLine);
     if (links.length > 0) actions.onCut?.(links);
     line.value = null;
   };
@@ -110,7 +110,10 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
   const onPointerMove = (event: PointerEvent): void => {
     if (line.value !== null) line.value = [line.value[0], eventPoint(event)];
   };
-  return { drawn, events: { onPointerDown, onPointerMove, onPointerUp: onUp, onPointerLeave: onUp, onClickCapture } };
+  return {
+    dragLine,
+    events: { onPointerDown, onPointerMove, onPointerUp: onUp, onPointerLeave: onUp, onClickCapture },
+  };
 }
 
 interface DrawingProps {
@@ -121,14 +124,14 @@ interface DrawingProps {
 
 function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   const { layout, river, chords, replicas, clients, label } = shapes;
-  const { drawn, events } = usePointer(shapes, actions);
+  const { dragLine, events } = usePointer(shapes, actions);
   const latestActions = useRef(actions);
   latestActions.current = actions;
   const [getCachedElement] = useState(createElementCache);
   const { onReplica, onLink, onHeal } = actions;
   return (
     <svg
-      class={`cluster${layout.isNarrow ? ' narrow' : ''}${drawn === null ? '' : ' drawing'}`}
+      class={`cluster${layout.isNarrow ? ' narrow' : ''}${dragLine === null ? '' : ' drawing'}`}
       role="group"
       aria-label={label}
       width={layout.width}
@@ -136,17 +139,25 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
       {...events}
     >
       {river !== null &&
-        getCachedElement('water', { river, can: onHeal !== undefined }, ({ can }) => (
-          <Water key="water" river={river} onHeal={can ? () => latestActions.current.onHeal?.() : undefined} />
+        getCachedElement('water', { river, isInteractive: onHeal !== undefined }, ({ isInteractive }) => (
+          <PartitionRiver
+            key="water"
+            river={river}
+            onHeal={isInteractive ? () => latestActions.current.onHeal?.() : undefined}
+          />
         ))}
       {chords.map((chord) =>
-        getCachedElement(`link ${chord.link.join()}`, { chord, can: onLink !== undefined }, ({ can }) => (
-          <Chord
-            key={chord.link.join()}
-            chord={chord}
-            onPress={can ? (link) => latestActions.current.onLink?.(link) : undefined}
-          />
-        )),
+        getCachedElement(
+          `link ${chord.link.join()}`,
+          { chord, isInteractive: onLink !== undefined },
+          ({ isInteractive }) => (
+            <Chord
+              key={chord.link.join()}
+              chord={chord}
+              onPress={isInteractive ? (link) => latestActions.current.onLink?.(link) : undefined}
+            />
+          ),
+        ),
       )}
       {clients.map((client) =>
         getCachedElement(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
@@ -155,13 +166,13 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
         const { disc, halo, isNarrow } = layout;
         return getCachedElement(
           `replica ${replica.id}`,
-          { replica, disc, halo, isNarrow, can: onReplica !== undefined },
-          ({ can }) => (
+          { replica, disc, halo, isNarrow, isInteractive: onReplica !== undefined },
+          ({ isInteractive }) => (
             <Replica
               key={replica.id}
               replica={replica}
               layout={layout}
-              onPress={can ? (member) => latestActions.current.onReplica?.(member) : undefined}
+              onPress={isInteractive ? (member) => latestActions.current.onReplica?.(member) : undefined}
             />
           ),
         );
@@ -169,7 +180,9 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
       {sides.map((side, i) => (
         <SideLabel key={i} side={side} />
       ))}
-      {drawn !== null && <path class="cutting" d={`M${drawn[0].x} ${drawn[0].y}L${drawn[1].x} ${drawn[1].y}`} />}
+      {dragLine !== null && (
+        <path class="cutting" d={`M${dragLine[0].x} ${dragLine[0].y}L${dragLine[1].x} ${dragLine[1].y}`} />
+      )}
     </svg>
   );
 }
@@ -190,12 +203,12 @@ function findCrossedLinks({ layout, replicas }: RingShapes, line: Line): readonl
 
 interface FocusTargetsProps {
   readonly messages: readonly MessageShape[];
-  readonly picked: string;
+  readonly selectedId: string;
   readonly onMessage: (flight: number) => void;
 }
 
 /** Invisible buttons over the messages, because canvas content cannot be focused. */
-function FocusTargets({ messages, picked, onMessage }: FocusTargetsProps): JSX.Element {
+function FocusTargets({ messages, selectedId, onMessage }: FocusTargetsProps): JSX.Element {
   return (
     <>
       {messages.map(({ flight, id, copy, x, y }) => (
@@ -205,7 +218,7 @@ function FocusTargets({ messages, picked, onMessage }: FocusTargetsProps): JSX.E
           class="grip"
           style={{ transform: `translate(${x}px, ${y}px)` }}
           aria-label={messageLabel(flight)}
-          aria-pressed={picked === String(id)}
+          aria-pressed={selectedId === String(id)}
           onClick={() => onMessage(id)}
         />
       ))}

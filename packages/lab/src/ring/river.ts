@@ -129,12 +129,12 @@ function toSvgPath(points: readonly Point[]): string {
 }
 
 /** Places small waves along the river, alternately left and right of its centre. */
-function placeRipples(course: readonly Point[], width: number): Point[] {
+function placeRipples(centreLine: readonly Point[], width: number): Point[] {
   const spacing = width * 0.92;
   const ripples: Point[] = [];
   let distanceSinceRipple = spacing / 2;
-  for (const [i, point] of course.entries()) {
-    const next = course[i + 1];
+  for (const [i, point] of centreLine.entries()) {
+    const next = centreLine[i + 1];
     if (next === undefined) break;
     const length = distance(point, next);
     distanceSinceRipple += length;
@@ -150,8 +150,8 @@ function placeRipples(course: readonly Point[], width: number): Point[] {
 export function fractionToBank({ centreLine, width }: River, a: Point, b: Point): number {
   const steps = 24;
   for (let i = 1; i < steps; i++) {
-    const interpolate = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };
-    if (centreLine.some((point) => distance(point, interpolate) < width * 0.72)) return i / steps;
+    const sample = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };
+    if (centreLine.some((point) => distance(point, sample) < width * 0.72)) return i / steps;
   }
   return 0.5;
 }

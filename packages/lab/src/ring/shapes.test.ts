@@ -47,8 +47,8 @@ function flight(changes: Partial<SceneFlight>): SceneFlight {
 describe('the ring', () => {
   test.each([3, 4, 5, 7, 11])('%i replicas with their descriptions fit into any picture', (members) => {
     for (const size of [WIDE, PHONE, { width: 700, height: 500 }]) {
-      const { positions: places, halo } = computeLayout(members, size);
-      for (const { x, y } of places) {
+      const { positions, halo } = computeLayout(members, size);
+      for (const { x, y } of positions) {
         expect(x - halo).toBeGreaterThanOrEqual(0);
         expect(x + halo).toBeLessThanOrEqual(size.width);
         expect(y - halo).toBeGreaterThanOrEqual(0);
@@ -151,9 +151,11 @@ describe('the river that depicts a partition', () => {
         const river = getRiver(computeLayout(5, WIDE), cuts);
         const sides = river?.sides.map((side) => [...side]);
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
-        const { positions: places, disc } = computeLayout(5, WIDE);
+        const { positions, disc } = computeLayout(5, WIDE);
         const nearest = Math.min(
-          ...places.flatMap(({ x, y }) => (river?.centreLine ?? []).map((at) => Math.hypot(at.x - x, at.y - y))),
+          ...positions.flatMap(({ x, y }) =>
+            (river?.centreLine ?? []).map((point) => Math.hypot(point.x - x, point.y - y)),
+          ),
         );
         expect(nearest).toBeGreaterThan(disc + (river?.width ?? 0) / 2);
       }

@@ -18,7 +18,7 @@ export interface CellShape extends Point {
 export interface ReplicaShape extends ReplicaPosition {
   readonly name: string;
   readonly look: Look;
-  readonly lies: boolean;
+  readonly isByzantine: boolean;
   readonly isMarked: boolean;
   /** The replica's role and term, as label text. */
   readonly role: string;
@@ -45,7 +45,7 @@ export interface ReadShape extends Point {
   readonly isAnswered: boolean;
   /** The tip of the bubble's tail. `tailBaseX` is the x coordinate of the tail's base. */
   readonly tip: Point;
-  readonly root: number;
+  readonly tailBaseX: number;
 }
 
 export interface VoteShape {
@@ -170,8 +170,8 @@ const ROLES: { readonly [look in Look]: string } = {
 };
 
 function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Scene, layout: Layout): ReplicaShape {
-  const { name, lies, log, paused, role, term, votes, read, waiting } = member;
-  const bubble = waiting === undefined ? read && (read.answer ?? 'x?') : `${waiting} waits`;
+  const { name, isByzantine, log, paused, role, term, votes, read, pendingWrite } = member;
+  const bubble = pendingWrite === undefined ? read && (read.answer ?? 'x?') : `${pendingWrite} waits`;
   const look = memberLook(member);
   const { halo } = layout;
   const { side, x, y } = position;
@@ -183,22 +183,24 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const textY = side === 'below' ? y + halo + 17 : y + 5 - lift;
   const isPlain = member.state !== undefined;
   const roleName = paused ? 'paused' : isPlain && look === 'follower' ? '' : ROLES[look];
-  const roleText = member.title || roleName + (lies === true ? ', lies' : '');
+  const roleText = member.title || roleName + (isByzantine === true ? ', lies' : '');
   const { count, length } = LINES[side === 'below' ? 'below' : 'beside'];
   const action = look === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
     name,
     look,
-    lies: lies === true,
-    isMarked: scene.marked === member.id,
+    isByzantine: isByzantine === true,
+    isMarked: scene.highlightedMember === member.id,
     role: roleText,
     term: isPlain || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
     votes: isCandidate
       ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
     read:
-      bubble === undefined ? null : readShape(bubble, waiting === undefined && read?.answer !== null, position, layout),
+      bubble === undefined
+        ? null
+        : readShape(bubble, pendingWrite === undefined && read?.answer !== null, position, layout),
     cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, scene.clients !== undefined),
     lines: look === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => truncate(line, length)),
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
@@ -227,9 +229,9 @@ function readShape(
   const tip = { x: x + side * disc * 0.66, y: y - disc * 0.72 };
   const left = side > 0 ? tip.x + 2 : tip.x - 2 - width;
   const clampedX = Math.max(0, Math.min(stageWidth - width, left));
-  const root = Math.max(clampedX + 12, Math.min(clampedX + width - 12, tip.x + side * 14));
+  const tailBaseX = Math.max(clampedX + 12, Math.min(clampedX + width - 12, tip.x + side * 14));
   const top = Math.max(0, tip.y - height - 4);
-  return { x: clampedX, y: top, width, height, text, isAnswered, tip, root };
+  return { x: clampedX, y: top, width, height, text, isAnswered, tip, tailBaseX };
 }
 
 /** Shows the newest entries that fit, after an ellipsis if there are more. */
@@ -310,9 +312,9 @@ function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordSh
         tone: isPlain ? ('plain' as const) : role === 'leader' ? ('lead' as const) : ('ask' as const),
       })),
   );
-  const shown = new Set(links.map(({ link }) => link.join()));
+  const drawnLinks = new Set(links.map(({ link }) => link.join()));
   const cuts = scene.cuts
-    .filter((link) => !isAcross(link[0], link[1]) && !shown.has(link.join()))
+    .filter((link) => !isAcross(link[0], link[1]) && !drawnLinks.has(link.join()))
     .map((link) => ({ link, tone: 'cut' as const }));
   return [...links, ...cuts].map(({ link, tone }) => {
     const [from, to] = chordEndpoints(layout, ...link);

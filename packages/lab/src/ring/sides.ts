@@ -10,7 +10,7 @@ import { placeDescription } from './shapes.ts';
 export interface SideLabelShape extends Point {
   /** One line, or two in a narrow picture. */
   readonly lines: readonly string[];
-  readonly goesOn: boolean;
+  readonly hasQuorum: boolean;
 }
 
 /** Caches the label positions of each river, which stays the same over many frames. */
@@ -23,9 +23,9 @@ export function sideLabelShapes({ members, majority, clients }: Scene, layout: L
   labelPositions.set(river, points);
   return river.sides.map((side, i) => {
     const runningCount = side.filter((id) => members[id - 1]?.up === true).length;
-    const goesOn = runningCount >= majority;
-    const parts = [`${runningCount} of ${members.length}`, goesOn ? 'goes on' : 'writes wait'];
-    return { ...(points[i] as Point), lines: layout.isNarrow ? parts : [parts.join(' · ')], goesOn };
+    const hasQuorum = runningCount >= majority;
+    const parts = [`${runningCount} of ${members.length}`, hasQuorum ? 'goes on' : 'writes wait'];
+    return { ...(points[i] as Point), lines: layout.isNarrow ? parts : [parts.join(' · ')], hasQuorum };
   });
 }
 
@@ -33,7 +33,7 @@ export function sideLabelShapes({ members, majority, clients }: Scene, layout: L
 type Box = readonly [x: number, y: number, halfX: number, halfY: number, cost: number];
 
 /** The cost of covering one square pixel, relative to moving the label by one pixel. */
-const COST = { replica: 20, words: 1, water: 0.2 } as const;
+const COST = { replica: 20, text: 1, river: 0.2 } as const;
 const GRID_STEP = 8;
 
 /** Returns the point on this side of the river at which a label covers the least, close to the side's centre. */
@@ -45,8 +45,8 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
   // Prefers a point outside the ring, where no messages pass.
   const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
   const preferred = { x: outside('x'), y: outside('y') };
-  const water = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
-  const obstacles = [...occupiedBoxes(layout, river, hasClients), ...water];
+  const riverBoxes = river.centreLine.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.river]);
+  const obstacles = [...occupiedBoxes(layout, river, hasClients), ...riverBoxes];
   let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
   for (let x = halfX; x <= layout.width - halfX; x += GRID_STEP) {
     for (let y = halfY; y <= layout.height - halfY; y += GRID_STEP) {
@@ -68,12 +68,12 @@ function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[]
   const replicas = descriptionPositions.flatMap(({ x, y, side }): Box[] => [
     [x, y, halo + margin, halo + margin, COST.replica],
     side === 'below'
-      ? [x, y + halo + 24, 44, 18, COST.words]
-      : [x + (side === 'left' ? -1 : 1) * (halo + 80), y + 8, 66, 28, COST.words],
+      ? [x, y + halo + 24, 44, 18, COST.text]
+      : [x + (side === 'left' ? -1 : 1) * (halo + 80), y + 8, 66, 28, COST.text],
   ]);
   const clients = (hasClients ? [-1, 1] : []).map((side): Box => {
     const { x, y } = clientPosition(side, layout);
-    return isNarrow ? [x, y - 17, 60, 38, COST.words] : [x, y - 21, 84, 50, COST.words];
+    return isNarrow ? [x, y - 17, 60, 38, COST.text] : [x, y - 21, 84, 50, COST.text];
   });
   return [...replicas, ...clients];
 }

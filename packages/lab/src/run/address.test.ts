@@ -30,8 +30,8 @@ const FULL_ADDRESS: Address = {
     first: { forkUs: 150, changes: [{ atUs: 100, change: { type: 'stop', member: 2 } }] },
   },
   atUs: 1_234,
-  pick: 'B',
-  engine: 'k3f9',
+  selection: 'B',
+  runHash: 'k3f9',
   viewState: 'a&b=c~d',
 };
 

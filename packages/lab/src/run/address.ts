@@ -9,7 +9,7 @@
 import type { Change, TimedChange } from './changes.ts';
 import type { Plan } from './messages.ts';
 import type { Link } from './recording.ts';
-import { FIRST_SETUP, PROTOCOLS, type ProtocolId, type Setup, VARIANTS } from './setup.ts';
+import { DEFAULT_SETUP, PROTOCOLS, type ProtocolId, type Setup, VARIANTS } from './setup.ts';
 
 export interface Address {
   readonly view: string;
@@ -17,9 +17,9 @@ export interface Address {
   /** The moment that is shown. If null, the run plays from its first election. */
   readonly atUs: number | null;
   /** The selected replica, such as `B`, or the number of the selected message. */
-  readonly pick: string;
+  readonly selection: string;
   /** The hash of the run up to this moment, which reveals whether the engine has changed since the link was made. */
-  readonly engine: string;
+  readonly runHash: string;
   /** The current view's own state. */
   readonly viewState: string;
   /** The path of the scenario's code. Only the address that `polder lab --scenario` prints contains it. */
@@ -28,7 +28,7 @@ export interface Address {
 
 const MEMBERS_MAX = 11;
 
-export function formatAddress({ view, plan, atUs, pick, engine, viewState }: Address): string {
+export function formatAddress({ view, plan, atUs, selection, runHash, viewState }: Address): string {
   const { setup, changes, first } = plan;
   const fields: [string, string][] = [
     [setup.protocol, String(setup.members)],
@@ -40,9 +40,9 @@ export function formatAddress({ view, plan, atUs, pick, engine, viewState }: Add
     ['do', changes.map(formatChange).join('~')],
     ['first', first === null ? '' : [first.forkUs, ...first.changes.map(formatChange)].join('~')],
     ['at', atUs === null ? '' : String(Math.round(atUs))],
-    ['pick', pick],
+    ['pick', selection],
     ['view', encodeURIComponent(viewState)],
-    ['engine', engine],
+    ['engine', runHash],
   ];
   const presentFields = fields.filter(([, value]) => value !== '').map(([name, value]) => `${name}=${value}`);
   return `#${view}?${presentFields.join('&')}`;
@@ -66,18 +66,18 @@ export function parseAddress(hash: string): Address {
         first === null ? null : { forkUs: parseNumber(first[0], 1e12), changes: parseChanges(first.slice(1), members) },
     },
     atUs: fields.has('at') ? parseNumber(fields.get('at') ?? '', 1e12) : null,
-    pick: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
-    engine: fields.get('engine') ?? '',
+    selection: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
+    runHash: fields.get('engine') ?? '',
     viewState: fields.get('view') ?? viewState.join('/'),
     ...(fields.has('code') ? { code: fields.get('code') ?? '' } : {}),
   };
 }
 
 function parseSetup(fields: URLSearchParams): Setup {
-  const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? FIRST_SETUP.protocol;
-  const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : FIRST_SETUP.members;
+  const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? DEFAULT_SETUP.protocol;
+  const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : DEFAULT_SETUP.members;
   if (members === 0) throw malformedLink('a cluster needs at least one member');
-  const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : FIRST_SETUP.seed;
+  const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : DEFAULT_SETUP.seed;
   const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
   const variant = VARIANTS.find((name) => name === fields.get('variant'));

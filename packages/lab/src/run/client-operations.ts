@@ -90,9 +90,9 @@ export function clientsAt(
   });
 }
 
-function describeResponse(operations: ClientOperation | undefined): Omit<SceneClient, 'name'> {
-  if (operations === undefined) return { says: '', mood: 'heard', member: 0 };
-  const { f, key, value, member, end } = operations;
+function describeResponse(operation: ClientOperation | undefined): Omit<SceneClient, 'name'> {
+  if (operation === undefined) return { says: '', mood: 'heard', member: 0 };
+  const { f, key, value, member, end } = operation;
   if (end?.type === 'ok' && f === 'read') return { says: `I get ${formatKeyValue(value, key)}`, mood: 'heard', member };
   if (end?.type === 'ok') return { says: `${formatKeyValue(value, key)} is saved`, mood: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';

@@ -7,12 +7,11 @@ import type { RunStore } from './store.ts';
  * Switching views keeps the run, with two exceptions: the Dare (the lab's opening challenge) needs its own clients, and
  * the Cluster view drops scheduled changes.
  */
-export function enterView(run: RunStore, view: string, addressSetup: Setup): void {
+export function enterView(run: RunStore, view: string, urlSetup: Setup): void {
   const isShown = run.scene.peek() !== null;
   const isDare = run.setup.peek().variant === 'dare';
   if (view === 'dare') {
-    if (!isShown || !isDare)
-      run.begin(addressSetup.variant === 'dare' ? addressSetup : { ...DARE_SETUP, seed: addressSetup.seed });
-  } else if (!isShown || (view === 'cluster' && isDare)) run.begin(addressSetup);
+    if (!isShown || !isDare) run.begin(urlSetup.variant === 'dare' ? urlSetup : { ...DARE_SETUP, seed: urlSetup.seed });
+  } else if (!isShown || (view === 'cluster' && isDare)) run.begin(urlSetup);
   else if (view === 'cluster') run.discardFutureChanges();
 }

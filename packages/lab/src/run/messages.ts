@@ -22,7 +22,7 @@ export function changesSinceFork({ changes, first }: Plan): readonly TimedChange
 
 export type ToEngine =
   /** Opens a run. The response echoes `requestId`. `code` is the path of the user's own scenario, or null. */
-  | { readonly type: 'open'; readonly plan: Plan; readonly opening: number; readonly code: string | null }
+  | { readonly type: 'open'; readonly plan: Plan; readonly requestId: number; readonly code: string | null }
   /** Runs ahead until this time. */
   | { readonly type: 'run'; readonly untilUs: number }
   | { readonly type: 'change'; readonly atUs: number; readonly change: Change }
@@ -34,7 +34,7 @@ export type ToEngine =
 export type Lane = 0 | 1;
 
 export type ToPage =
-  | { readonly type: 'opened'; readonly size: number; readonly opening: number }
+  | { readonly type: 'opened'; readonly size: number; readonly requestId: number }
   /** All changes of the plan have been made. */
   | { readonly type: 'replayed' }
   | { readonly type: 'part'; readonly lane: Lane; readonly part: RecordingPart }
@@ -44,4 +44,4 @@ export type ToPage =
   | { readonly type: 'forked' }
   | { readonly type: 'explained'; readonly atUs: number; readonly sentences: readonly string[] }
   /** `requestId` identifies the run that could not be opened. It is null if an open run failed. */
-  | { readonly type: 'failed'; readonly sentence: string; readonly opening: number | null };
+  | { readonly type: 'failed'; readonly sentence: string; readonly requestId: number | null };

@@ -6,7 +6,7 @@
 import type { Change } from './changes.ts';
 import type { Plan } from './messages.ts';
 import type { Recording } from './recording.ts';
-import { FIRST_SETUP, PROTOCOLS } from './setup.ts';
+import { DEFAULT_SETUP, PROTOCOLS } from './setup.ts';
 
 export type Opening =
   | { readonly type: 'wait' }
@@ -25,17 +25,18 @@ export function findOpening(recording: Recording, { setup, changes }: Plan): Ope
     return recording.ending === null ? { type: 'wait' } : { type: 'show', atUs: recording.endUs };
   if (PROTOCOLS[setup.protocol].isPlain) return openAtFirstRequest(recording);
   if (setup.variant === 'dare') return openAtFirstWrite(recording);
-  const elected = recording.moments.find(({ type }) => type === 'elected');
-  if (elected === undefined || recording.endUs < elected.atUs + LEADER_RESTART_DELAY_US) return { type: 'wait' };
+  const firstElection = recording.moments.find(({ type }) => type === 'elected');
+  if (firstElection === undefined || recording.endUs < firstElection.atUs + LEADER_RESTART_DELAY_US)
+    return { type: 'wait' };
   // Some protocols have a leader from the beginning.
-  if (elected.atUs === 0) return { type: 'show', atUs: LEADER_RESTART_DELAY_US };
-  const { member } = elected;
+  if (firstElection.atUs === 0) return { type: 'show', atUs: LEADER_RESTART_DELAY_US };
+  const { member } = firstElection;
   if (changes.length === 0) {
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];
-    return { type: 'change', atUs: elected.atUs + LEADER_RESTART_DELAY_US, changes: restart };
+    return { type: 'change', atUs: firstElection.atUs + LEADER_RESTART_DELAY_US, changes: restart };
   }
   const campaign = recording.moments.find(
-    ({ type, atUs }) => type === 'asks' && atUs > elected.atUs + LEADER_RESTART_DELAY_US,
+    ({ type, atUs }) => type === 'asks' && atUs > firstElection.atUs + LEADER_RESTART_DELAY_US,
   );
   return campaign === undefined ? { type: 'wait' } : { type: 'show', atUs: campaign.atUs };
 }
@@ -57,13 +58,13 @@ function openAtFirstRequest({ history, flights, endUs }: Recording): Opening {
 /**
  * The precomputed result of `findOpening` for the Cluster view's default run, so that the page need not search for it.
  */
-export const FIRST_OPENING = { restartUs: 156_699, member: 1, atUs: 291_914 } as const;
+export const DEFAULT_OPENING = { restartUs: 156_699, member: 1, atUs: 291_914 } as const;
 
-export function firstPlan(): Plan {
-  const { restartUs: atUs, member } = FIRST_OPENING;
+export function createDefaultPlan(): Plan {
+  const { restartUs: atUs, member } = DEFAULT_OPENING;
   const changes = [
     { atUs, change: { type: 'stop', member } },
     { atUs, change: { type: 'start', member } },
   ] as const;
-  return { setup: FIRST_SETUP, changes, first: null };
+  return { setup: DEFAULT_SETUP, changes, first: null };
 }

@@ -18,10 +18,10 @@ const CODE_PATH = /^scenario-[\w-]+\.js$/;
 /** The user's scenario, or null if the page was opened without one. */
 export const ownScenario = signal<OwnScenario | null>(null);
 
-export function rememberScenario(own: OwnScenario): void {
-  if (!CODE_PATH.test(own.code)) return;
-  ownScenario.value = own;
-  writeStored(storageKey(own.name), own.code);
+export function rememberScenario(scenario: OwnScenario): void {
+  if (!CODE_PATH.test(scenario.code)) return;
+  ownScenario.value = scenario;
+  writeStored(storageKey(scenario.name), scenario.code);
 }
 
 /** Returns the path of the scenario's code, or null if the setup needs none or the path is unknown. */

@@ -1,5 +1,5 @@
 /** The playback speed: slow while labelled messages are in flight, faster while the members are idle. */
-import { latest, type Recording } from './recording.ts';
+import { latestAt, type Recording } from './recording.ts';
 
 /** A labelled message takes about this long to cross the picture. */
 const CROSSING_S = 0.85;
@@ -15,7 +15,7 @@ export function playbackSpeedAt(recording: Recording, atUs: number): number {
   const hasLabelledFlight = recording.flightsAt(atUs).some(({ word }) => word !== '');
   if (hasLabelledFlight) return slowSpeed;
   // When all members have stopped, the silence lasts until the user restarts one, so it is not skipped.
-  const areAllStopped = !recording.members.some((states) => latest(states, atUs)?.up === true);
+  const areAllStopped = !recording.members.some((states) => latestAt(states, atUs)?.up === true);
   const silenceUs = areAllStopped ? 0 : recording.silenceAt(atUs);
   return silenceUs > LONG_SILENCE_LATENCIES * recording.typicalLatencyUs
     ? silenceUs / SILENCE_S
@@ -26,7 +26,7 @@ export function playbackSpeedAt(recording: Recording, atUs: number): number {
 export interface Narration {
   readonly text: string;
   /** How long playback pauses when the caption appears, in seconds. */
-  readonly stillS: number;
+  readonly pauseS: number;
 }
 
 /** The time to read one word. */
@@ -38,10 +38,10 @@ export class ReadingTimer {
   #shownS = 0;
 
   /** Records that `shown` stayed visible for another `seconds`. Returns whether playback may advance to `next`. */
-  allows(shown: Narration, next: Narration, seconds: number): boolean {
+  canAdvance(shown: Narration, next: Narration, seconds: number): boolean {
     this.#shownS = shown.text === this.#text ? this.#shownS + seconds : 0;
     this.#text = shown.text;
     const readingS = next.text === shown.text ? 0 : shown.text.split(' ').length * WORD_S;
-    return this.#shownS >= Math.max(shown.stillS, readingS);
+    return this.#shownS >= Math.max(shown.pauseS, readingS);
   }
 }

@@ -36,7 +36,7 @@ export interface MemberState {
   /** The configuration as this member knows it. null or absent if all members are voters. */
   readonly membership?: Membership | null;
   /** Present if the protocol's quorum differs from Raft's majority of votes. */
-  readonly decides?: QuorumRule;
+  readonly quorumRule?: QuorumRule;
 }
 
 export interface QuorumRule {
@@ -106,11 +106,11 @@ export interface Flight {
   /** A label of one or two words. Empty for heartbeats and other routine messages. */
   readonly word: string;
   readonly tone: Tone;
-  readonly facts: readonly Fact[];
+  readonly facts: readonly FieldRow[];
 }
 
 /** A field of a message or state, as a table row. */
-export type Fact = readonly [name: string, value: string];
+export type FieldRow = readonly [name: string, value: string];
 
 /** The directed links that are cut from `atUs` on. */
 export interface Cuts {
@@ -172,7 +172,7 @@ export function countUntil<Item>(items: readonly Item[], atUs: number, getTime: 
 const getTime = ({ atUs }: Timed): number => atUs;
 
 /** Returns the last item at or before this time, or null. */
-export function latest<Item extends Timed>(items: readonly Item[], atUs: number): Item | null {
+export function latestAt<Item extends Timed>(items: readonly Item[], atUs: number): Item | null {
   return items[countUntil(items, atUs, getTime) - 1] ?? null;
 }
 
@@ -288,10 +288,10 @@ export class Recording {
    * not known yet.
    */
   silenceAt(atUs: number): number {
-    const sent = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
-    const before = this.flights.slice(Math.max(0, sent - SILENCE_LOOKBACK), sent);
-    const fromUs = Math.max(0, ...before.map(flightEndUs));
-    const next = this.flights[sent];
+    const sentCount = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
+    const recentFlights = this.flights.slice(Math.max(0, sentCount - SILENCE_LOOKBACK), sentCount);
+    const fromUs = Math.max(0, ...recentFlights.map(flightEndUs));
+    const next = this.flights[sentCount];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
   }
 

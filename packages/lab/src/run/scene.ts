@@ -1,6 +1,6 @@
 /** One moment of a run, as views draw it. */
 import type { Fault } from '@polder/core/simulation';
-import { type Flight, type Link, type LogEntry, latest, type MemberState, type Recording } from './recording.ts';
+import { type Flight, type Link, type LogEntry, latestAt, type MemberState, type Recording } from './recording.ts';
 
 export interface SceneEntry extends LogEntry {
   /** Whether the entry is committed. */
@@ -21,11 +21,11 @@ export interface SceneMember extends Omit<MemberState, 'log'> {
   /** The remaining fraction of the election timeout, from 1 to 0, or null if the timer is not running. */
   readonly timeoutLeft: number | null;
   /** Whether this member is Byzantine and equivocates. */
-  readonly lies?: boolean;
+  readonly isByzantine?: boolean;
   /** If not empty, a label that replaces the member's role in the picture. */
   readonly title?: string;
   /** A pending write, such as `x=1`, that is not in the current leader's log. */
-  readonly waiting?: string;
+  readonly pendingWrite?: string;
 }
 
 export interface SceneFlight extends Flight {
@@ -57,7 +57,7 @@ export interface Scene {
   /** Whether the picture shows terms. Default: only if it is wide. */
   readonly showsTerms?: boolean;
   /** The member that the picture highlights. */
-  readonly marked?: number;
+  readonly highlightedMember?: number;
   /** At most two clients, which a view adds. The ring keeps space for them even if the list is empty. */
   readonly clients?: readonly SceneClient[];
 }
@@ -99,28 +99,28 @@ function runningIds(states: readonly (MemberState | null)[]): number[] {
 /** Caches each member's reachable set per list of cuts, because most frames make the same query. */
 const reachCache = new WeakMap<
   readonly Link[],
-  { readonly running: string; readonly by: Map<number, readonly number[]> }
+  { readonly running: string; readonly byMember: Map<number, readonly number[]> }
 >();
 
 /** Returns a function that lists the running members with which a member can exchange messages, including itself. */
 function createReachLookup(running: readonly number[], cuts: readonly Link[]): (member: number) => readonly number[] {
   if (cuts.length === 0) return () => running;
-  const name = running.join();
-  let cutSetCache = reachCache.get(cuts);
-  if (cutSetCache?.running !== name) {
-    cutSetCache = { running: name, by: new Map() };
-    reachCache.set(cuts, cutSetCache);
+  const runningKey = running.join();
+  let cached = reachCache.get(cuts);
+  if (cached?.running !== runningKey) {
+    cached = { running: runningKey, byMember: new Map() };
+    reachCache.set(cuts, cached);
   }
-  const { by } = cutSetCache;
+  const { byMember } = cached;
   return (member) => {
-    let others = by.get(member);
-    if (others === undefined) {
-      others = running.filter(
+    let reachable = byMember.get(member);
+    if (reachable === undefined) {
+      reachable = running.filter(
         (other) => other === member || (!isCut(cuts, member, other) && !isCut(cuts, other, member)),
       );
-      by.set(member, others);
+      byMember.set(member, reachable);
     }
-    return others;
+    return reachable;
   };
 }
 
@@ -139,7 +139,7 @@ export function leadsQuorum(states: readonly (MemberState | null)[], cuts: reado
   });
   if (isSuperseded) return false;
   const { voters } = leaderState.membership ?? { voters: [states.flatMap((_, id) => (id === 0 ? [] : [id]))] };
-  if (reachableIds.length < (leaderState.decides?.quorum ?? 0)) return false;
+  if (reachableIds.length < (leaderState.quorumRule?.quorum ?? 0)) return false;
   return voters.every((group) => group.filter((id) => reachableIds.includes(id)).length * 2 > group.length);
 }
 
@@ -151,10 +151,10 @@ export function findLeader({ members }: Scene): SceneMember | null {
 
 /** Returns the scene at this time. Lost messages remain for `lingerUs`. */
 export function sceneAt(recording: Recording, atUs: number, lingerUs: number): Scene {
-  const cuts = latest(recording.cuts, atUs)?.links ?? [];
-  const states = recording.members.map((each) => latest(each, atUs));
+  const cuts = latestAt(recording.cuts, atUs)?.links ?? [];
+  const states = recording.members.map((each) => latestAt(each, atUs));
   const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
-  const majority = states[1]?.decides?.quorum ?? Math.floor(voters / 2) + 1;
+  const majority = states[1]?.quorumRule?.quorum ?? Math.floor(voters / 2) + 1;
   const committed = committedEntries(states);
   const reachableFrom = createReachLookup(runningIds(states), cuts);
   const members = states.flatMap((state, id) => {
@@ -171,7 +171,7 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
       title: nonVoterTitle(state, id),
       timeoutLeft:
         state.up && state.role !== 'leader' && isVoter(state, id) ? timeoutLeftAt(recording, id, atUs) : null,
-      lies: isByzantine(recording, id, atUs),
+      isByzantine: isByzantine(recording, id, atUs),
     };
   });
   return {
@@ -230,7 +230,7 @@ function nonVoterTitle(state: MemberState, id: number): string {
 }
 
 function timeoutLeftAt(recording: Recording, member: number, atUs: number): number | null {
-  const timer = latest(recording.timers[member] ?? [], atUs);
+  const timer = latestAt(recording.timers[member] ?? [], atUs);
   if (timer === null || !Number.isFinite(timer.untilUs)) return null;
   const timeoutUs = timer.untilUs - timer.atUs;
   return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.untilUs - atUs) / timeoutUs));

@@ -42,7 +42,7 @@ export interface Setup {
 export const VARIANTS = ['full-messages', 'leases', 'joining', 'dare'] as const;
 export type Variant = (typeof VARIANTS)[number];
 
-export const FIRST_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm' };
+export const DEFAULT_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, course: 'calm' };
 
 export function setupTitle({ protocol, scenario }: Pick<Setup, 'protocol' | 'scenario'>): string {
   return scenario ?? PROTOCOLS[protocol].name;

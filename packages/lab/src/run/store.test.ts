@@ -3,15 +3,15 @@ import { describe, expect, test } from 'vitest';
 import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { parseAddress } from './address.ts';
-import { FIRST_OPENING } from './opening.ts';
+import { DEFAULT_OPENING } from './opening.ts';
 import type { Scene } from './scene.ts';
-import { FIRST_SETUP, type Setup } from './setup.ts';
+import { DEFAULT_SETUP, type Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 import { traceToSetup } from './trace-link.ts';
 
 const FAULT_FREE_SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
 
-async function openRun(setup: Setup = FIRST_SETUP) {
+async function openRun(setup: Setup = DEFAULT_SETUP) {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();
@@ -51,10 +51,10 @@ describe('the default run', () => {
 
   test('has a precomputed opening that matches the result of findOpening', async () => {
     const { run, settle } = newRun();
-    run.open({ setup: FIRST_SETUP, changes: [], first: null }, null, '');
+    run.open({ setup: DEFAULT_SETUP, changes: [], first: null }, null, '');
     await settle();
-    expect(run.changes.value.map(({ atUs }) => atUs)).toEqual([FIRST_OPENING.restartUs, FIRST_OPENING.restartUs]);
-    expect(run.atUs.value).toBe(FIRST_OPENING.atUs);
+    expect(run.changes.value.map(({ atUs }) => atUs)).toEqual([DEFAULT_OPENING.restartUs, DEFAULT_OPENING.restartUs]);
+    expect(run.atUs.value).toBe(DEFAULT_OPENING.atUs);
   });
 
   test('shows an election, a majority and a new leader within a minute', async () => {
@@ -144,7 +144,7 @@ describe('time', () => {
     run.seek(atUs);
     await settle();
     expect(run.divergedUs.value).toBeGreaterThanOrEqual(atUs);
-    expect(run.first?.members.flat().every(({ up, atUs: changedUs }) => up || changedUs < atUs)).toBe(true);
+    expect(run.original?.members.flat().every(({ up, atUs: changedUs }) => up || changedUs < atUs)).toBe(true);
   });
 });
 
@@ -153,13 +153,13 @@ test('a change in the past keeps the run that the user has seen', async () => {
   const beganUs = run.atUs.value;
   run.stop(1);
   await settle();
-  expect(run.first).toBeNull();
+  expect(run.original).toBeNull();
   run.seek(beganUs + 100_000);
   run.seek(beganUs + 50_000);
   run.stop(2);
   await settle();
   expect(run.forkUs.value).toBe(beganUs + 50_000);
-  expect(run.first?.members[2]?.at(-1)?.up).toBe(true);
+  expect(run.original?.members[2]?.at(-1)?.up).toBe(true);
   expect(run.recording?.members[2]?.at(-1)?.up).toBe(false);
 });
 
@@ -178,14 +178,14 @@ describe('a link', () => {
     run.pause();
     const address = run.address('cluster');
     const other = newRun();
-    const { plan, atUs, engine } = parseAddress(address);
-    other.run.open(plan, atUs, engine);
+    const { plan, atUs, runHash } = parseAddress(address);
+    other.run.open(plan, atUs, runHash);
     await other.settle();
     expect(other.run.notice.value).toBe('');
     expect(currentScene(other.run)).toEqual(currentScene(run));
     expect(other.run.address('cluster')).toBe(address);
     expect(other.run.divergedUs.value).toBe(run.divergedUs.value);
-    expect(other.run.first?.moments.slice(0, 12)).toEqual(run.first?.moments.slice(0, 12));
+    expect(other.run.original?.moments.slice(0, 12)).toEqual(run.original?.moments.slice(0, 12));
   });
 
   test('shows a warning if the hash of the run no longer matches', async () => {
@@ -212,8 +212,8 @@ test('when runs are opened in quick succession, the last one is shown', async ()
   const { run, settle } = newRun();
   for (const seed of [1, 2, 3]) run.begin({ ...FAULT_FREE_SETUP, seed });
   await settle();
-  const { run: alone } = await openRun({ ...FAULT_FREE_SETUP, seed: 3 });
-  expect(run.address('cluster')).toBe(alone.address('cluster'));
+  const { run: expectedRun } = await openRun({ ...FAULT_FREE_SETUP, seed: 3 });
+  expect(run.address('cluster')).toBe(expectedRun.address('cluster'));
 });
 
 test('a run that cannot be opened falls back to the default run, with a notice', async () => {

@@ -6,12 +6,12 @@ import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
 import { changesSinceFork, type Plan, type ToEngine, type ToPage } from './messages.ts';
-import { FIRST_OPENING, findOpening, firstPlan } from './opening.ts';
+import { createDefaultPlan, DEFAULT_OPENING, findOpening } from './opening.ts';
 import { findCodePath } from './own-scenario.ts';
 import { type Narration, playbackSpeedAt, ReadingTimer } from './pace.ts';
 import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
-import { FIRST_SETUP, type Setup } from './setup.ts';
+import { DEFAULT_SETUP, type Setup } from './setup.ts';
 
 /** The engine runs this far ahead of the playhead, so that the arrival time of each message is known. */
 const LOOKAHEAD_US = 400_000;
@@ -36,7 +36,7 @@ export interface Engine {
 interface SeekTarget {
   readonly atUs: number;
   /** The expected hash of the run at that moment, or empty if it is not known. */
-  readonly engine: string;
+  readonly runHash: string;
   readonly shouldPlay: boolean;
 }
 
@@ -47,7 +47,7 @@ export function shownScene(recording: Recording, atUs: number): Scene {
 
 export class RunStore {
   readonly #engine: Engine;
-  readonly #plan = signal<Plan>({ setup: FIRST_SETUP, changes: [], first: null });
+  readonly #plan = signal<Plan>({ setup: DEFAULT_SETUP, changes: [], first: null });
   /**
    * Recordings grow in place, so that long runs need not be copied. The array is replaced whenever a recording has
    * grown, to notify subscribers.
@@ -81,7 +81,7 @@ export class RunStore {
   /** An error message for the user. Empty if there is none. */
   readonly notice = signal('');
   /** The result of the last `explain` call: what the members did just before that moment. */
-  readonly explained: ReadonlySignal<readonly string[]>;
+  readonly explanation: ReadonlySignal<readonly string[]>;
   readonly #explanation = signal<readonly string[]>([]);
   readonly setup: ReadonlySignal<Setup> = computed(() => this.#plan.value.setup);
   readonly changes: ReadonlySignal<readonly TimedChange[]> = computed(() => this.#plan.value.changes);
@@ -95,13 +95,15 @@ export class RunStore {
   /** The time of the first change since the fork, if it made the two runs diverge; otherwise null. */
   readonly divergedUs: ReadonlySignal<number | null> = computed(() => {
     const [firstChange] = changesSinceFork(this.#plan.value);
-    return this.first === null || this.recording?.equals(this.first) !== false ? null : (firstChange?.atUs ?? null);
+    return this.original === null || this.recording?.equals(this.original) !== false
+      ? null
+      : (firstChange?.atUs ?? null);
   });
   readonly forkUs: ReadonlySignal<number | null> = computed(() => this.#plan.value.first?.forkUs ?? null);
 
   constructor(engine: Engine) {
     this.#engine = engine;
-    this.explained = this.#explanation;
+    this.explanation = this.#explanation;
     engine.listen((message) => this.#onMessage(message));
   }
 
@@ -116,7 +118,7 @@ export class RunStore {
   }
 
   /** The original run from which the current one was forked, or null. */
-  get first(): Recording | null {
+  get original(): Recording | null {
     return this.#recordings.value[1] ?? null;
   }
 
@@ -125,14 +127,14 @@ export class RunStore {
   /** Opens a new run, at the first election that the user can follow. */
   begin(setup: Setup): void {
     this.notice.value = '';
-    const isFirst = JSON.stringify(setup) === JSON.stringify(FIRST_SETUP);
-    if (!isFirst) return this.open({ setup, changes: [], first: null }, null, '');
-    this.open(firstPlan(), FIRST_OPENING.atUs, '');
-    this.#target = { atUs: FIRST_OPENING.atUs, engine: '', shouldPlay: true };
+    const isDefault = JSON.stringify(setup) === JSON.stringify(DEFAULT_SETUP);
+    if (!isDefault) return this.open({ setup, changes: [], first: null }, null, '');
+    this.open(createDefaultPlan(), DEFAULT_OPENING.atUs, '');
+    this.#target = { atUs: DEFAULT_OPENING.atUs, runHash: '', shouldPlay: true };
   }
 
   /** Opens a run at a moment. `runHash` is the expected hash of the run at that moment, or empty. */
-  open(plan: Plan, atUs: number | null, engine: string): void {
+  open(plan: Plan, atUs: number | null, runHash: string): void {
     batch(() => {
       this.#plan.value = plan;
       this.#recordings.value = [];
@@ -140,15 +142,15 @@ export class RunStore {
       this.#isPlaying.value = false;
       this.#isSeeking.value = true;
       this.selection.value = '';
-      this.linkedUs.value = engine === '' ? null : atUs;
+      this.linkedUs.value = runHash === '' ? null : atUs;
     });
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
     this.#areChangesReplayed = false;
     this.#isFindingStart = atUs === null;
-    this.#target = atUs === null ? null : { atUs, engine, shouldPlay: false };
+    this.#target = atUs === null ? null : { atUs, runHash, shouldPlay: false };
     this.#isOpenAcknowledged = false;
-    this.#engine.send({ type: 'open', plan, opening: ++this.#openCount, code: findCodePath(plan.setup) });
+    this.#engine.send({ type: 'open', plan, requestId: ++this.#openCount, code: findCodePath(plan.setup) });
     this.#runAheadTo(atUs ?? 0);
   }
 
@@ -165,13 +167,13 @@ export class RunStore {
   /** Returns the URL fragment that reproduces what is shown. */
   address(view: string): string {
     const event = this.#recordings.value[0]?.eventAt(this.#atUs.value) ?? 0;
-    const engine = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
+    const runHash = (this.#recordings.value[0]?.hashes[event - 1] ?? 0).toString(36);
     return formatAddress({
       view,
       plan: this.#plan.value,
       atUs: this.#atUs.value,
-      pick: this.selection.value,
-      engine,
+      selection: this.selection.value,
+      runHash,
       viewState: this.viewState.value,
     });
   }
@@ -220,11 +222,11 @@ export class RunStore {
     const [recording] = this.#recordings.peek();
     // Just after a change, the engine has not caught up with the playhead yet. Playback never goes backwards.
     if (recording === undefined || recording.endUs < this.#atUs.peek()) return;
-    const shown = this.scene.peek();
+    const currentScene = this.scene.peek();
     const narrator = this.#narrator;
-    if (narrator !== null && shown !== null) {
+    if (narrator !== null && currentScene !== null) {
       const next = sceneAt(recording, Math.round(Math.min(toUs, recording.endUs)), 0);
-      if (!this.#readingTimer.allows(narrator(shown, recording), narrator(next, recording), seconds)) return;
+      if (!this.#readingTimer.canAdvance(narrator(currentScene, recording), narrator(next, recording), seconds)) return;
     }
     this.seek(toUs);
   }
@@ -233,7 +235,7 @@ export class RunStore {
    * Makes playback wait long enough for the view's captions to be read. Returns a function that unregisters the
    * narrator.
    */
-  narrate(narrator: Narrator): () => void {
+  setNarrator(narrator: Narrator): () => void {
     this.#narrator = narrator;
     return () => {
       if (this.#narrator === narrator) this.#narrator = null;
@@ -255,8 +257,8 @@ export class RunStore {
     this.#furthestSeenUs = this.#atUs.peek();
     this.linkedUs.value = null;
     const { changes, ...plan } = this.#plan.peek();
-    const before = changes.filter((each) => each.atUs <= atUs);
-    this.#plan.value = { ...plan, changes: [...before, { atUs, change }] };
+    const earlierChanges = changes.filter((each) => each.atUs <= atUs);
+    this.#plan.value = { ...plan, changes: [...earlierChanges, { atUs, change }] };
     this.#engine.send({ type: 'change', atUs, change });
   }
 
@@ -301,7 +303,7 @@ export class RunStore {
   }
 
   #onMessage(message: ToPage): void {
-    if (message.type === 'opened') this.#isOpenAcknowledged = message.opening === this.#openCount;
+    if (message.type === 'opened') this.#isOpenAcknowledged = message.requestId === this.#openCount;
     // Ignores leftover messages of an earlier run.
     if (!this.#isOpenAcknowledged && message.type !== 'failed') return;
     switch (message.type) {
@@ -328,9 +330,9 @@ export class RunStore {
         if (message.atUs === this.#atUs.peek()) this.#explanation.value = message.sentences;
         return;
       case 'failed':
-        if (message.opening !== null && message.opening !== this.#openCount) return;
+        if (message.requestId !== null && message.requestId !== this.#openCount) return;
         // Falls back to the default run.
-        if (message.opening !== null) this.begin(FIRST_SETUP);
+        if (message.requestId !== null) this.begin(DEFAULT_SETUP);
         this.notice.value = message.sentence;
         return;
       default:
@@ -351,16 +353,16 @@ export class RunStore {
   #findOpening(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;
-    const found = findOpening(recording, this.#plan.value);
-    if (found.type === 'wait') return this.#runAheadTo(recording.endUs);
-    this.#isFindingStart = found.type === 'change';
+    const opening = findOpening(recording, this.#plan.value);
+    if (opening.type === 'wait') return this.#runAheadTo(recording.endUs);
+    this.#isFindingStart = opening.type === 'change';
     this.#isSeeking.value = this.#isFindingStart;
-    this.#atUs.value = found.atUs;
-    if (found.type === 'show') return this.play();
-    for (const change of found.changes) this.change(change);
+    this.#atUs.value = opening.atUs;
+    if (opening.type === 'show') return this.play();
+    for (const change of opening.changes) this.change(change);
   }
 
-  #seekTarget({ atUs, engine, shouldPlay }: SeekTarget): void {
+  #seekTarget({ atUs, runHash, shouldPlay }: SeekTarget): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined || (recording.endUs < atUs && recording.ending === null)) return this.#runAheadTo(atUs);
     this.#target = null;
@@ -368,7 +370,7 @@ export class RunStore {
     this.seek(atUs);
     if (shouldPlay) this.play();
     const hash = (recording.hashes[recording.eventAt(atUs) - 1] ?? 0).toString(36);
-    if (engine === '' || engine === hash) return;
+    if (runHash === '' || runHash === hash) return;
     this.notice.value = 'The engine has changed since this link was made, so the run may not be the same.';
   }
 }

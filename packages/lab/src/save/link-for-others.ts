@@ -6,7 +6,7 @@ export function isOwnScenario(address: string): boolean {
 }
 
 /** Returns the full link to an address of the page. It omits the query, which may contain the server's secret. */
-export function linkForOthers(address: string): string {
+export function shareableLink(address: string): string {
   return address === '' ? '' : buildLink(address, location.origin + location.pathname, publicAddress());
 }
 

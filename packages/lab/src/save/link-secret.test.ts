@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { linkForOthers } from './link-for-others.ts';
+import { shareableLink } from './link-for-others.ts';
 
 afterEach(() => void vi.unstubAllGlobals());
 
@@ -8,6 +8,6 @@ test.each(['#cluster?raft=5&seed=7', '#cluster?own=3&seed=1'])(
   (address) => {
     vi.stubGlobal('location', new URL('http://127.0.0.1:7653/?secret=hidden#live'));
     vi.stubGlobal('document', { querySelector: () => null });
-    expect(linkForOthers(address)).toBe(`http://127.0.0.1:7653/${address}`);
+    expect(shareableLink(address)).toBe(`http://127.0.0.1:7653/${address}`);
   },
 );

@@ -6,7 +6,7 @@ import { SvgPen } from './svg-pen.ts';
 export interface PictureText {
   readonly title: string;
   /** A description of the picture, such as the protocol and the seed. */
-  readonly about: string;
+  readonly description: string;
   /** A link to the run in the lab, or empty. */
   readonly link: string;
 }
@@ -27,14 +27,14 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const colour = (name: string): string => style.getPropertyValue(`--${name}`).trim();
   const family = style.getPropertyValue('--sans').trim();
   const totalWidth = width + 2 * MARGIN;
-  const titles = wrapText(text.title, `500 ${TITLE_TEXT.size}px ${family}`, width);
-  const links = wrapText(text.link, `400 ${FOOTER_TEXT.size}px ${family}`, width);
-  const above = MARGIN + titles.length * TITLE_TEXT.line + 12;
-  const footer = [text.about, ...(links.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : links)].filter(
+  const titleLines = wrapText(text.title, `500 ${TITLE_TEXT.size}px ${family}`, width);
+  const linkLines = wrapText(text.link, `400 ${FOOTER_TEXT.size}px ${family}`, width);
+  const contentTop = MARGIN + titleLines.length * TITLE_TEXT.line + 12;
+  const footer = [text.description, ...(linkLines.length > MAX_LINK_LINES ? [LINK_TOO_LONG_TEXT] : linkLines)].filter(
     (line) => line !== '',
   );
-  const below = above + height + 20;
-  const totalHeight = below + footer.length * FOOTER_TEXT.line + MARGIN - 8;
+  const footerTop = contentTop + height + 20;
+  const totalHeight = footerTop + footer.length * FOOTER_TEXT.line + MARGIN - 8;
   const picture = svgElement('svg', {
     width: totalWidth,
     height: totalHeight,
@@ -42,7 +42,7 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
   });
   const background = (y: number, rectHeight: number): SVGElement =>
     svgElement('rect', { y, width: totalWidth, height: rectHeight, fill: colour('paper') });
-  const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
+  const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(contentTop - top)})` });
   copyElement(stage, content);
   // The river, which depicts a network partition, extends beyond the stage. So the title and the footer get an opaque
   // background.
@@ -50,17 +50,17 @@ export function renderPicture(stage: Element, text: PictureText): SVGElement {
     svgElement('title', {}, text.title),
     background(0, totalHeight),
     content,
-    background(0, above),
-    background(below, totalHeight - below),
+    background(0, contentTop),
+    background(footerTop, totalHeight - footerTop),
   );
-  for (const [i, line] of titles.entries()) {
+  for (const [i, line] of titleLines.entries()) {
     const y = MARGIN + TITLE_TEXT.size + i * TITLE_TEXT.line;
     const font = { 'font-family': family, 'font-size': TITLE_TEXT.size, 'font-weight': '500' };
     picture.append(svgElement('text', { x: MARGIN, y, fill: colour('ink'), ...font }, line));
   }
   const link = text.link === '' ? svgElement('g') : svgElement('a', { href: text.link });
   for (const [i, line] of footer.entries()) {
-    const y = below + FOOTER_TEXT.size + i * FOOTER_TEXT.line;
+    const y = footerTop + FOOTER_TEXT.size + i * FOOTER_TEXT.line;
     const font = { 'font-family': family, 'font-size': FOOTER_TEXT.size };
     link.append(svgElement('text', { x: MARGIN, y, fill: colour('ink-2'), ...font }, line));
   }
@@ -125,17 +125,17 @@ function copyBox(element: Element, parent: SVGElement): void {
   const sides = [style.borderTopWidth, style.borderRightWidth, style.borderBottomWidth, style.borderLeftWidth].map(
     Number.parseFloat,
   ) as [number, number, number, number];
-  const [above, right, below, left] = sides;
+  const [topWidth, rightWidth, bottomWidth, leftWidth] = sides;
   const stroke = style.borderTopColor;
-  if (sides.every((side) => side === above) && above > 0) {
-    const box = { x: x + above / 2, y: y + above / 2, width: width - above, height: height - above, rx };
+  if (sides.every((side) => side === topWidth) && topWidth > 0) {
+    const box = { x: x + topWidth / 2, y: y + topWidth / 2, width: width - topWidth, height: height - topWidth, rx };
     const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
     parent.append(
       svgElement('rect', {
         ...box,
         fill: isTransparent ? 'none' : backgroundColor,
         stroke,
-        'stroke-width': above,
+        'stroke-width': topWidth,
         ...dash,
       }),
     );
@@ -145,10 +145,10 @@ function copyBox(element: Element, parent: SVGElement): void {
   const line = (d: string, strokeWidth: number, colour: string): void => {
     if (strokeWidth > 0) parent.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
   };
-  line(`M${round(x)} ${round(y)}h${round(width)}`, above, stroke);
-  line(`M${round(x)} ${round(y + height)}h${round(width)}`, below, style.borderBottomColor);
-  line(`M${round(x)} ${round(y)}v${round(height)}`, left, style.borderLeftColor);
-  line(`M${round(x + width)} ${round(y)}v${round(height)}`, right, style.borderRightColor);
+  line(`M${round(x)} ${round(y)}h${round(width)}`, topWidth, stroke);
+  line(`M${round(x)} ${round(y + height)}h${round(width)}`, bottomWidth, style.borderBottomColor);
+  line(`M${round(x)} ${round(y)}v${round(height)}`, leftWidth, style.borderLeftColor);
+  line(`M${round(x + width)} ${round(y)}v${round(height)}`, rightWidth, style.borderRightColor);
 }
 
 /** Copies each line of a text node to the position at which the browser laid it out. */

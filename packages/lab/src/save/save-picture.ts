@@ -4,7 +4,7 @@ import { setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { currentLink, openFiles } from '../views/runs/open-files.ts';
 import { download, toFileName } from './download.ts';
-import { linkForOthers } from './link-for-others.ts';
+import { shareableLink } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
 import { renderPicture } from './picture.ts';
 
@@ -24,7 +24,7 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
   const heading = document.querySelector<HTMLElement>('.words h1')?.innerText.replace(/\s+/g, ' ').trim() ?? '';
   const title = heading === '' ? view.name : heading;
   const address = view.id === 'runs' ? await currentLink() : view.id === 'live' ? '' : run.address(view.id);
-  const picture = renderPicture(stage, { title, about: describeView(run, view), link: linkForOthers(address) });
+  const picture = renderPicture(stage, { title, description: describeView(run, view), link: shareableLink(address) });
   const name = toFileName(title, format);
   if (format === 'svg') {
     const text = new XMLSerializer().serializeToString(picture);

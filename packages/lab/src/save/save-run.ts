@@ -5,7 +5,7 @@ import type { RunStore } from '../run/store.ts';
 import { currentLink, currentRun, openFiles } from '../views/runs/open-files.ts';
 import type { OpenedFile, ToView } from '../views/runs/opened.ts';
 import { download, toFileName } from './download.ts';
-import { linkForOthers } from './link-for-others.ts';
+import { shareableLink } from './link-for-others.ts';
 
 /** Only this many steps from the end of a longer run are saved. */
 const STEPS_MAX = 30_000;
@@ -17,7 +17,7 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
   const link = isFile ? await currentLink() : run.address(view);
-  const content: ReportContent = { shown, hints: [], link: linkForOthers(link) };
+  const content: ReportContent = { shown, hints: [], link: shareableLink(link) };
   const response = await fetch('./report.html');
   if (!response.ok) throw new Error('The page has no template for runs. Build it with: npm run lab');
   const page = await renderReport(await response.text(), content);

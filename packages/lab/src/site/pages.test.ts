@@ -24,13 +24,13 @@ test.each(LESSONS)('the lesson $id has a page with its title and all its text', 
   const pages = renderPages(TEMPLATES, HOME);
   const html = pages.get(`lessons/${id}.html`) ?? '';
   expect(stripTags(/<title>.*<\/title>/.exec(html)?.[0])).toBe(`${name}: ${lesson.term} – ${about} · Polder lab`);
-  const texts = lesson.steps.flatMap(({ says, question, because }) => [
-    ...says,
-    question.asks,
-    ...because,
+  const texts = lesson.steps.flatMap(({ caption, question, explanation }) => [
+    ...caption,
+    question.prompt,
+    ...explanation,
     ...question.options.map(([, , whyNot]) => whyNot),
   ]);
-  for (const text of [...texts, ...lesson.learned, ...Object.values(lesson.source)])
+  for (const text of [...texts, ...lesson.takeaways, ...Object.values(lesson.source)])
     if (typeof text === 'string') expect(stripTags(html)).toContain(text);
   expect(html).toContain(`<link rel="canonical" href="${HOME}lessons/${id}.html">`);
   expect(pages.get('sitemap.xml')).toContain(`<loc>${HOME}lessons/${id}.html</loc>`);

@@ -86,7 +86,7 @@ function contentsPage(): Page {
 }
 
 function lessonPage(lesson: AnyLesson, index: number): Page {
-  const { id, about, steps, learned, source } = lesson;
+  const { id, about, steps, takeaways, source } = lesson;
   const next = LESSONS[index + 1];
   const text = [
     `<p class="where">Lesson ${index + 1} · ${escapeMarkup(lessonTitle(lesson))}</p>`,
@@ -95,10 +95,10 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     '<!-- picture -->',
     ...steps.flatMap((step, i) => [
       `<h2>${i + 1}. ${escapeMarkup(step.name)}</h2>`,
-      `<p>${renderSentence(step.says)}</p>`,
-      `<p><strong>${escapeMarkup(step.question.asks)}</strong></p>`,
+      `<p>${renderSentence(step.caption)}</p>`,
+      `<p><strong>${escapeMarkup(step.question.prompt)}</strong></p>`,
       renderList(step.question.options.map(([option]) => option)),
-      `<details><summary>What happens</summary><p>${renderSentence(step.because)}</p>`,
+      `<details><summary>What happens</summary><p>${renderSentence(step.explanation)}</p>`,
       renderList(
         step.question.options.flatMap(([option, , whyNot]) =>
           whyNot === undefined ? [] : `Not “${option}”. ${whyNot}`,
@@ -107,12 +107,12 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
       `<p><a href="../#lessons/${id}/${i + 1}">Watch step ${i + 1}</a></p></details>`,
     ]),
     '<h2>What to remember</h2>',
-    renderList(learned),
+    renderList(takeaways),
     `<p>Read on: ${escapeMarkup(source.paper)}, ${escapeMarkup(source.section)}.</p>`,
     `<p>The code that runs here: <code>${escapeMarkup(source.file)}</code></p>`,
     ...(next === undefined ? [] : [`<p>Next lesson: ${renderLink(next)}</p>`]),
   ];
-  const description = learned.join(' ');
+  const description = takeaways.join(' ');
   return { path: `lessons/${id}.html`, title: `${lessonTitle(lesson)} – ${about}`, description, text: text.join('\n') };
 }
 

@@ -1,5 +1,5 @@
 /** Computes the coloured bands that show who leads over the course of a run. */
-import { latest, type Recording } from '../run/recording.ts';
+import { latestAt, type Recording } from '../run/recording.ts';
 import { leadsQuorum } from '../run/scene.ts';
 
 export interface Band {
@@ -24,24 +24,24 @@ export function computeBands(recording: Recording): Band[] {
     }
   }
   const ordered = [...times].filter((atUs) => atUs < recording.endUs).sort((a, b) => a - b);
-  const open = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
+  const openBands = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
   const bands: Band[] = [];
   for (const atUs of ordered) {
     const current = new Map(leadershipAt(recording, atUs).map((entry) => [`${entry.type}${entry.member}`, entry]));
-    for (const [key, band] of open) {
+    for (const [key, band] of openBands) {
       if (current.has(key)) continue;
       bands.push({ ...band, toUs: atUs });
-      open.delete(key);
+      openBands.delete(key);
     }
-    for (const [key, entry] of current) if (!open.has(key)) open.set(key, { ...entry, fromUs: atUs });
+    for (const [key, entry] of current) if (!openBands.has(key)) openBands.set(key, { ...entry, fromUs: atUs });
   }
-  for (const band of open.values()) bands.push({ ...band, toUs: recording.endUs });
+  for (const band of openBands.values()) bands.push({ ...band, toUs: recording.endUs });
   return bands.sort((a, b) => a.fromUs - b.fromUs || a.member - b.member);
 }
 
 function leadershipAt(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
-  const states = recording.members.map((each) => latest(each, atUs));
-  const cuts = latest(recording.cuts, atUs)?.links ?? [];
+  const states = recording.members.map((each) => latestAt(each, atUs));
+  const cuts = latestAt(recording.cuts, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
     return leaders.map((member) => ({ type: leadsQuorum(states, cuts, member) ? 'leads' : 'alone', member }));

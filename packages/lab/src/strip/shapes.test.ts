@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
-import { FIRST_SETUP } from '../run/setup.ts';
+import { DEFAULT_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';
 import { computeWindowEndUs, formatTime, stripShapes } from './shapes.ts';
 import { findNextStepUs } from './steps.ts';
@@ -9,7 +9,7 @@ import { findNextStepUs } from './steps.ts';
 /** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
 async function runPartition() {
   const { run, settle } = newRun();
-  run.begin(FIRST_SETUP);
+  run.begin(DEFAULT_SETUP);
   await settle();
   run.seek(650_000);
   await settle();
@@ -18,9 +18,9 @@ async function runPartition() {
   await settle();
   run.seek(900_000);
   await settle();
-  const { recording, first } = run;
-  if (recording === null || first === null) expect.fail('there is no fork');
-  return { run, recording, first };
+  const { recording, original } = run;
+  if (recording === null || original === null) expect.fail('there is no fork');
+  return { run, recording, original };
 }
 
 describe('the strip', () => {
@@ -33,10 +33,18 @@ describe('the strip', () => {
   });
 
   test('shows the original run above the forked one', async () => {
-    const { run, recording, first } = await runPartition();
+    const { run, recording, original } = await runPartition();
     const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
-    const shapes = stripShapes({ recording, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
-    expect(shapes.fork).toEqual({ x: 650, partedX: 650 });
+    const shapes = stripShapes({
+      recording,
+      original,
+      forkUs,
+      divergedUs: partedUs,
+      fromUs: 0,
+      toUs: 1_300_000,
+      width: 1_300,
+    });
+    expect(shapes.fork).toEqual({ x: 650, divergedX: 650 });
     expect(shapes.bands.every(({ x }) => x >= 650)).toBe(true);
     expect(shapes.originalBands[0]?.x).toBe(0);
     expect(shapes.partitions).toHaveLength(1);

@@ -6,9 +6,9 @@ import { type Band, computeBands } from './bands.ts';
 export interface StripInput {
   readonly recording: Recording;
   /** The original run from which the current one was forked, or null. */
-  readonly first: Recording | null;
+  readonly original: Recording | null;
   readonly forkUs: number | null;
-  readonly partedUs: number | null;
+  readonly divergedUs: number | null;
   /** The time range between the strip's left and right ends. */
   readonly fromUs: number;
   readonly toUs: number;
@@ -36,7 +36,7 @@ export interface StripShapes {
   readonly originalBands: readonly BandShape[];
   readonly partitions: readonly { readonly x: number; readonly width: number }[];
   readonly marks: readonly MarkShape[];
-  readonly fork: { readonly x: number; readonly partedX: number | null } | null;
+  readonly fork: { readonly x: number; readonly divergedX: number | null } | null;
   /** The maximum number of simultaneous leaders. */
   readonly rows: number;
 }
@@ -47,7 +47,7 @@ const COMMIT_MARKS_MAX = 40;
 const GAP = 1.5;
 
 export function stripShapes(input: StripInput): StripShapes {
-  const { recording, first, forkUs, partedUs, fromUs, toUs, width } = input;
+  const { recording, original, forkUs, divergedUs, fromUs, toUs, width } = input;
   const x = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
   // Until the fork both runs are identical, and only the original one is drawn.
@@ -67,9 +67,9 @@ export function stripShapes(input: StripInput): StripShapes {
       .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW_HEIGHT))
       .map((band) => (isPlain && band.type === 'none' ? { ...band, text: '' } : band)),
     originalBands:
-      first === null
+      original === null
         ? []
-        : computeBands(first)
+        : computeBands(original)
             .filter((band) => isVisible(band.fromUs, band.toUs))
             .map((band) => bandShape(band, x, 0)),
     partitions: partitions.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
@@ -82,7 +82,7 @@ export function stripShapes(input: StripInput): StripShapes {
         type,
         text: type === 'fault' ? faultText(text, member) : text,
       })),
-    fork: forkUs === null ? null : { x: x(forkUs), partedX: partedUs === null ? null : x(partedUs) },
+    fork: forkUs === null ? null : { x: x(forkUs), divergedX: divergedUs === null ? null : x(divergedUs) },
     rows: Math.max(0, ...rows) + 1,
   };
 }
@@ -168,8 +168,8 @@ export function formatTime(atUs: number, stepUs: number): string {
 const FIRST_WINDOW_US = 1_200_000;
 
 /** Returns the time at the strip's right end, which doubles whenever the run gets close to it. */
-export function computeWindowEndUs(reachedUs: number, typicalUs: number): number {
-  let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalUs) / 13_000);
+export function computeWindowEndUs(reachedUs: number, typicalLatencyUs: number): number {
+  let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalLatencyUs) / 13_000);
   endUs = Number(endUs.toPrecision(2));
   while (reachedUs > endUs * 0.9) endUs *= 2;
   return endUs;

@@ -85,15 +85,15 @@ function useSpan(run: RunStore): Zoom {
 
 /** Memoizes the shapes. Recordings grow in place, so their end times are used as dependencies. */
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
-  const { recording, first } = run;
+  const { recording, original } = run;
   const forkUs = run.forkUs.value;
-  const partedUs = run.divergedUs.value;
+  const divergedUs = run.divergedUs.value;
   return useMemo(
     () =>
       recording === null || width === 0
         ? null
-        : stripShapes({ recording, first, forkUs, partedUs, fromUs, toUs, width }),
-    [recording, recording?.endUs, recording?.events.length, first?.endUs, fromUs, toUs, width, forkUs, partedUs],
+        : stripShapes({ recording, original, forkUs, divergedUs, fromUs, toUs, width }),
+    [recording, recording?.endUs, recording?.events.length, original?.endUs, fromUs, toUs, width, forkUs, divergedUs],
   );
 }
 
@@ -161,7 +161,7 @@ function Branch({
   top: number;
   width: number;
 }): JSX.Element {
-  const { x, partedX } = fork;
+  const { x, divergedX } = fork;
   return (
     <>
       <path class="branch" d={`M${x} 5C${x + 14} 5 ${x} ${top + 7} ${x + 14} ${top + 7}`} />
@@ -171,8 +171,8 @@ function Branch({
       <text class="event" x={width} y={22} text-anchor="end">
         first run
       </text>
-      {partedX !== null && (
-        <g class="parted" transform={`translate(${partedX} 5)`}>
+      {divergedX !== null && (
+        <g class="parted" transform={`translate(${divergedX} 5)`}>
           <title>From here the two runs differ</title>
           <circle r="8" />
           <path d="M-3.5 -1.7H3.5M-3.5 1.7H3.5M-2 4L2 -4" />

@@ -33,28 +33,28 @@ export function Transport({ run }: { readonly run: RunStore }): JSX.Element {
         icon="leftMost"
         label="Previous important event"
         shortcut="Shift+ArrowLeft"
-        isQuiet={isPlaying}
+        isHidden={isPlaying}
         onClick={() => step(-1, true)}
       />
       <StepButton
         icon="left"
         label="Previous event"
         shortcut="ArrowLeft"
-        isQuiet={isPlaying}
+        isHidden={isPlaying}
         onClick={() => step(-1, false)}
       />
       <StepButton
         icon="right"
         label="Next event"
         shortcut="ArrowRight"
-        isQuiet={isPlaying}
+        isHidden={isPlaying}
         onClick={() => step(1, false)}
       />
       <StepButton
         icon="rightMost"
         label="Next important event"
         shortcut="Shift+ArrowRight"
-        isQuiet={isPlaying}
+        isHidden={isPlaying}
         onClick={() => step(1, true)}
       />
       <span class="clock">
@@ -80,15 +80,15 @@ interface StepButtonProps {
   readonly icon: 'left' | 'right' | 'leftMost' | 'rightMost';
   readonly label: string;
   readonly shortcut: string;
-  readonly isQuiet: boolean;
+  readonly isHidden: boolean;
   readonly onClick: () => void;
 }
 
-function StepButton({ icon, label, shortcut, isQuiet, onClick }: StepButtonProps): JSX.Element {
+function StepButton({ icon, label, shortcut, isHidden, onClick }: StepButtonProps): JSX.Element {
   return (
     <button
       type="button"
-      class={`round quiet step${isQuiet ? ' unseen' : ''}`}
+      class={`round quiet step${isHidden ? ' unseen' : ''}`}
       aria-label={label}
       aria-keyshortcuts={shortcut}
       onClick={onClick}

@@ -13,9 +13,9 @@ export function zoomSpan(
   centreUs: number,
   factor: number,
   totalUs: number,
-  typicalUs: number,
+  typicalLatencyUs: number,
 ): Span | null {
-  const lengthUs = Math.max(MIN_SPAN_LATENCIES * typicalUs, (span.toUs - span.fromUs) * factor);
+  const lengthUs = Math.max(MIN_SPAN_LATENCIES * typicalLatencyUs, (span.toUs - span.fromUs) * factor);
   if (lengthUs >= totalUs) return null;
   const fraction = (centreUs - span.fromUs) / (span.toUs - span.fromUs);
   const fromUs = Math.max(0, Math.min(totalUs - lengthUs, centreUs - fraction * lengthUs));

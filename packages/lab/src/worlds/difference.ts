@@ -1,7 +1,7 @@
 /** Finds the first visible event that occurs in only one of two side-by-side runs (worlds). */
 import type { Words } from '../ring/names.tsx';
 import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
-import { latest, type MemberState, type Recording } from '../run/recording.ts';
+import { latestAt, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and faults. The replicas follow a rule in one run, and break it in the other. */
 export interface Worlds<Value> {
@@ -29,12 +29,12 @@ interface VisibleEvent {
   readonly member: number;
   readonly request?: number;
   /** The grammatical subject of the sentence that describes the event. */
-  readonly who: Words;
-  readonly does: Words;
+  readonly actor: Words;
+  readonly verbPhrase: Words;
   /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
   /** The verb phrase to use for the run in which this event does not occur. */
-  readonly otherwise: string;
+  readonly absentVerbPhrase: string;
 }
 
 /**
@@ -52,17 +52,25 @@ export function findFirstDifference(recordings: Worlds<Recording>, untilUs: numb
   const findNearby = (event: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
     others.filter(({ subject, atUs }) => subject === event.subject && Math.abs(atUs - event.atUs) <= toleranceUs);
   const firstUnmatched = (events: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
-    events.find((event) => !findNearby(event, others).some(({ does }) => does.join() === event.does.join()));
+    events.find(
+      (event) => !findNearby(event, others).some(({ verbPhrase }) => verbPhrase.join() === event.verbPhrase.join()),
+    );
   const [onlyWith, onlyWithout] = [firstUnmatched(withRule, withoutRule), firstUnmatched(withoutRule, withRule)];
   const isWithRule = (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
   const first = isWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
   const [other] = findNearby(first, isWithRule ? withoutRule : withRule);
   const seenUs = Math.max(...[first, other ?? first].map((each) => each.seenUs ?? each.atUs));
-  const otherPredicate = other?.does ?? [first.otherwise];
+  const otherPredicate = other?.verbPhrase ?? [first.absentVerbPhrase];
   const [preposition, secondPreposition] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
-  const does = [...first.who, ' ', ...first.does, first.detail ?? ''];
-  const words = [`${preposition} the rule, `, ...does, `; ${secondPreposition} the rule, it `, ...otherPredicate, '.'];
+  const clause = [...first.actor, ' ', ...first.verbPhrase, first.detail ?? ''];
+  const words = [
+    `${preposition} the rule, `,
+    ...clause,
+    `; ${secondPreposition} the rule, it `,
+    ...otherPredicate,
+    '.',
+  ];
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 
@@ -94,30 +102,31 @@ function responseEvents({ f, key, value, end }: ClientOperation, request: number
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
   const writeResult = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
-  const does = f !== 'read' ? writeResult : end.type === 'ok' ? read : 'gets no answer';
+  const verbPhrase = f !== 'read' ? writeResult : end.type === 'ok' ? read : 'gets no answer';
   // A replica that does not answer a read immediately asks the others, and the picture should show those messages.
   const seenUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
-  const answer = { who: ['a client'], does: [does], otherwise: 'still waits' };
+  const answer = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
   return [{ atUs: end.atUs, seenUs, subject: `request ${request}`, member: 0, request, ...answer }];
 }
 
 /** Returns the events for elections won and entries committed. */
 function decisionEvents({ moments, members, size }: Recording): VisibleEvent[] {
   return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
-    const common = { atUs, member, who: [member], subject: `${type} ${type === 'saved' ? text : member}` };
-    if (type === 'saved') return [{ ...common, does: [`calls ${formatWrite(text)} saved`], otherwise: 'does not' }];
+    const common = { atUs, member, actor: [member], subject: `${type} ${type === 'saved' ? text : member}` };
+    if (type === 'saved')
+      return [{ ...common, verbPhrase: [`calls ${formatWrite(text)} saved`], absentVerbPhrase: 'does not' }];
     if (type !== 'elected') return [];
-    const { votes = [], decides } = latest(members[member] ?? [], atUs) ?? {};
-    const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${decides?.by ?? 'vote'}s`;
-    return [{ ...common, does: ['becomes the leader'], detail: count, otherwise: 'does not' }];
+    const { votes = [], quorumRule } = latestAt(members[member] ?? [], atUs) ?? {};
+    const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${quorumRule?.by ?? 'vote'}s`;
+    return [{ ...common, verbPhrase: ['becomes the leader'], detail: count, absentVerbPhrase: 'does not' }];
   });
 }
 
 function stepDownEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
-  const resignation = { subject: `resigns ${member}`, member, who: [member], does: ['stops leading'] };
+  const resignation = { subject: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
-      ? [{ atUs, ...resignation, otherwise: 'does not' }]
+      ? [{ atUs, ...resignation, absentVerbPhrase: 'does not' }]
       : [],
   );
 }
@@ -127,10 +136,14 @@ function voteEvents({ flights, members }: Recording): VisibleEvent[] {
   return flights.flatMap(({ from, to, word, tone, sentUs, arrivesUs, lost }) => {
     if (word !== tone || (tone !== 'yes' && tone !== 'no')) return [];
     const seenUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
-    const { role, decides } = latest(members[to] ?? [], sentUs) ?? {};
+    const { role, quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
     // In Raft, "yes" is also the response to a pre-vote.
-    const isVote = word === 'yes' && role === 'candidate' && decides?.by !== 'promise';
-    const reply = { who: [from], does: [isVote ? 'votes for ' : `says “${word}” to `, to], otherwise: 'does not' };
+    const isVote = word === 'yes' && role === 'candidate' && quorumRule?.by !== 'promise';
+    const reply = {
+      actor: [from],
+      verbPhrase: [isVote ? 'votes for ' : `says “${word}” to `, to],
+      absentVerbPhrase: 'does not',
+    };
     return [{ atUs: sentUs, seenUs, subject: `reply ${from} ${to}`, member: from, ...reply }];
   });
 }
@@ -145,9 +158,9 @@ function appendEvents(states: readonly MemberState[], member: number): VisibleEv
     return added.map(({ index, text }) => {
       const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
       const copy = {
-        who: [member],
-        does: [`puts ${formatWrite(text)} into its log${repeatSuffix}`],
-        otherwise: 'does not',
+        actor: [member],
+        verbPhrase: [`puts ${formatWrite(text)} into its log${repeatSuffix}`],
+        absentVerbPhrase: 'does not',
       };
       return { atUs, subject: `copy ${member} ${index}`, member, ...copy };
     });

@@ -80,7 +80,11 @@ function World({ title, note, look, scene, marked }: WorldProps): JSX.Element {
         {title} {note !== undefined && <small>{note}</small>}
       </h2>
       <div>
-        <Ring scene={scene === null ? null : { ...scene, marked, flights: scene.flights.map(hideLostLabel) }} />
+        <Ring
+          scene={
+            scene === null ? null : { ...scene, highlightedMember: marked, flights: scene.flights.map(hideLostLabel) }
+          }
+        />
       </div>
     </section>
   );

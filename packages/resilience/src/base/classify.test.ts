@@ -176,10 +176,7 @@ test.each<[string, unknown]>([
   ['Prisma', error('Transaction failed due to a write conflict', { code: 'P2034' })],
   ['gRPC', grpc(10, 'ABORTED')],
   ['DynamoDB', aws('TransactionCanceledException', 400, { CancellationReasons: [{ Code: 'TransactionConflict' }] })],
-  [
-    "Polder's client, a contended lock",
-    Object.assign(store('Timeout', 'notApplied'), { isContended: true }),
-  ],
+  ["Polder's client, a contended lock", Object.assign(store('Timeout', 'notApplied'), { isContended: true })],
 ])('a conflict is retryable, and does not count against the target: %s', (_, thrown) => {
   expect(classifyThrown(thrown)).toBe('conflict');
   expect(countsAgainstTarget(thrown)).toBe(false);
@@ -212,10 +209,7 @@ test.each<[string, unknown]>([
   ['PostgreSQL, a full disk', error('could not extend file', { code: '53100' })],
   ['MySQL, a full disk', mysql('ER_DISK_FULL', 1_021)],
   ['a number that is not a status', error('received 450 of 500 bytes')],
-  [
-    'a response with an unexpected shape',
-    error('Required', { name: 'ZodError', errors: [{ path: ['id'] }] }),
-  ],
+  ['a response with an unexpected shape', error('Required', { name: 'ZodError', errors: [{ path: ['id'] }] })],
   [
     'an error that is its own cause',
     (() => {

@@ -70,8 +70,8 @@ export function classify(outcome: Outcome<unknown>): OutcomeClass {
   return outcome.ok ? classifyStatus(statusOf(outcome.value), 'success') : classifyError(outcome.error, new Set());
 }
 
-export function getTraits(each: OutcomeClass): ClassTraits {
-  return TRAITS[each];
+export function getTraits(outcomeClass: OutcomeClass): ClassTraits {
+  return TRAITS[outcomeClass];
 }
 
 /** Classifies an error. Clients wrap errors, so an inconclusive one is classified by its causes. */
@@ -82,9 +82,9 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
   if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';
-  const definite =
+  const definiteClass =
     classifyConnectionError(name, code, text) ?? classifyDatabaseError(error, text) ?? classifyServiceError(error);
-  if (definite !== undefined) return definite;
+  if (definiteClass !== undefined) return definiteClass;
 
   const status = getErrorStatus(error, text);
   const statusClass = classifyStatus(status, 'failed');
@@ -93,16 +93,16 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (status !== undefined && status >= 500 && statusClass === 'failed') return 'broken';
   if (statusClass !== 'failed' && status !== 503) return statusClass;
 
-  const inner = classifyCauses(error, seen);
+  const causeClass = classifyCauses(error, seen);
   // A client library may report a refused or lost connection as a synthetic 503.
-  if (status === 503) return inner === 'refused' || inner === 'unknown' ? inner : 'unavailable';
+  if (status === 503) return causeClass === 'refused' || causeClass === 'unknown' ? causeClass : 'unavailable';
   const isBug = typeof name === 'string' && BUG_NAMES.has(name);
   if (isBadJson(name, text)) return 'unknown';
   if (code === 'ERR_NETWORK' || mentionsLostConnection(text, isBug))
-    return MORE_SPECIFIC.has(inner) ? inner : 'unknown';
-  if (name === 'AbortError' || code === 'ABORT_ERR') return inner === 'unknown' ? 'unknown' : 'aborted';
-  if (isBug) return inner === 'refused' || inner === 'unknown' ? inner : 'bug';
-  return inner === 'bug' ? 'failed' : inner;
+    return MORE_SPECIFIC.has(causeClass) ? causeClass : 'unknown';
+  if (name === 'AbortError' || code === 'ABORT_ERR') return causeClass === 'unknown' ? 'unknown' : 'aborted';
+  if (isBug) return causeClass === 'refused' || causeClass === 'unknown' ? causeClass : 'bug';
+  return causeClass === 'bug' ? 'failed' : causeClass;
 }
 
 /** Classes of causes that are more specific than a generic network error. */
@@ -144,8 +144,8 @@ const UNKNOWN_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
  * A returned 503 counts as `refused`: a caller who opts into retrying returned responses knows whether the request is
  * safe to retry.
  */
-function classifyStatus(status: number | undefined, otherwise: OutcomeClass): OutcomeClass {
-  if (status === undefined || status < 400) return otherwise;
+function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
+  if (status === undefined || status < 400) return defaultClass;
   if (status === 429) return 'limited';
   if (status === 425 || status === 503) return 'refused';
   if (UNKNOWN_STATUSES.has(status)) return 'unknown';

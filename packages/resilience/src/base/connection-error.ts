@@ -15,7 +15,7 @@ const NOT_SENT_CODES = new Set([
 ]);
 
 /** Codes of a connection that broke after the request may have been executed. */
-const LOST_CODES = new Set([
+const CONNECTION_LOST_CODES = new Set([
   'ECONNRESET',
   'ECONNABORTED',
   'EPIPE',
@@ -52,7 +52,7 @@ const LOST_CODES = new Set([
 const UNREADABLE_CODE = /^(HPE_|Z_)/;
 
 const NOT_SENT_NAMES = new Set(['MongoServerSelectionError', 'MongoPoolClearedError']);
-const LOST_NAMES = new Set([
+const CONNECTION_LOST_NAMES = new Set([
   'TimeoutError',
   'HTTPParserError',
   'MaxRetriesPerRequestError',
@@ -101,11 +101,11 @@ const FETCH_FAILED = new RegExp(
   ].join('|')})`,
 );
 
-const ENDED = String.raw`(terminat|clos|lost\b|reset\b|abort|broke|interrupt|drop|ended\b|hang up|hung up)`;
-const LOST_TEXT = new RegExp(
+const DISCONNECT_VERBS = String.raw`(terminat|clos|lost\b|reset\b|abort|broke|interrupt|drop|ended\b|hang up|hung up)`;
+const CONNECTION_LOST_TEXT = new RegExp(
   [
-    String.raw`\b(connection|socket)\b.{0,60}\b${ENDED}`,
-    String.raw`\b${ENDED}\w*\b.{0,30}\b(connection|socket)\b`,
+    String.raw`\b(connection|socket)\b.{0,60}\b${DISCONNECT_VERBS}`,
+    String.raw`\b${DISCONNECT_VERBS}\w*\b.{0,30}\b(connection|socket)\b`,
     'DEADLINE_EXCEEDED|other side closed|network error|broken pipe|premature close',
     String.raw`\b(ECONNRESET|EPIPE)\b`,
     'invalid json (received|response)',
@@ -122,11 +122,11 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
   if (NOT_SENT_TEXT.test(text)) return 'refused';
   if (typeof code === 'string') {
     if (NOT_SENT_CODES.has(code)) return 'refused';
-    if (LOST_CODES.has(code) || UNREADABLE_CODE.test(code)) return 'unknown';
+    if (CONNECTION_LOST_CODES.has(code) || UNREADABLE_CODE.test(code)) return 'unknown';
   }
   if (typeof name !== 'string') return undefined;
   if (NOT_SENT_NAMES.has(name)) return 'refused';
-  return LOST_NAMES.has(name) ? 'unknown' : undefined;
+  return CONNECTION_LOST_NAMES.has(name) ? 'unknown' : undefined;
 }
 
 /**
@@ -134,7 +134,7 @@ export function classifyConnectionError(name: unknown, code: unknown, text: stri
  * `isBug` is set, only the known `fetch` messages match.
  */
 export function mentionsLostConnection(text: string, isBug: boolean): boolean {
-  return FETCH_FAILED.test(text) || (!isBug && LOST_TEXT.test(text));
+  return FETCH_FAILED.test(text) || (!isBug && CONNECTION_LOST_TEXT.test(text));
 }
 
 /** Error codes for invalid requests and redirects, which undici's `fetch` reports as if they were network errors. */

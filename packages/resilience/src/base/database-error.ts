@@ -16,7 +16,7 @@ export function classifyDatabaseError(error: object, text: string): OutcomeClass
     return MONGO.get(code) ?? 'client';
   }
   if (typeof code === 'string') return classifyCode(code, errcode);
-  return REDIS_CLIENT.test(text) ? 'client' : undefined;
+  return REDIS_CLIENT_ERROR.test(text) ? 'client' : undefined;
 }
 
 /** Validation errors that ORMs throw before they query the database. */
@@ -117,12 +117,21 @@ const SQLITE_NAMES = [
   ...['CORRUPT', 'NOTFOUND', 'FULL', 'CANTOPEN', 'PROTOCOL', 'EMPTY', 'SCHEMA', 'TOOBIG', 'CONSTRAINT', 'MISMATCH'],
   ...['MISUSE', 'NOLFS', 'AUTH', 'FORMAT', 'RANGE'],
 ];
-const SQLITE_CLIENT = new Set(['ERROR', 'READONLY', 'TOOBIG', 'CONSTRAINT', 'MISMATCH', 'MISUSE', 'AUTH', 'RANGE']);
+const SQLITE_CLIENT_ERRORS = new Set([
+  'ERROR',
+  'READONLY',
+  'TOOBIG',
+  'CONSTRAINT',
+  'MISMATCH',
+  'MISUSE',
+  'AUTH',
+  'RANGE',
+]);
 
 function classifySqlite(result: number): OutcomeClass | undefined {
   const name = SQLITE_NAMES[result] ?? '';
   if (name === 'BUSY' || name === 'LOCKED') return 'conflict';
-  return SQLITE_CLIENT.has(name) ? 'client' : undefined;
+  return SQLITE_CLIENT_ERRORS.has(name) ? 'client' : undefined;
 }
 
 /** MongoDB's error codes. Any other code means that the server rejected the operation. */
@@ -159,4 +168,5 @@ function classifySqlServer(number: number, severity: number): OutcomeClass {
   return SQL_SERVER.get(number) ?? (severity >= 11 && severity <= 16 ? 'client' : 'failed');
 }
 
-const REDIS_CLIENT = /^(ERR (?!max number of clients)|(WRONGTYPE|WRONGPASS|NOAUTH|NOPERM|NOSCRIPT|BUSYGROUP|NOGROUP) )/;
+const REDIS_CLIENT_ERROR =
+  /^(ERR (?!max number of clients)|(WRONGTYPE|WRONGPASS|NOAUTH|NOPERM|NOSCRIPT|BUSYGROUP|NOGROUP) )/;

@@ -21,7 +21,7 @@ export function createHold(release: () => void): Hold {
 /** A list of listeners. A listener that throws or rejects affects neither the call nor the other listeners. */
 export class Listeners<Event> {
   #listeners: readonly ((event: Event) => void)[] = [];
-  #thrown = 0;
+  #errorCount = 0;
 
   /** Whether there is at least one listener. */
   get any(): boolean {
@@ -30,7 +30,7 @@ export class Listeners<Event> {
 
   /** How often a listener threw or rejected. */
   get thrown(): number {
-    return this.#thrown;
+    return this.#errorCount;
   }
 
   subscribe(listener: (event: Event) => void): Hold {
@@ -48,14 +48,14 @@ export class Listeners<Event> {
       try {
         // TypeScript accepts an async function as a listener. Its unhandled rejection would end the process.
         const result: unknown = listener(event);
-        if (result !== undefined) Promise.resolve(result).catch(this.#countThrown);
+        if (result !== undefined) Promise.resolve(result).catch(this.#countError);
       } catch {
-        this.#countThrown();
+        this.#countError();
       }
     }
   }
 
-  readonly #countThrown = (): void => {
-    this.#thrown++;
+  readonly #countError = (): void => {
+    this.#errorCount++;
   };
 }

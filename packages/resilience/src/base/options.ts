@@ -86,20 +86,20 @@ export function withDefaults<Options extends object, Defaults extends DefaultsOf
     if (value === undefined || names.includes(name)) continue;
     throw misconfigured(`${policy} has no option ${name}. Use one of ${names.join(', ')}.`);
   }
-  const passed = options as Readonly<Record<string, unknown>>;
-  if (passed['name'] !== undefined) checkString(passed['name'], 'name');
-  if (passed['runtime'] !== undefined) {
-    checkMethods(passed['runtime'], 'runtime', ['now', 'random']);
+  const suppliedOptions = options as Readonly<Record<string, unknown>>;
+  if (suppliedOptions['name'] !== undefined) checkString(suppliedOptions['name'], 'name');
+  if (suppliedOptions['runtime'] !== undefined) {
+    checkMethods(suppliedOptions['runtime'], 'runtime', ['now', 'random']);
     // A Platform also has these methods, and is easily passed by mistake.
     checkUsage(
-      'platform' in (passed['runtime'] as object),
+      'platform' in (suppliedOptions['runtime'] as object),
       '{ runtime: new Runtime(platform) }, or the runtime of a VirtualPlatform',
     );
   }
   const defaultValues = defaults as Readonly<Record<string, unknown>>;
   const entries = names.map((name) => [
     name,
-    defaultValues[name] === undefined ? passed[name] : (passed[name] ?? defaultValues[name]),
+    defaultValues[name] === undefined ? suppliedOptions[name] : (suppliedOptions[name] ?? defaultValues[name]),
   ]);
   return Object.fromEntries(entries) as WithDefaults<Options, Defaults>;
 }

@@ -7,8 +7,8 @@ import { isResilienceError, ResilienceError } from './outcome.ts';
 test('errors from another copy of the package are recognised', async () => {
   const other: typeof import('./outcome.ts') = await import(new URL('outcome.ts?copy', import.meta.url).href);
   expect(other.ResilienceError).not.toBe(ResilienceError);
-  for (const thrown of [true, false]) {
-    const error = other.createRejection('CIRCUIT_OPEN', 'open', 5, thrown);
+  for (const willThrow of [true, false]) {
+    const error = other.createRejection('CIRCUIT_OPEN', 'open', 5, willThrow);
     expect(isResilienceError(error)).toBe(true);
     expect(error instanceof ResilienceError).toBe(true);
     expect(classify({ ok: false, error })).toBe('final');
@@ -17,14 +17,16 @@ test('errors from another copy of the package are recognised', async () => {
 
 test('other errors are not mistaken for a ResilienceError', async () => {
   const { runtime } = new VirtualPlatform();
-  const named = Object.assign(new Error('x'), { name: 'ResilienceError' });
-  const coded = Object.assign(new Error('x'), { code: 'TIMEOUT' });
-  for (const error of [named, coded, anError(), null, undefined, 'TIMEOUT']) {
+  const sameNameError = Object.assign(new Error('x'), { name: 'ResilienceError' });
+  const sameCodeError = Object.assign(new Error('x'), { code: 'TIMEOUT' });
+  for (const error of [sameNameError, sameCodeError, anError(), null, undefined, 'TIMEOUT']) {
     expect(isResilienceError(error)).toBe(false);
     expect((error as unknown) instanceof ResilienceError).toBe(false);
   }
-  const { error } = (await breaker({ consecutiveFailures: 1, runtime }).tryRun(() => Promise.reject(named))) as {
+  const { error } = (await breaker({ consecutiveFailures: 1, runtime }).tryRun(() =>
+    Promise.reject(sameNameError),
+  )) as {
     error: unknown;
   };
-  expect(error).toBe(named);
+  expect(error).toBe(sameNameError);
 });

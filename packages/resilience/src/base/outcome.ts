@@ -102,10 +102,10 @@ export function createRejection<Code extends ResilienceCode>(
   code: Code,
   message: string,
   retryAfterMs: number | undefined,
-  thrown: boolean,
+  willThrow: boolean,
   cause?: unknown,
 ): ResilienceError<Code> {
-  if (thrown) return new ResilienceError(code, message, retryAfterMs, cause === undefined ? undefined : { cause });
+  if (willThrow) return new ResilienceError(code, message, retryAfterMs, cause === undefined ? undefined : { cause });
   const error = Object.create(PolicyError.prototype) as {
     -readonly [Name in keyof PolicyError<Code>]: PolicyError<Code>[Name];
   };

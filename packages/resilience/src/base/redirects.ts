@@ -44,7 +44,7 @@ function onResponse({ request, response }: Exchange): void {
  * Whether the attempt may have sent a request with an unsafe method that was redirected. The first server may have
  * executed such a request.
  */
-export function mayFollowRedirect(attempt: Context, outcome: Outcome<unknown>): boolean {
+export function mayHaveBeenRedirected(attempt: Context, outcome: Outcome<unknown>): boolean {
   if (channels !== null) return redirectedAtSerial >= attempt.serial;
   const response = outcome.ok ? outcome.value : (outcome.error as { readonly response?: unknown } | null)?.response;
   return (response as { readonly redirected?: unknown } | null | undefined)?.redirected === true;

@@ -107,7 +107,7 @@ export function retryAfterOf(
   checkOutcome(outcome, 'retryAfterOf');
   let subject = outcome.ok ? outcome.value : outcome.error;
   // Applications often wrap their HTTP client's errors, so follow the cause chain.
-  for (let link = 0; link < MAX_CAUSES; link++) {
+  for (let depth = 0; depth < MAX_CAUSES; depth++) {
     const afterMs = readRetryAfter(subject, platform);
     const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;
     if (afterMs !== undefined || cause === undefined) return afterMs;
@@ -153,8 +153,8 @@ const HTTP_DATES = [
 
 /** Parses an HTTP date to milliseconds since 1970. */
 function parseHttpDate(text: string): number | undefined {
-  for (const form of HTTP_DATES) {
-    const { day, month = '', year, time = '' } = form.exec(text)?.groups ?? {};
+  for (const pattern of HTTP_DATES) {
+    const { day, month = '', year, time = '' } = pattern.exec(text)?.groups ?? {};
     const monthIndex = MONTHS.indexOf(month);
     if (monthIndex === -1) continue;
     const [hours, minutes, seconds] = time.split(':').map(Number);

@@ -52,7 +52,7 @@ export function isSafeMethod(method: string): boolean {
  * Whether the error belongs to a GET, HEAD or OPTIONS request. Errors of axios, got, ky and superagent carry the
  * method.
  */
-export function isErrorOfSafeRequest(error: unknown): boolean {
+export function isFromSafeRequest(error: unknown): boolean {
   for (const link of causeChain(error)) {
     const { config, options, request, response } = link;
     const methods = [config, options, request, asFields(response)['req']].map((each) => asFields(each)['method']);

@@ -44,7 +44,7 @@ class Explorer {
   readonly rules: BreakerRules;
   readonly core: BreakerCore;
   readonly changes: BreakerChange[] = [];
-  readonly open: Permit[] = [];
+  readonly inFlight: Permit[] = [];
   now = 0;
   epoch = 0;
 
@@ -65,17 +65,18 @@ class Explorer {
     if (step === 'wait') {
       this.now += 5;
     } else if (step === 'call') {
-      const after = this.core.retryAfterMs(this.now);
+      const retryAfterMs = this.core.retryAfterMs(this.now);
       const permit = this.core.decide(this.now);
       if (permit === NO_PERMIT) {
         if (before.state === 'closed') throw new Error('a closed breaker rejected a call');
-        if (before.state === 'open' && after === 0) throw new Error('rejected a call although retryAfterMs was 0');
+        if (before.state === 'open' && retryAfterMs === 0)
+          throw new Error('rejected a call although retryAfterMs was 0');
       } else {
-        if (before.state === 'open' && after > 0) throw new Error('an open breaker let a call through');
-        this.open.push({ permit, takenMs: this.now, state: this.core.state, epoch: this.epoch });
+        if (before.state === 'open' && retryAfterMs > 0) throw new Error('an open breaker let a call through');
+        this.inFlight.push({ permit, takenMs: this.now, state: this.core.state, epoch: this.epoch });
       }
     } else {
-      const ended = step.end === 'first' ? this.open.shift() : this.open.pop();
+      const ended = step.end === 'first' ? this.inFlight.shift() : this.inFlight.pop();
       if (ended === undefined) return;
       this.core.settle(this.now, ended.permit, step.verdict, 0);
       const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
@@ -87,7 +88,7 @@ class Explorer {
   }
 
   check(): void {
-    const probing = this.open.filter(
+    const probing = this.inFlight.filter(
       (permit) =>
         permit.state === 'half-open' &&
         permit.epoch === this.epoch &&
@@ -177,13 +178,13 @@ describe('the breaker, at random', () => {
         fc.array(fc.constantFrom(...STEPS), { maxLength: 100 }),
         fc.integer({ min: 0, max: 1e9 }),
         (path, start) => {
-          const [one, other] = [new Explorer(), new Explorer()];
-          other.now = start;
+          const [original, shifted] = [new Explorer(), new Explorer()];
+          shifted.now = start;
           for (const step of path) {
-            one.step(step);
-            other.step(step);
-            expect(other.core.state).toBe(one.core.state);
-            expect(other.core.retryAfterMs(other.now)).toBe(one.core.retryAfterMs(one.now));
+            original.step(step);
+            shifted.step(step);
+            expect(shifted.core.state).toBe(original.core.state);
+            expect(shifted.core.retryAfterMs(shifted.now)).toBe(original.core.retryAfterMs(original.now));
           }
         },
       ),
@@ -193,14 +194,15 @@ describe('the breaker, at random', () => {
   test('a breaker restored from any snapshot behaves like the original, except for probes', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 60 }), (path) => {
-        const one = new Explorer();
-        for (const step of path) one.step(step);
+        const original = new Explorer();
+        for (const step of path) original.step(step);
         const copy = new Explorer();
         copy.now = 5_000;
-        copy.core.hydrate(copy.now, one.core.snapshot(one.now));
-        expect(copy.core.state).toBe(one.core.state === 'half-open' ? 'open' : one.core.state);
-        if (one.core.state === 'open') expect(copy.core.retryAfterMs(copy.now)).toBe(one.core.retryAfterMs(one.now));
-        expect(copy.core.failures(copy.now)).toBe(one.core.failures(one.now));
+        copy.core.hydrate(copy.now, original.core.snapshot(original.now));
+        expect(copy.core.state).toBe(original.core.state === 'half-open' ? 'open' : original.core.state);
+        if (original.core.state === 'open')
+          expect(copy.core.retryAfterMs(copy.now)).toBe(original.core.retryAfterMs(original.now));
+        expect(copy.core.failures(copy.now)).toBe(original.core.failures(original.now));
       }),
     );
   });

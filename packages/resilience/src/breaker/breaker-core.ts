@@ -106,7 +106,7 @@ export class BreakerCore {
   /** The counter from which epochs and probe permits are numbered. */
   #serial = 0;
   #epoch = 0;
-  #consecutive = 0;
+  #consecutiveFailures = 0;
   #consecutiveSlow = 0;
   /** While not closed: the failures that opened the breaker, plus the probes that have failed since. */
   #failuresWhileOpen = 0;
@@ -150,7 +150,7 @@ export class BreakerCore {
   failures(now: number): number {
     if (this.#state !== 'closed') return this.#failuresWhileOpen;
     this.rules.window?.advance(now);
-    return this.rules.window?.failures ?? this.#consecutive;
+    return this.rules.window?.failures ?? this.#consecutiveFailures;
   }
 
   /** An isolated breaker rejects every call, but keeps its state. */
@@ -229,7 +229,7 @@ export class BreakerCore {
       state: this.#state,
       openings: this.#openings,
       remainingMs: this.#state === 'open' ? Math.max(0, this.#openUntilMs - now) : 0,
-      consecutive: this.#state === 'closed' ? this.#consecutive : this.#failuresWhileOpen,
+      consecutive: this.#state === 'closed' ? this.#consecutiveFailures : this.#failuresWhileOpen,
     };
   }
 
@@ -238,7 +238,7 @@ export class BreakerCore {
     this.#clearCounts();
     this.#epoch = ++this.#serial;
     this.#openings = snapshot.openings;
-    this.#consecutive = snapshot.consecutive;
+    this.#consecutiveFailures = snapshot.consecutive;
     this.#failuresWhileOpen = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
     // A snapshot from another process must not keep this breaker open longer than this breaker's rules allow.
@@ -255,34 +255,34 @@ export class BreakerCore {
   /** Updates the fast path from the current state. */
   #updateFastPath(): void {
     this.fastPath.permit = this.#state === 'closed' && !this.#isolated ? this.#epoch : NO_PERMIT;
-    this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutive > 0;
+    this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutiveFailures > 0;
   }
 
   #count(now: number, failed: boolean, durationMs: number): void {
     const { rules } = this;
     const slow = durationMs >= rules.slowAfterMs;
-    if (!failed) this.#consecutive = 0;
-    else this.#consecutive++;
+    if (!failed) this.#consecutiveFailures = 0;
+    else this.#consecutiveFailures++;
     this.#consecutiveSlow = slow ? this.#consecutiveSlow + 1 : 0;
-    this.fastPath.heedsSuccess = rules.window !== null || this.#consecutive > 0;
+    this.fastPath.heedsSuccess = rules.window !== null || this.#consecutiveFailures > 0;
     rules.window?.record(now, failed, slow);
     // Only a failed or slow call can trip the breaker.
     if (!failed && !slow) return;
     const reason = this.#tripReason(now);
     if (reason === null || rules.mode === 'forced-closed') return;
-    this.#failuresWhileOpen = reason === 'failures' ? this.#consecutive : this.failures(now);
+    this.#failuresWhileOpen = reason === 'failures' ? this.#consecutiveFailures : this.failures(now);
     this.#open(now, reason);
   }
 
   #tripReason(now: number): BreakerChange['reason'] | null {
     const { rules } = this;
-    if (this.#consecutive >= rules.consecutiveFailures) return 'failures';
+    if (this.#consecutiveFailures >= rules.consecutiveFailures) return 'failures';
     const window = rules.window;
     if (window === null) return null;
     window.advance(now);
     if (window.calls < rules.minimumCalls) {
       // A rarely called target never fills the window.
-      if (rules.failureRate <= 1 && this.#consecutive >= rules.minimumCalls) return 'failures';
+      if (rules.failureRate <= 1 && this.#consecutiveFailures >= rules.minimumCalls) return 'failures';
       return rules.slowRate <= 1 && this.#consecutiveSlow >= rules.minimumCalls ? 'slow-rate' : null;
     }
     if (window.failures >= rules.failureRate * window.calls) return 'failure-rate';
@@ -325,7 +325,7 @@ export class BreakerCore {
   }
 
   #clearCounts(): void {
-    this.#consecutive = 0;
+    this.#consecutiveFailures = 0;
     this.#consecutiveSlow = 0;
     this.#probes = [];
     this.#probeSuccesses = 0;

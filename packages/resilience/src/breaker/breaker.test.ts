@@ -131,10 +131,9 @@ describe('a closed breaker', () => {
 
   test('P6: a failure still counts if an inner retry budget is exhausted', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
-    const empty = retry({ runtime: clock.runtime, budget: retryBudget({ burst: 0, ratio: 0 }) });
-    expect(await pipeline('users', guard, empty).tryRun(() => Promise.reject(refusedError()))).toMatchObject({
-      error: { code: 'BUDGET_EXHAUSTED' },
-    });
+    const retryWithEmptyBudget = retry({ runtime: clock.runtime, budget: retryBudget({ burst: 0, ratio: 0 }) });
+    const outcome = await pipeline('users', guard, retryWithEmptyBudget).tryRun(() => Promise.reject(refusedError()));
+    expect(outcome).toMatchObject({ error: { code: 'BUDGET_EXHAUSTED' } });
     expect(guard.state.state).toBe('open');
   });
 
@@ -252,10 +251,10 @@ describe('an open breaker', () => {
       breaker({ consecutiveFailures: 1, openFor: '10s', runtime: clock.runtime }),
     );
     for (const each of fleet) await each.tryRun(() => Promise.reject(anError()));
-    const after = fleet.map((each) => each.state.retryAfterMs);
-    expect(Math.min(...after)).toBeGreaterThanOrEqual(10_000);
-    expect(Math.max(...after)).toBeLessThan(12_000);
-    expect(new Set(after.map((ms) => Math.floor(ms / 200))).size).toBe(10);
+    const openTimesMs = fleet.map((each) => each.state.retryAfterMs);
+    expect(Math.min(...openTimesMs)).toBeGreaterThanOrEqual(10_000);
+    expect(Math.max(...openTimesMs)).toBeLessThan(12_000);
+    expect(new Set(openTimesMs.map((ms) => Math.floor(ms / 200))).size).toBe(10);
   });
 });
 
@@ -268,11 +267,11 @@ describe('the cause of a rejected retry', () => {
       'with a hedge in between, which runs the work itself',
       (runtime: Runtime) => hedge({ runtime, after: '1h', idempotent: true }),
     ],
-  ])('is the same call’s previous failure, never another call’s: %s', async (_, between) => {
+  ])('is the same call’s previous failure, never another call’s: %s', async (_, createMiddlePolicy) => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const guard = breaker({ consecutiveFailures: 3, runtime });
-    const users = pipeline('users', retry({ runtime }), between(runtime), guard);
+    const users = pipeline('users', retry({ runtime }), createMiddlePolicy(runtime), guard);
     const first = watch(users.run(failWithExpiredPassword));
     const second = watch(users.run(failWithExpiredPassword));
     await clock.advance(4_000);
@@ -334,18 +333,18 @@ describe('a half-open breaker', () => {
   test('P8, S12: admits only the allowed probes out of 1,000 calls, and gives the rest retryAfterMs', async () => {
     const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3 });
     const work = new Deferred<number>();
-    let reached = 0;
+    let admittedCount = 0;
     const outcomes: unknown[] = [];
     for (let caller = 0; caller < 1_000; caller++) {
       void guard
         .tryRun(() => {
-          reached++;
+          admittedCount++;
           return work.promise;
         })
         .then((outcome) => outcomes.push(outcome));
     }
     await clock.settle();
-    expect(reached).toBe(3);
+    expect(admittedCount).toBe(3);
     expect(outcomes).toHaveLength(997);
     expect(outcomes[0]).toMatchObject({ error: { code: 'CIRCUIT_OPEN', retryAfterMs: 10_000 } });
     work.resolve(1);
@@ -354,18 +353,18 @@ describe('a half-open breaker', () => {
   });
 
   test('closes after enough successes, and reopens once too many probes have failed', async () => {
-    const enough = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await enough.succeed();
-    await enough.fail();
-    expect(enough.guard.state.state).toBe('half-open');
-    await enough.succeed();
-    expect(enough.guard.state.state).toBe('closed');
+    const closing = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+    await closing.succeed();
+    await closing.fail();
+    expect(closing.guard.state.state).toBe('half-open');
+    await closing.succeed();
+    expect(closing.guard.state.state).toBe('closed');
 
-    const few = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await few.fail();
-    expect(few.guard.state.state).toBe('half-open');
-    await few.fail();
-    expect(few.guard.state.state).toBe('open');
+    const reopening = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+    await reopening.fail();
+    expect(reopening.guard.state.state).toBe('half-open');
+    await reopening.fail();
+    expect(reopening.guard.state.state).toBe('open');
   });
 
   test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
@@ -419,9 +418,9 @@ describe('a half-open breaker', () => {
 
   test('ignores a probe that an inner policy rejected', async () => {
     const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1 });
-    const full = bulkhead({ limit: 1, runtime: clock.runtime });
-    watch(full.run(() => new Promise(() => {})));
-    expect(await pipeline('users', guard, full).tryRun(() => 1)).toMatchObject({ error: { code: 'REJECTED' } });
+    const fullBulkhead = bulkhead({ limit: 1, runtime: clock.runtime });
+    watch(fullBulkhead.run(() => new Promise(() => {})));
+    expect(await pipeline('users', guard, fullBulkhead).tryRun(() => 1)).toMatchObject({ error: { code: 'REJECTED' } });
     expect(guard.state.state).toBe('half-open');
   });
 
@@ -496,11 +495,11 @@ describe('a breaker’s modes and manual controls', () => {
   });
 
   test('a snapshot of a closed breaker carries its consecutive failures', async () => {
-    const one = setUp({ consecutiveFailures: 3 });
-    await one.fail();
-    await one.fail();
+    const original = setUp({ consecutiveFailures: 3 });
+    await original.fail();
+    await original.fail();
     const other = setUp({ consecutiveFailures: 3 });
-    other.guard.hydrate(one.guard.snapshot());
+    other.guard.hydrate(original.guard.snapshot());
     await other.fail();
     expect(other.guard.state.state).toBe('open');
   });

@@ -139,26 +139,26 @@ export class Breaker extends Policy {
   readonly #listeners = new Listeners<BreakerChange>();
   /** Built once, because rejecting must be cheap. */
   readonly #openMessage: string;
-  #holds = 0;
+  #isolationCount = 0;
   #lastFailure: unknown = undefined;
 
   constructor(options: BreakerOptions) {
-    const given = withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
-    super('breaker', given);
-    this.core = new BreakerCore(buildRules(given), this.runtime.random, (change) => this.#listeners.emit(change));
-    this.#on = checkSyncCallback(given.on, 'on');
+    const resolved = withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
+    super('breaker', resolved);
+    this.core = new BreakerCore(buildRules(resolved), this.runtime.random, (change) => this.#listeners.emit(change));
+    this.#on = checkSyncCallback(resolved.on, 'on');
     this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. Retry after retryAfterMs.`;
-    const onStateChange = checkCallback(given.onStateChange, 'onStateChange');
+    const onStateChange = checkCallback(resolved.onStateChange, 'onStateChange');
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);
   }
 
   /** Rejects every call with ISOLATED, in every pipeline, until every hold has been released. */
   isolate(): Hold {
-    this.#holds++;
+    this.#isolationCount++;
     this.core.setIsolated(true);
     return createHold(() => {
-      this.#holds--;
-      this.core.setIsolated(this.#holds > 0);
+      this.#isolationCount--;
+      this.core.setIsolated(this.#isolationCount > 0);
     });
   }
 
@@ -223,8 +223,8 @@ export class Breaker extends Policy {
   reject(call: Call, now: number): Admission {
     if (this.core.isolated)
       return call.reject('ISOLATED', `"${this.name}" is isolated. Release the hold that isolate() returned.`);
-    const after = this.core.retryAfterMs(now);
-    return call.reject('CIRCUIT_OPEN', this.#openMessage, after);
+    const retryAfterMs = this.core.retryAfterMs(now);
+    return call.reject('CIRCUIT_OPEN', this.#openMessage, retryAfterMs);
   }
 }
 
@@ -337,8 +337,9 @@ function buildRules(options: ResolvedOptions): BreakerRules {
 function rejectUnusedOptions(options: Readonly<Record<string, unknown>>): void {
   const trigger = options['consecutiveFailures'] === undefined ? 'calls' : 'consecutiveFailures';
   const unused = trigger === 'calls' ? ['window'] : ['window', 'calls', 'minimumCalls'];
-  const given = options[trigger] === undefined ? undefined : unused.find((name) => options[name] !== undefined);
-  if (given !== undefined) throw misconfigured(`${given} has no effect together with ${trigger}. Remove one of them.`);
+  const ignoredOption = options[trigger] === undefined ? undefined : unused.find((name) => options[name] !== undefined);
+  if (ignoredOption !== undefined)
+    throw misconfigured(`${ignoredOption} has no effect together with ${trigger}. Remove one of them.`);
 }
 
 function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {

@@ -82,11 +82,11 @@ describe('a shared breaker', () => {
 
   test('gives its listeners retryAfterMs, even when votes opened it', async () => {
     const { breakers, fail } = createFleet(3, 2);
-    const after: number[] = [];
-    breakers[2]?.subscribe(() => after.push(breakers[2]?.state.retryAfterMs ?? -1));
+    const retryDelaysMs: number[] = [];
+    breakers[2]?.subscribe(() => retryDelaysMs.push(breakers[2]?.state.retryAfterMs ?? -1));
     await fail(0);
     await fail(1);
-    expect(after).toEqual([10_000]);
+    expect(retryDelaysMs).toEqual([10_000]);
   });
 
   test('acts as a local breaker while the vote store is unreachable', async () => {

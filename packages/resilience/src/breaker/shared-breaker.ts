@@ -52,11 +52,11 @@ export const SHARED_BREAKER_DEFAULTS = {
  */
 export class SharedBreaker extends Breaker implements Disposable {
   readonly #options: VotingOptions;
-  readonly #changes: Hold;
+  readonly #changeSubscription: Hold;
   /** Null when the store could not be watched. */
   readonly #watch: Hold | null;
   /** The last vote acted on for each observer, so that old votes do not reopen the breaker after a local recovery. */
-  readonly #applied = new Map<string, number>();
+  readonly #appliedSequences = new Map<string, number>();
   #sequence = 0;
   #storeFailures = 0;
 
@@ -68,7 +68,7 @@ export class SharedBreaker extends Breaker implements Disposable {
     checkString(target, 'target');
     checkString(observer, 'observer');
     this.#options = { votes, target, observer, quorum: checkInteger(quorum, 'quorum', 2) };
-    this.#changes = this.subscribe((change) => this.#onChange(change));
+    this.#changeSubscription = this.subscribe((change) => this.#onChange(change));
     this.#watch = this.#watchVotes();
   }
 
@@ -78,7 +78,7 @@ export class SharedBreaker extends Breaker implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#changes.release();
+    this.#changeSubscription.release();
     this.#watch?.release();
   }
 
@@ -111,21 +111,21 @@ export class SharedBreaker extends Breaker implements Disposable {
     const active = [...newest.values()];
     if (active.length < this.#options.quorum) return;
     // Compare for equality, not order, because a restarted observer's sequence starts at 1 again.
-    if (active.every((vote) => this.#applied.get(vote.observer) === vote.sequence)) return;
-    this.#applied.clear();
-    for (const vote of active) this.#applied.set(vote.observer, vote.sequence);
+    if (active.every((vote) => this.#appliedSequences.get(vote.observer) === vote.sequence)) return;
+    this.#appliedSequences.clear();
+    for (const vote of active) this.#appliedSequences.set(vote.observer, vote.sequence);
     // Stay open as long as a quorum of votes lasts, not as long as the longest vote.
     active.sort((left, right) => right.forMs - left.forMs);
     const forMs = active[this.#options.quorum - 1]?.forMs ?? 0;
     this.core.openFor(this.runtime.now(), Math.min(forMs, this.core.rules.maxOpenForMs * 2));
   }
 
-  #ignoreFailure(store: () => Promise<void>): void {
+  #ignoreFailure(operation: () => Promise<void>): void {
     const countFailure = (): void => {
       this.#storeFailures++;
     };
     try {
-      store().catch(countFailure);
+      operation().catch(countFailure);
     } catch {
       countFailure();
     }

@@ -29,14 +29,14 @@ export class CountWindow implements Window {
   }
 
   record(_now: number, failed: boolean, slow: boolean): void {
-    const old = this.#ring[this.#index] ?? 0;
+    const evictedBits = this.#ring[this.#index] ?? 0;
     const bits = (failed ? 1 : 0) | (slow ? 2 : 0);
     this.#ring[this.#index] = bits;
     this.#index = this.#index + 1 === this.#ring.length ? 0 : this.#index + 1;
     // Until the ring is full, the overwritten entries are zeros and subtract nothing.
     if (this.calls < this.#ring.length) this.calls++;
-    this.failures += (bits & 1) - (old & 1);
-    this.slow += (bits >> 1) - (old >> 1);
+    this.failures += (bits & 1) - (evictedBits & 1);
+    this.slow += (bits >> 1) - (evictedBits >> 1);
   }
 
   advance(): void {}

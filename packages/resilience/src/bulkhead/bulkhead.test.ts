@@ -5,19 +5,19 @@ import { type BulkheadOptions, bulkhead } from './bulkhead.ts';
 function setUp(options: Omit<BulkheadOptions, 'runtime'>) {
   const clock = new VirtualPlatform();
   const limit = bulkhead({ ...options, runtime: clock.runtime });
-  const works: Deferred<unknown>[] = [];
+  const pendingWork: Deferred<unknown>[] = [];
   const started: unknown[] = [];
   const start = (name: unknown, call: { priority?: number; signal?: AbortSignal } = {}) =>
     watch(
       limit.run(() => {
         const work = new Deferred<unknown>();
-        works.push(work);
+        pendingWork.push(work);
         started.push(name);
         return work.promise;
       }, call),
     );
   const finish = async () => {
-    works.shift()?.resolve('done');
+    pendingWork.shift()?.resolve('done');
     await clock.settle();
   };
   return { clock, limit, start, started, finish };

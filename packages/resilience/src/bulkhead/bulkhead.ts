@@ -105,7 +105,7 @@ class QueuedCall implements Waiting, Waiter {
   readonly #call: Call;
   readonly #name: string;
   readonly #onSlot: ((call: Call) => void) | undefined;
-  #alarm: Alarm | null = null;
+  #timer: Alarm | null = null;
 
   constructor(core: BulkheadCore, call: Call, name: string, onSlot: ((call: Call) => void) | undefined) {
     this.#core = core;
@@ -117,14 +117,14 @@ class QueuedCall implements Waiting, Waiter {
 
   startTimer(queueForMs: number): void {
     if (queueForMs === Infinity) return;
-    this.#alarm = this.#call.runtime.platform.schedule(queueForMs, () => {
+    this.#timer = this.#call.runtime.platform.schedule(queueForMs, () => {
       if (this.#core.leaveQueue(this))
         this.#reject(`Timed out after ${queueForMs} ms waiting for a slot of "${this.#name}".`);
     });
   }
 
   admitted(): void {
-    this.#alarm?.cancel();
+    this.#timer?.cancel();
     this.#onSlot?.(this.#call);
     this.#call.admit();
   }
@@ -134,12 +134,12 @@ class QueuedCall implements Waiting, Waiter {
   }
 
   cancel(): void {
-    this.#alarm?.cancel();
+    this.#timer?.cancel();
     this.#core.leaveQueue(this);
   }
 
   #reject(message: string): void {
-    this.#alarm?.cancel();
+    this.#timer?.cancel();
     this.#call.rejectQueued(this.#call.createRejection('REJECTED', message));
   }
 }

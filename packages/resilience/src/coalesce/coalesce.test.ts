@@ -6,15 +6,15 @@ import { coalesce } from './coalesce.ts';
 
 function setUp() {
   const clock = new VirtualPlatform();
-  const shared = coalesce({ runtime: clock.runtime });
-  const works: Deferred<string>[] = [];
+  const coalescer = coalesce({ runtime: clock.runtime });
+  const executions: Deferred<string>[] = [];
   const signals: AbortSignal[] = [];
   const work = ({ signal }: { signal: AbortSignal }) => {
-    works.push(new Deferred());
+    executions.push(new Deferred());
     signals.push(signal);
-    return (works.at(-1) as Deferred<string>).promise;
+    return (executions.at(-1) as Deferred<string>).promise;
   };
-  return { clock, shared, works, signals, work };
+  return { clock, shared: coalescer, works: executions, signals, work };
 }
 
 describe('coalescing', () => {

@@ -16,7 +16,7 @@ interface Flight {
 
 export class Coalesce extends Policy<never, 'key'> {
   readonly #flights = new Map<string, Flight>();
-  #joined = 0;
+  #joinedCount = 0;
 
   constructor(options: PolicyOptions = {}) {
     super('coalesce', withDefaults('coalesce', options, {}));
@@ -29,7 +29,7 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { flights: this.#flights.size, joined: this.#joined };
+    return { flights: this.#flights.size, joined: this.#joinedCount };
   }
 
   async #execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>> {
@@ -39,7 +39,7 @@ export class Coalesce extends Policy<never, 'key'> {
     }
     const flight = this.#flights.get(key) ?? this.#start(key, inner, work, call, context);
     if (flight.callers++ > 0) {
-      this.#joined++;
+      this.#joinedCount++;
       call.reporter.coalesced(key);
     }
     // A caller may also abort later, while it reads the response body.

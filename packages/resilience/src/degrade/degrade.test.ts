@@ -36,13 +36,13 @@ describe('a fallback', () => {
     );
     await expect(broken.run(() => Promise.reject(anError()))).rejects.toThrow('fallback failed');
     expect(broken.counters()).toMatchObject({ failed: 1, degraded: 0 });
-    const thrown = fallback(
+    const throwingFallback = fallback(
       () => {
         throw new Error('thrown synchronously');
       },
       { runtime },
     );
-    expect(await thrown.tryRun(() => Promise.reject(anError()))).toMatchObject({ ok: false });
+    expect(await throwingFallback.tryRun(() => Promise.reject(anError()))).toMatchObject({ ok: false });
   });
 
   test('takes over from an open breaker and from a timeout', async () => {
@@ -77,8 +77,8 @@ describe('a fallback', () => {
   test('P14: an abort during an async fallback settles immediately', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
-    const copy = new Deferred<string>();
-    const users = fallback(() => copy.promise, { runtime: clock.runtime });
+    const substitute = new Deferred<string>();
+    const users = fallback(() => substitute.promise, { runtime: clock.runtime });
     const call = watch(users.run(() => Promise.reject(anError()), { signal: controller.signal }));
     await clock.settle();
     expect(call.state).toBe('pending');
@@ -93,8 +93,8 @@ describe('a fallback', () => {
     const bug = new TypeError('x is undefined');
     await expect(users.run(() => Promise.reject(bug))).rejects.toBe(bug);
     await expect(users.run(() => Promise.reject(status(404)))).rejects.toMatchObject({ status: 404 });
-    const all = fallback(() => 0, { runtime, on: (outcome) => !outcome.ok });
-    expect(await all.run(() => Promise.reject(bug))).toBe(0);
+    const catchAll = fallback(() => 0, { runtime, on: (outcome) => !outcome.ok });
+    expect(await catchAll.run(() => Promise.reject(bug))).toBe(0);
   });
 
   test('P7: can replace a returned value', async () => {
@@ -121,8 +121,8 @@ test.each([
 
 test('a fallback may return the response that it was given', async () => {
   const { runtime } = new VirtualPlatform();
-  const same = fallback((outcome) => (outcome.ok ? outcome.value : null), { runtime, on: isTransient });
-  const response = (await same.run(() => new Response('busy', { status: 503 }))) as Response;
+  const passThrough = fallback((outcome) => (outcome.ok ? outcome.value : null), { runtime, on: isTransient });
+  const response = (await passThrough.run(() => new Response('busy', { status: 503 }))) as Response;
   expect(await response.text()).toBe('busy');
 });
 

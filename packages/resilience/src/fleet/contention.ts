@@ -29,14 +29,14 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
     let [failures, previousMs] = [0, 0];
     const read = (): void => {
       clock.schedule(latencyMs(), () => {
-        const seen = version;
-        clock.schedule(latencyMs(), () => write(seen));
+        const readVersion = version;
+        clock.schedule(latencyMs(), () => write(readVersion));
       });
     };
-    const write = (seen: number): void => {
+    const write = (readVersion: number): void => {
       calls++;
       clock.schedule(latencyMs(), () => {
-        const accepted = version === seen;
+        const accepted = version === readVersion;
         if (accepted) version++;
         clock.schedule(latencyMs(), () => onResponse(accepted));
       });

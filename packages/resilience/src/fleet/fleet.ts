@@ -303,7 +303,7 @@ class Client {
   }
 
   #onFailure(progress: { failures: number; previousDelayMs: number }): void {
-    const failed = {
+    const failure = {
       retryable: true,
       ambiguous: true,
       idempotent: true,
@@ -311,7 +311,7 @@ class Client {
       retryAfterMs: undefined,
       deadline: Infinity,
     };
-    const decision = this.#retry.decide(this.#clock.now(), progress, failed, this.#random);
+    const decision = this.#retry.decide(this.#clock.now(), progress, failure, this.#random);
     if (decision.type === 'retry') this.#clock.schedule(decision.delayMs, () => this.#attempt(progress));
   }
 }

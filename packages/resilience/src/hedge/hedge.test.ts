@@ -81,9 +81,9 @@ describe('a hedge', () => {
         });
       const call = watch(policy.run(work));
       await clock.advance(249);
-      const early = call.state;
+      const stateBeforeSecondResponse = call.state;
       await clock.advance(1);
-      return { early, call, cancelled };
+      return { early: stateBeforeSecondResponse, call, cancelled };
     }
 
     test('a 503 response does not win while another attempt may still succeed', async () => {

@@ -146,7 +146,7 @@ class HedgeRace {
   readonly #controllers: AbortController[] = [];
   #finished = false;
   #running = 0;
-  #alarm: Alarm | null = null;
+  #timer: Alarm | null = null;
   #firstFailure: FinishedAttempt | null = null;
   #resolve: (outcome: Outcome<unknown>) => void = () => {};
 
@@ -175,7 +175,7 @@ class HedgeRace {
 
   #scheduleHedge(): void {
     if (this.#controllers.length > this.#maxHedges) return;
-    this.#alarm = this.#call.runtime.platform.schedule(this.#hedge.delayMs(), () => this.#onSlow());
+    this.#timer = this.#call.runtime.platform.schedule(this.#hedge.delayMs(), () => this.#onSlow());
   }
 
   #onSlow(): void {
@@ -197,38 +197,38 @@ class HedgeRace {
     });
   }
 
-  #onEnd(end: FinishedAttempt, durationMs: number): void {
+  #onEnd(attempt: FinishedAttempt, durationMs: number): void {
     if (this.#finished) return;
     this.#running--;
     try {
-      if (!this.#hedge.judge(end.outcome, durationMs)) {
-        this.#finish(end);
+      if (!this.#hedge.judge(attempt.outcome, durationMs)) {
+        this.#finish(attempt);
         return;
       }
     } catch (error) {
       // `on` is user code. If it throws, the call fails with that error.
-      this.#finish({ ...end, outcome: { ok: false, error } });
+      this.#finish({ ...attempt, outcome: { ok: false, error } });
       return;
     }
-    if (this.#firstFailure === null) this.#firstFailure = end;
-    else releaseResponse(end.outcome);
+    if (this.#firstFailure === null) this.#firstFailure = attempt;
+    else releaseResponse(attempt.outcome);
     // A failure does not trigger a hedge. That is a retry policy's job.
     if (this.#running === 0) this.#finish(this.#firstFailure);
   }
 
   /** Cancels the other attempts. The winner's signal stays live, because the caller may still read its body. */
-  #finish(end: FinishedAttempt): void {
+  #finish(winner: FinishedAttempt): void {
     this.#finished = true;
     const failure = this.#firstFailure;
-    if (failure !== null && failure !== end) releaseResponse(failure.outcome);
-    const losers = this.#controllers.filter((controller) => controller !== end.controller);
+    if (failure !== null && failure !== winner) releaseResponse(failure.outcome);
+    const losers = this.#controllers.filter((controller) => controller !== winner.controller);
     this.#cancel(losers, new Error('Cancelled because another hedged attempt finished first.'));
-    const { outcome } = end;
-    this.#resolve(outcome.ok && end === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
+    const { outcome } = winner;
+    this.#resolve(outcome.ok && winner === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
   }
 
   #cancel(controllers: readonly AbortController[], reason: unknown): void {
-    this.#alarm?.cancel();
+    this.#timer?.cancel();
     for (const controller of controllers) controller.abort(reason);
   }
 }
@@ -254,8 +254,8 @@ export class Latencies {
     if (this.#count % 16 === 0) this.#sorted = null;
   }
 
-  quantile(share: number): number {
+  quantile(fraction: number): number {
     this.#sorted ??= this.#recent.slice(0, this.count).sort();
-    return this.#sorted[Math.min(this.#sorted.length - 1, Math.floor(this.#sorted.length * share))] ?? 0;
+    return this.#sorted[Math.min(this.#sorted.length - 1, Math.floor(this.#sorted.length * fraction))] ?? 0;
   }
 }

@@ -77,7 +77,7 @@ const ROUNDS_PER_BASELINE = 25;
  * The first baseline is replaced sooner, because it was measured at the initial limit, which may have overloaded the
  * target.
  */
-const FIRST_ROUNDS = 5;
+const ROUNDS_FOR_FIRST_BASELINE = 5;
 
 /**
  * Adapts the limit to the ratio of baseline (no-load) latency to current latency, because a target's queue shows up as
@@ -125,7 +125,7 @@ export class GradientLimit implements LimitAlgorithm {
     this.#baseline.add(sample.durationMs);
     if (this.#baseline.count < Math.max(BASELINE_CALLS, BASELINE_ROUNDS * this.limit)) return;
     this.#baselineMs = this.#baseline.take();
-    this.#roundsLeft = this.#isFirstBaseline ? FIRST_ROUNDS : ROUNDS_PER_BASELINE;
+    this.#roundsLeft = this.#isFirstBaseline ? ROUNDS_FOR_FIRST_BASELINE : ROUNDS_PER_BASELINE;
     this.#isFirstBaseline = false;
   }
 

@@ -28,31 +28,31 @@ describe('a rate limit', () => {
   test('admits exactly `permits` calls in the busiest minute', async () => {
     const clock = new VirtualPlatform();
     const quota = rateLimit({ permits: 15, per: '1m', runtime: clock.runtime });
-    const passed: number[] = [];
+    const admittedSeconds: number[] = [];
     for (let second = 0; second < 600; second++) {
       // Alternate busy and idle periods, so that the busiest minute is not aligned to a fixed window.
       const calls = Math.floor(clock.random() * 3) * (second % 90 < 40 ? 1 : 0);
-      for (let call = 0; call < calls; call++) if ((await quota.tryRun(() => 1)).ok) passed.push(second);
+      for (let call = 0; call < calls; call++) if ((await quota.tryRun(() => 1)).ok) admittedSeconds.push(second);
       await clock.advance(1_000);
     }
-    const countsPerMinute = passed.map(
-      (from) => passed.filter((timeMs) => timeMs >= from && timeMs < from + 60).length,
+    const countsPerMinute = admittedSeconds.map(
+      (from) => admittedSeconds.filter((second) => second >= from && second < from + 60).length,
     );
     expect(Math.max(...countsPerMinute)).toBe(15);
   });
 
   test('never exceeds `permits` in any window, even after waiting calls are cancelled', () => {
-    const step = fc.record({ gapMs: fc.nat(5), leaves: fc.nat(9) });
+    const step = fc.record({ gapMs: fc.nat(5), cancelIndex: fc.nat(9) });
     const steps = fc.array(step, { minLength: 50, maxLength: 100 });
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), steps, (permits, all) => {
         const core = new WindowLimitCore(permits, 10);
         let now = 0;
         const starts: number[] = [];
-        for (const { gapMs, leaves } of all) {
+        for (const { gapMs, cancelIndex } of all) {
           now += gapMs;
           // Cancel the waiting call at index `cancelIndex`. If there is no such call, add a new one.
-          const cancelledStart = starts.filter((start) => start > now)[leaves];
+          const cancelledStart = starts.filter((start) => start > now)[cancelIndex];
           if (cancelledStart === undefined) {
             starts.push(now + core.decide(now, Infinity));
           } else {
@@ -299,15 +299,15 @@ describe('a throttle', () => {
   test('sends about twice what the target accepts, and rejects the rest locally', async () => {
     const clock = new VirtualPlatform();
     const throttler = throttle({ runtime: clock.runtime, window: '10s' });
-    let [sent, accepted, freeMs] = [0, 0, 0];
+    let [sent, accepted, busyUntilMs] = [0, 0, 0];
     const codes = new Set<unknown>();
     for (let call = 0; call < 40_000; call++) {
       if (call === 20_000) [sent, accepted] = [0, 0];
       const outcome = await throttler.tryRun(() => {
         sent++;
-        if (clock.now() < freeMs) throw status(503);
+        if (clock.now() < busyUntilMs) throw status(503);
         accepted++;
-        freeMs = clock.now() + 10;
+        busyUntilMs = clock.now() + 10;
       });
       if (!outcome.ok) codes.add((outcome.error as { code?: unknown }).code);
       clock.advanceSynchronously(1);

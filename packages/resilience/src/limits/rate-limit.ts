@@ -103,17 +103,17 @@ class RateLimitStage extends SlowPathStage {
 
 class TokenWaiter implements Waiter {
   readonly #core: RateLimitCore;
-  readonly #alarm: Alarm;
+  readonly #timer: Alarm;
   readonly #startMs: number;
 
   constructor(core: RateLimitCore, call: Call, now: number, waitMs: number) {
     this.#core = core;
     this.#startMs = now + waitMs;
-    this.#alarm = call.runtime.platform.schedule(waitMs, () => call.admit());
+    this.#timer = call.runtime.platform.schedule(waitMs, () => call.admit());
   }
 
   cancel(): void {
-    this.#alarm.cancel();
+    this.#timer.cancel();
     this.#core.giveBack(this.#startMs);
   }
 }

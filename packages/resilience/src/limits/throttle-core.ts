@@ -12,7 +12,7 @@ const MAX_REJECT_PROBABILITY = 0.9;
 export class ThrottleCore {
   readonly ratio: number;
   readonly #window: TimeWindow;
-  #refused = 0;
+  #rejectedCount = 0;
 
   constructor(ratio: number, windowMs: number) {
     checkUsage(areNonNegative(ratio, windowMs), 'new ThrottleCore(ratio, windowMs)');
@@ -21,10 +21,10 @@ export class ThrottleCore {
   }
 
   /** Returns whether the call is admitted. `randomValue` must be in [0, 1). */
-  decide(now: number, draw: number): boolean {
-    if (draw >= this.refuseProbability(now)) return true;
+  decide(now: number, randomValue: number): boolean {
+    if (randomValue >= this.refuseProbability(now)) return true;
     this.#window.record(now, true, false);
-    this.#refused++;
+    this.#rejectedCount++;
     return false;
   }
 
@@ -41,6 +41,6 @@ export class ThrottleCore {
 
   /** The number of calls rejected locally. */
   get refused(): number {
-    return this.#refused;
+    return this.#rejectedCount;
   }
 }

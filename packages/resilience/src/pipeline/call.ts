@@ -243,12 +243,12 @@ export class Call {
   }
 
   /** Ends an attempt that settled or was abandoned. The value of a branch is itself an outcome, and is unwrapped. */
-  end(branched: boolean): void {
+  end(isBranch: boolean): void {
     this.isRunning = false;
     this.#isCooperative = false;
     this.#wake = null;
     this.#awaited = null;
-    if (branched && this.ok) this.#adopt(this.value as Outcome<unknown>);
+    if (isBranch && this.ok) this.#adopt(this.value as Outcome<unknown>);
   }
 
   /** Resets the per-attempt state before a retry. */
@@ -320,9 +320,9 @@ export class Call {
   async sleep(): Promise<boolean> {
     // Park first: some fake timers fire synchronously.
     const parked = this.#park();
-    const alarm = this.runtime.platform.schedule(this.delayMs, () => this.#resume());
+    const timer = this.runtime.platform.schedule(this.delayMs, () => this.#resume());
     await parked;
-    alarm.cancel();
+    timer.cancel();
     return !this.isCancelled;
   }
 

@@ -22,11 +22,11 @@ export class Context {
   /** Allocated lazily: most attempts never read their signal, and are neither cancelled nor abandoned. */
   #cancellation: Cancellation | null = null;
 
-  constructor(runtime: Runtime, attempt: number, deadline: number, repeats: boolean) {
+  constructor(runtime: Runtime, attempt: number, deadline: number, isRetry: boolean) {
     this.#runtime = runtime;
     this.attempt = attempt;
     this.deadline = deadline;
-    this.repeats = repeats;
+    this.repeats = isRetry;
   }
 
   /**

@@ -39,21 +39,21 @@ export class Frame {
   readonly #runtime: Runtime;
   readonly #reporter: Reporter;
   readonly #stages: readonly Stage[];
-  readonly #cancels: boolean;
+  readonly #canCancel: boolean;
   readonly #hasFastPath: boolean;
   /** Indexed by depth. */
   readonly #fastPaths: readonly FastPath[];
   /** The fast path of the stage whose permit varies (a breaker), if any. A fast-path call can store only one permit. */
   readonly #permitFastPath: FastPath | null;
   readonly #permitDepth: number;
-  readonly #outermost: boolean;
-  readonly #within: FrameParts['next'];
+  readonly #isOutermost: boolean;
+  readonly #next: FrameParts['next'];
 
   constructor(parts: FrameParts) {
     this.#runtime = parts.runtime;
     this.#reporter = parts.reporter;
     this.#stages = parts.stages;
-    this.#cancels = parts.cancels;
+    this.#canCancel = parts.cancels;
     const permitStages = parts.stages.filter((stage) => stage.givesPermits === true);
     this.#fastPaths = parts.stages.map((stage) => stage.fastPath ?? new FastPath());
     this.#permitFastPath = permitStages[0]?.fastPath ?? null;
@@ -61,17 +61,17 @@ export class Frame {
     const slowStages = parts.stages.filter((stage) => stage.fastPath === null);
     const allFast = slowStages.length === 0 && permitStages.length <= 1;
     this.#hasFastPath = allFast && parts.next === null && parts.outermost;
-    this.#outermost = parts.outermost;
-    this.#within = parts.next;
+    this.#isOutermost = parts.outermost;
+    this.#next = parts.next;
   }
 
   /** With `throws`, resolves with the value or rejects. Otherwise resolves with an `Outcome`. */
   run(work: Work<unknown>, callerOptions: CallOptions | null | undefined, throws: boolean): Promise<unknown> {
     // JavaScript callers may pass null.
     const options = callerOptions ?? undefined;
-    const error = this.#outermost ? findUsageError(work, options) : null;
+    const error = this.#isOutermost ? findUsageError(work, options) : null;
     if (error !== null) return throws ? Promise.reject(error) : Promise.resolve({ ok: false, error });
-    if (this.#outermost) this.#reporter.calls++;
+    if (this.#isOutermost) this.#reporter.calls++;
     if (options === undefined && this.#hasFastPath) return this.#enterFastPath(work, throws);
     const call = new Call(this.#runtime, this.#reporter, options, throws);
     const isOpen = call.open();
@@ -118,10 +118,10 @@ export class Frame {
     this.#reporter.succeeded++;
   }
 
-  async #traverse(call: Call, work: Work<unknown>, from: number, startsInward: boolean): Promise<unknown> {
+  async #traverse(call: Call, work: Work<unknown>, startDepth: number, startsInward: boolean): Promise<unknown> {
     const stages = this.#stages;
     const innermost = stages.length;
-    let depth = from;
+    let depth = startDepth;
     let inward = startsInward;
     for (;;) {
       for (; inward && depth < innermost; depth++) {
@@ -131,11 +131,11 @@ export class Frame {
       if (inward && depth === innermost && call.begin()) {
         try {
           const result = this.#start(work, call);
-          call.onResult(await (this.#cancels || call.hasSignals ? call.race(result) : result));
+          call.onResult(await (this.#canCancel || call.hasSignals ? call.race(result) : result));
         } catch (error) {
           call.failWith(error);
         }
-        call.end(this.#within !== null);
+        call.end(this.#next !== null);
       }
       inward = false;
       while (depth > 0 && !inward) {
@@ -150,7 +150,7 @@ export class Frame {
       depth++;
     }
     call.close();
-    if (this.#outermost) call.count();
+    if (this.#isOutermost) call.count();
     if (!call.throws) return call.outcome();
     if (call.ok) return call.value;
     throw call.error;
@@ -164,9 +164,9 @@ export class Frame {
   }
 
   #start(work: Work<unknown>, call: Call): unknown {
-    const within = this.#within;
+    const next = this.#next;
     const context = call.context as Context;
-    return within === null ? work(context) : within.branch.execute(within.inner, work, call, context);
+    return next === null ? work(context) : next.branch.execute(next.inner, work, call, context);
   }
 }
 

@@ -118,7 +118,7 @@ describe('a pipeline', () => {
 
   test('P14: a nested call is aborted with its parent, even if it has its own signal', async () => {
     const { clock, runtime } = setUp();
-    const [caller, own] = [new AbortController(), new AbortController()];
+    const [parentController, nestedController] = [new AbortController(), new AbortController()];
     const inner = retry({ runtime });
     let signal: AbortSignal | undefined;
     const work = (context: { signal: AbortSignal }) => {
@@ -126,22 +126,22 @@ describe('a pipeline', () => {
       return new Promise(() => {});
     };
     watch(
-      retry({ runtime }).run((context) => inner.run(work, { parent: context, signal: own.signal }), {
-        signal: caller.signal,
+      retry({ runtime }).run((context) => inner.run(work, { parent: context, signal: nestedController.signal }), {
+        signal: parentController.signal,
       }),
     );
     await clock.settle();
     expect(signal?.aborted).toBe(false);
     const reason = new Error('the user left');
-    caller.abort(reason);
+    parentController.abort(reason);
     expect(signal?.reason).toBe(reason);
   });
 
   test('treats null options as no options', async () => {
     const { clock, runtime } = setUp();
-    const nothing = null as unknown as undefined;
-    expect(await retry({ runtime }).run(() => 1, nothing)).toBe(1);
-    expect(await createFullPipeline(clock).tryRun(() => 1, nothing)).toMatchObject({ ok: true, value: 1 });
+    const nullOptions = null as unknown as undefined;
+    expect(await retry({ runtime }).run(() => 1, nullOptions)).toBe(1);
+    expect(await createFullPipeline(clock).tryRun(() => 1, nullOptions)).toMatchObject({ ok: true, value: 1 });
   });
 
   test('rejects a signal that is not an AbortSignal, and leaves no call in flight', async () => {
@@ -286,8 +286,8 @@ describe('a slot', () => {
     const { runtime } = setUp();
     const circuit = breaker({ consecutiveFailures: 1, runtime });
     const users = pipeline('users', circuit);
-    using quiet = users.tryAcquire();
-    if (quiet.ok) quiet.release();
+    using releasedSlot = users.tryAcquire();
+    if (releasedSlot.ok) releasedSlot.release();
     expect(circuit.state.state).toBe('closed');
     using slot = users.tryAcquire();
     if (slot.ok) slot.fail(anError());
@@ -376,14 +376,14 @@ describe('cancellation', () => {
     const cooperative = timeout({ after: 100, mode: 'cooperative', runtime });
     const work = new Deferred<string>();
     const slow = watch(cooperative.run(() => work.promise));
-    const stopping = watch(
+    const abortableCall = watch(
       cooperative.run(
         ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
       ),
     );
     await clock.advance(200);
     expect(slow.state).toBe('pending');
-    expect(stopping).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
+    expect(abortableCall).toMatchObject({ state: 'failed', error: { code: 'TIMEOUT' } });
     work.resolve('late');
     await clock.settle();
     expect(slow).toMatchObject({ state: 'ok', value: 'late' });

@@ -29,7 +29,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
   readonly #reporter: Reporter;
   readonly #gates: readonly Stage[];
   readonly #runtime: Runtime;
-  #holds = 0;
+  #isolationCount = 0;
 
   constructor(name: string, policies: readonly [AnyPolicy, ...AnyPolicy[]]) {
     super();
@@ -50,20 +50,20 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
   }
 
   override run<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<T | Adds> {
-    if (this.#holds > 0) return Promise.reject(this.#createIsolatedError(true));
+    if (this.#isolationCount > 0) return Promise.reject(this.#createIsolatedError(true));
     return super.run(work, ...options);
   }
 
   override tryRun<T>(work: Work<T>, ...options: OptionsFor<Needs>): Promise<Outcome<T | Adds>> {
-    if (this.#holds > 0) return Promise.resolve({ ok: false, error: this.#createIsolatedError(false) });
+    if (this.#isolationCount > 0) return Promise.resolve({ ok: false, error: this.#createIsolatedError(false) });
     return super.tryRun(work, ...options);
   }
 
   /** Rejects new calls with ISOLATED until every hold has been released. Calls in flight continue. */
   isolate(): Hold {
-    this.#holds++;
+    this.#isolationCount++;
     return createHold(() => {
-      this.#holds--;
+      this.#isolationCount--;
     });
   }
 
@@ -73,7 +73,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
    * a failure.
    */
   tryAcquire(): SlotResult {
-    if (this.#holds > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };
+    if (this.#isolationCount > 0) return { ok: false, error: this.#createIsolatedError(false), [Symbol.dispose]() {} };
     return acquire(this.#gates, this.#runtime, this.#reporter);
   }
 
@@ -90,7 +90,7 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     const counters = this.counters();
     return {
       name: this.name,
-      isolated: this.#holds > 0,
+      isolated: this.#isolationCount > 0,
       inFlight: counters.calls - counters.succeeded - counters.failed,
       counters,
       policies: this.policies.map((policy) => ({ kind: policy.kind, name: policy.name, state: policy.inspect() })),
@@ -198,7 +198,7 @@ export function acquire(gates: readonly Stage[], runtime: Runtime, reporter: Rep
   return new Slot(gates, call);
 }
 
-function leave(gates: readonly Stage[], from: number, call: Call): void {
-  for (let depth = from; depth > 0; depth--) gates[depth - 1]?.leave(call);
+function leave(gates: readonly Stage[], enteredCount: number, call: Call): void {
+  for (let depth = enteredCount; depth > 0; depth--) gates[depth - 1]?.leave(call);
   call.count();
 }

@@ -76,9 +76,9 @@ interface CallPlan {
   readonly abortAfterMs: number | null;
   readonly key: string;
   readonly priority: number;
-  readonly value: boolean;
+  readonly usesTryRun: boolean;
   /** Whether the call passes no options, which lets it take the fast path. */
-  readonly bare: boolean;
+  readonly omitsOptions: boolean;
 }
 
 const plans: fc.Arbitrary<CallPlan[]> = fc.array(
@@ -89,8 +89,8 @@ const plans: fc.Arbitrary<CallPlan[]> = fc.array(
     abortAfterMs: fc.option(fc.integer({ min: 0, max: 150 })),
     key: fc.constantFrom('a', 'b'),
     priority: fc.integer({ min: 0, max: 2 }),
-    value: fc.boolean(),
-    bare: fc.boolean(),
+    usesTryRun: fc.boolean(),
+    omitsOptions: fc.boolean(),
   }),
   { minLength: 1, maxLength: 12 },
 );
@@ -135,7 +135,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
     .sort((left, right) => left.atMs - right.atMs)
     .map((plan) => {
       const controller = new AbortController();
-      const seen: { call?: ReturnType<typeof watch>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
+      const trackedCall: { call?: ReturnType<typeof watch>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
         reason: new Error('left'),
         plan,
       };
@@ -143,22 +143,26 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
         const options = { signal: controller.signal, key: plan.key, priority: plan.priority };
         // A call without a signal takes a different code path through the frame.
         const { signal: _, ...withoutSignal } = options;
-        const runOptions = (plan.abortAfterMs !== null ? options : plan.bare ? undefined : withoutSignal) as never;
+        const runOptions = (
+          plan.abortAfterMs !== null ? options : plan.omitsOptions ? undefined : withoutSignal
+        ) as never;
         const work = createWork(plan, clock, running);
-        seen.call = watch<unknown>(plan.value ? users.tryRun(work, runOptions) : users.run(work, runOptions));
+        trackedCall.call = watch<unknown>(
+          plan.usesTryRun ? users.tryRun(work, runOptions) : users.run(work, runOptions),
+        );
       });
       if (plan.abortAfterMs !== null) {
         const abortMs = plan.atMs + plan.abortAfterMs;
         clock.schedule(abortMs, () => {
-          const pending = seen.call?.state === 'pending';
-          controller.abort(seen.reason);
+          const pending = trackedCall.call?.state === 'pending';
+          controller.abort(trackedCall.reason);
           // A zero-delay timer fires after all microtasks that the abort triggered.
           clock.schedule(0, () => {
-            if (pending) seen.afterAbort = seen.call?.error;
+            if (pending) trackedCall.afterAbort = trackedCall.call?.error;
           });
         });
       }
-      return seen;
+      return trackedCall;
     });
   await clock.advance(20_000);
   return { clock, users, policies, calls, running };
@@ -204,11 +208,12 @@ describe('random pipelines', () => {
         async (kinds, callPlans) => {
           const { calls } = await runPlans(
             kinds,
-            callPlans.map((plan) => ({ ...plan, abortAfterMs: plan.abortAfterMs ?? 40, value: false })),
+            callPlans.map((plan) => ({ ...plan, abortAfterMs: plan.abortAfterMs ?? 40, usesTryRun: false })),
           );
-          for (const seen of calls) {
-            expect(seen.call?.state, JSON.stringify(seen.plan)).not.toBe('pending');
-            if ('afterAbort' in seen) expect(seen.afterAbort, JSON.stringify(seen.plan)).toBe(seen.reason);
+          for (const trackedCall of calls) {
+            expect(trackedCall.call?.state, JSON.stringify(trackedCall.plan)).not.toBe('pending');
+            if ('afterAbort' in trackedCall)
+              expect(trackedCall.afterAbort, JSON.stringify(trackedCall.plan)).toBe(trackedCall.reason);
           }
         },
       ),

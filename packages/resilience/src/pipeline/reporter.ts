@@ -53,7 +53,7 @@ export class Reporter {
   #hedges = 0;
   #coalesced = 0;
   #degraded = 0;
-  readonly #refused: Record<ResilienceCode, number> = {
+  readonly #rejectionsByCode: Record<ResilienceCode, number> = {
     CIRCUIT_OPEN: 0,
     ISOLATED: 0,
     TIMEOUT: 0,
@@ -78,7 +78,7 @@ export class Reporter {
   }
 
   refused(code: ResilienceCode): void {
-    this.#refused[code]++;
+    this.#rejectionsByCode[code]++;
     if (this.listeners.any) this.listeners.emit({ type: 'refused', pipeline: this.pipeline, code });
   }
 
@@ -112,7 +112,7 @@ export class Reporter {
       hedges: this.#hedges,
       coalesced: this.#coalesced,
       degraded: this.#degraded,
-      refused: Object.fromEntries(Object.entries(this.#refused).filter(([, count]) => count > 0)),
+      refused: Object.fromEntries(Object.entries(this.#rejectionsByCode).filter(([, count]) => count > 0)),
       listenersThrown: this.listeners.thrown,
     };
   }

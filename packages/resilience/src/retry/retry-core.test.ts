@@ -24,8 +24,8 @@ function expectedAttempts(
 ): number {
   const isRetryable = (outcome: OutcomeName) =>
     outcome === 'refused' || outcome === 'failed' || (outcome === 'broken' && idempotent);
-  const stop = outcomes.findIndex((outcome) => !isRetryable(outcome));
-  return Math.min(stop === -1 ? outcomes.length : stop + 1, maxRetries + 1, tokens + 1);
+  const firstNonRetryable = outcomes.findIndex((outcome) => !isRetryable(outcome));
+  return Math.min(firstNonRetryable === -1 ? outcomes.length : firstNonRetryable + 1, maxRetries + 1, tokens + 1);
 }
 
 function sequences(length: number): OutcomeName[][] {

@@ -92,7 +92,7 @@ export class RetryBudget {
   #tokens: number;
   /** Time of the last refill, or undefined before the first use. */
   #refilledMs: number | undefined = undefined;
-  #refused = 0;
+  #deniedCount = 0;
 
   constructor(options: RetryBudgetOptions = {}) {
     const { ratio, retriesPerSecond, burst } = withDefaults('retryBudget', options, RETRY_BUDGET_DEFAULTS);
@@ -120,7 +120,7 @@ export class RetryBudget {
     if (now !== undefined) this.refill(now);
     // Allows for rounding: five times 0.2 may add up to slightly less than 1.
     if (this.#tokens < 0.999_999) {
-      this.#refused++;
+      this.#deniedCount++;
       return false;
     }
     this.#tokens = Math.max(0, this.#tokens - 1);
@@ -134,7 +134,7 @@ export class RetryBudget {
 
   /** The number of retries that the budget has denied. */
   get refused(): number {
-    return this.#refused;
+    return this.#deniedCount;
   }
 }
 
@@ -202,19 +202,19 @@ export class RetryCore {
   /**
    * Decides whether to retry an attempt that failed at `now`. Updates `progress`, and charges any retry to the budget.
    */
-  decide(now: number, progress: RetryProgress, failed: FailedAttempt, random: () => number): RetryDecision {
+  decide(now: number, progress: RetryProgress, failure: FailedAttempt, random: () => number): RetryDecision {
     const { rules } = this;
     progress.failures++;
-    if (!failed.retryable) return giveUp('not-retryable');
-    if (failed.ambiguous && !failed.idempotent) return giveUp('not-idempotent');
-    if (failed.retriedWithin) return giveUp('retried-within');
+    if (!failure.retryable) return giveUp('not-retryable');
+    if (failure.ambiguous && !failure.idempotent) return giveUp('not-idempotent');
+    if (failure.retriedWithin) return giveUp('retried-within');
     if (progress.failures > rules.maxRetries) return giveUp('attempts');
     const backoff = backoffMs(rules.backoff, progress.failures, progress.previousDelayMs, random);
     progress.previousDelayMs = backoff;
-    const delayMs = Math.max(backoff, Math.min(failed.retryAfterMs ?? 0, rules.maxRetryAfterMs));
+    const delayMs = Math.max(backoff, Math.min(failure.retryAfterMs ?? 0, rules.maxRetryAfterMs));
     // Waking up at the deadline would leave no time for the work.
-    if (now + delayMs >= failed.deadline) return giveUp('deadline');
-    if (failed.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
+    if (now + delayMs >= failure.deadline) return giveUp('deadline');
+    if (failure.isFree !== true && rules.budget?.tryWithdraw(now) === false) return giveUp('budget');
     return { type: 'retry', delayMs };
   }
 }

@@ -165,11 +165,11 @@ describe('a response that is discarded before a retry releases its connection', 
 
   test('releases a response attached to an error, and tolerates a locked body', async () => {
     const released: string[] = [];
-    const once = { maxRetries: 1, idempotent: true };
+    const oneRetry = { maxRetries: 1, idempotent: true };
     const body = { ...webBody(released), cancel: () => Promise.reject(new TypeError('locked')) };
-    await runFailing(() => Object.assign(status(503), { response: { body: webBody(released) } }), once);
+    await runFailing(() => Object.assign(status(503), { response: { body: webBody(released) } }), oneRetry);
     expect(released).toEqual(['cancelled']);
-    const { times } = await runFailing(() => Object.assign(status(503), { response: { body } }), once);
+    const { times } = await runFailing(() => Object.assign(status(503), { response: { body } }), oneRetry);
     expect(times).toHaveLength(2);
   });
 });

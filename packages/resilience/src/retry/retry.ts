@@ -12,9 +12,9 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
-import { mayFollowRedirect, observeRedirects } from '../base/redirects.ts';
+import { mayHaveBeenRedirected, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
-import { detectLibraryRetries, isErrorOfSafeRequest, type LibraryRetries } from '../base/service-error.ts';
+import { detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import { type Part, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -170,7 +170,7 @@ interface RetryState extends RetryProgress {
   /** This policy's own deadline, or Infinity. */
   readonly deadline: number;
   /** The serial number of the first failed attempt, or 0 if none has failed. */
-  first: number;
+  firstSerial: number;
 }
 
 class RetryStage implements Stage {
@@ -212,25 +212,25 @@ class RetryStage implements Stage {
   #decide(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): Departure {
     const progress = this.#getOrCreateState(call);
     const serial = call.context?.serial ?? 0;
-    if (progress.failures === 0) progress.first = serial;
+    if (progress.failures === 0) progress.firstSerial = serial;
     const retryAfterMs = this.#retryAfterMs(call, outcome);
     const wasRejected = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
     const cannotRunAgain = call.options?.once === true && call.hasStarted;
-    const isRedirected = call.hasStarted && call.context !== null && mayFollowRedirect(call.context, outcome);
-    const failed = {
+    const isRedirected = call.hasStarted && call.context !== null && mayHaveBeenRedirected(call.context, outcome);
+    const failure = {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'final',
       ambiguous:
         cannotRunAgain ||
         (getTraits(outcomeClass).ambiguous && !wasRejected) ||
         (isRedirected && mayBeHttp(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
-      retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedWithin(serial, outcome.error),
+      retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
       // Polling a healthy target is not a retry storm, so it is free unless the user passed a budget.
       isFree: outcomeClass === 'success' && this.#options.budget === undefined,
       retryAfterMs,
       deadline: Math.min(call.deadline, progress.deadline),
     };
-    const decision = this.#core.decide(call.runtime.now(), progress, failed, call.runtime.random);
+    const decision = this.#core.decide(call.runtime.now(), progress, failure, call.runtime.random);
     const attempt = progress.failures;
     if (decision.type === 'retry') {
       const { delayMs } = decision;
@@ -244,7 +244,7 @@ class RetryStage implements Stage {
       return RETRY;
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
-    if (!outcome.ok) this.#fail(call, outcome.error, decision.reason, { first: progress.first, last: serial });
+    if (!outcome.ok) this.#fail(call, outcome.error, decision.reason, { first: progress.firstSerial, last: serial });
     // Throw, because the last polled value would not tell the caller that the shared budget ran out.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
@@ -254,7 +254,7 @@ class RetryStage implements Stage {
   /** After a redirect, the method in the error is ignored, because it may be that of a GET that followed a POST. */
   #isIdempotent(call: Call, outcome: Outcome<unknown>, isRedirected: boolean): boolean {
     const declared = call.options?.idempotent ?? this.#options.idempotent;
-    return declared ?? (!outcome.ok && !isRedirected && isErrorOfSafeRequest(outcome.error));
+    return declared ?? (!outcome.ok && !isRedirected && isFromSafeRequest(outcome.error));
   }
 
   #retryAfterMs(call: Call, outcome: Outcome<unknown>): number | undefined {
@@ -294,12 +294,12 @@ function createBudgetError(cause: unknown): ResilienceError {
 }
 
 function createState(deadline: number): RetryState {
-  return { failures: 0, previousDelayMs: 0, deadline, first: 0 };
+  return { failures: 0, previousDelayMs: 0, deadline, firstSerial: 0 };
 }
 
 /** Whether an inner retry policy, or the client library itself, has already exhausted its retries. */
-function wasRetriedWithin(serial: number, error: unknown): boolean {
-  if (wasGivenUpWithin(serial, error)) return true;
+function wasRetriedByInnerLayer(serial: number, error: unknown): boolean {
+  if (didInnerPolicyGiveUp(serial, error)) return true;
   const libraryRetries = detectLibraryRetries(error);
   if (libraryRetries !== null) warnOnce(libraryRetries);
   return libraryRetries !== null;
@@ -323,7 +323,7 @@ function warnOnce({ client, attempts, remedy }: LibraryRetries): void {
  * Whether an inner retry policy gave up on this error during the given attempt. The serial numbers matter because the
  * work may throw the same object again in a later call, which gets its own retries.
  */
-function wasGivenUpWithin(serial: number, error: unknown): boolean {
+function didInnerPolicyGiveUp(serial: number, error: unknown): boolean {
   const attempts = typeof error === 'object' && error !== null ? exhaustedErrors.get(error) : undefined;
   return attempts !== undefined && (attempts.first > serial || attempts.last === serial);
 }

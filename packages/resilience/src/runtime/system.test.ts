@@ -127,8 +127,8 @@ describe('the system clock', () => {
     const realStart = performance.now();
     const start = clock.now();
     for (const end = realStart + 80; performance.now() < end; ) clock.now();
-    const passed = clock.now() - start;
+    const elapsedMs = clock.now() - start;
     // A clock at double speed would be 80 ms ahead.
-    expect(passed).toBeLessThan(performance.now() - realStart + 50);
+    expect(elapsedMs).toBeLessThan(performance.now() - realStart + 50);
   });
 });

@@ -87,7 +87,7 @@ function bindNow(source: Clock): () => number {
  * Wraps `setTimeout`. It keeps the matching `clearTimeout`, because fake timers may replace the globals in the
  * meantime.
  */
-class SystemAlarm implements Alarm {
+class SystemTimer implements Alarm {
   #callback: (() => void) | null;
   readonly #clear: typeof clearTimeout;
   readonly #timer: unknown;
@@ -126,7 +126,7 @@ function systemPlatform(): Platform {
     now: () => clock.now(),
     unixMs: () => Date.now(),
     random: () => Math.random(),
-    schedule: (delayMs, callback) => new SystemAlarm(delayMs, callback),
+    schedule: (delayMs, callback) => new SystemTimer(delayMs, callback),
   };
 }
 

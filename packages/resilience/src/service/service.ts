@@ -69,12 +69,12 @@ type InitFor<Needs extends Need> = [Needs] extends [never]
   : [init: ServiceInit & { readonly [Name in Needs & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }];
 
 const TIMEOUT_MS = 5_000;
-const ATTEMPT_SHARE = 0.4;
+const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 /**
  * Fraction of the timeout that a call may spend queued. A call that waited longer would take a slot without having time
  * for a full attempt.
  */
-const QUEUE_SHARE = 0.6;
+const QUEUE_TIMEOUT_FRACTION = 0.6;
 
 /** An HTTP-aware pipeline: its policies treat a response with status 429 or 5xx as a failure. */
 export class Service<Adds = never, Needs extends Need = never> extends Pipeline<Adds, Needs> {
@@ -82,12 +82,12 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
     checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
-    const given = withDefaults('service', options, SERVICE_DEFAULTS);
-    checkCallback(given.fetch, 'fetch');
-    super(name, buildPolicies(given));
+    const resolved = withDefaults('service', options, SERVICE_DEFAULTS);
+    checkCallback(resolved.fetch, 'fetch');
+    super(name, buildPolicies(resolved));
     // Looked up for each request: tests and monitoring replace it.
     // oxlint-disable-next-line no-restricted-globals
-    this.#fetch = given.fetch ?? ((input, init) => fetch(input, init));
+    this.#fetch = resolved.fetch ?? ((input, init) => fetch(input, init));
   }
 
   /**
@@ -135,21 +135,25 @@ export function service<const PerCall extends readonly AnyPolicy[] = readonly []
 
 function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly [AnyPolicy, ...AnyPolicy[]] {
   const shared = options.runtime === undefined ? {} : { runtime: options.runtime };
-  const limitMs = resolveTimeoutMs(options.timeout, 'timeout', TIMEOUT_MS);
-  const attemptMs = resolveTimeoutMs(options.attemptTimeout, 'attemptTimeout', limitMs && limitMs * ATTEMPT_SHARE);
-  const queueFor = limitMs === null ? {} : { queueFor: limitMs * QUEUE_SHARE };
+  const timeoutMs = resolveTimeoutMs(options.timeout, 'timeout', TIMEOUT_MS);
+  const attemptMs = resolveTimeoutMs(
+    options.attemptTimeout,
+    'attemptTimeout',
+    timeoutMs && timeoutMs * ATTEMPT_TIMEOUT_FRACTION,
+  );
+  const queueFor = timeoutMs === null ? {} : { queueFor: timeoutMs * QUEUE_TIMEOUT_FRACTION };
   for (const option of ['retry', 'limit'] as const)
     if ((options[option] ?? null) !== null) checkPolicy(options[option], option);
   for (const option of ['perCall', 'perAttempt'] as const) {
-    const given: unknown = options[option] ?? [];
-    if (!Array.isArray(given)) throw invalidOption(option, given, 'an array of policies');
-    for (const policy of given) checkPolicy(policy, option);
+    const policies: unknown = options[option] ?? [];
+    if (!Array.isArray(policies)) throw invalidOption(option, policies, 'an array of policies');
+    for (const policy of policies) checkPolicy(policy, option);
   }
   const { retry: retryPolicy = retry(shared), perCall = [], perAttempt = [] } = options;
   const { limit = adaptiveLimit({ ...shared, ...queueFor, algorithm: 'aimd', initial: 100, queue: 10_000 }) } = options;
   const all: readonly (AnyPolicy | null)[] = [
     ...perCall,
-    limitMs === null ? null : timeout({ ...shared, after: limitMs }),
+    timeoutMs === null ? null : timeout({ ...shared, after: timeoutMs }),
     retryPolicy,
     ...perAttempt,
     limit,
@@ -158,9 +162,13 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
   return all.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }
 
-function resolveTimeoutMs(given: Duration | null | undefined, option: string, defaultMs: number | null): number | null {
-  if (given === undefined) return defaultMs;
-  return given === null ? null : positiveDurationMs(given, option);
+function resolveTimeoutMs(
+  duration: Duration | null | undefined,
+  option: string,
+  defaultMs: number | null,
+): number | null {
+  if (duration === undefined) return defaultMs;
+  return duration === null ? null : positiveDurationMs(duration, option);
 }
 
 /** Wraps the work so that it throws failed responses, which each policy then sees as errors. */

@@ -48,7 +48,7 @@ export class MemoryVotes implements BreakerVotes {
   #activeVotes(target: string): BreakerVote[] {
     const now = this.#clock.now();
     return [...(this.#votesByTarget.get(target)?.values() ?? [])]
-      .filter((cast) => cast.untilMs > now)
+      .filter((entry) => entry.untilMs > now)
       .map(({ vote, untilMs }) => ({ ...vote, forMs: untilMs - now }));
   }
 

@@ -4,7 +4,7 @@ import { type Alarm, type Platform, Runtime } from '../runtime/runtime.ts';
 /** Microtask rounds that `settle` waits. No promise chain in this package is longer. */
 const MICROTASK_ROUNDS = 64;
 
-class VirtualAlarm implements Alarm {
+class VirtualTimer implements Alarm {
   readonly dueMs: number;
   readonly order: number;
   /** Null once the timer has fired or been cancelled. */
@@ -22,7 +22,7 @@ class VirtualAlarm implements Alarm {
 }
 
 /** Timers with equal due times fire in the order in which they were scheduled. */
-function isBefore(left: VirtualAlarm, right: VirtualAlarm): boolean {
+function isBefore(left: VirtualTimer, right: VirtualTimer): boolean {
   return left.dueMs < right.dueMs || (left.dueMs === right.dueMs && left.order < right.order);
 }
 
@@ -33,7 +33,7 @@ export class VirtualPlatform implements Platform {
   #order = 0;
   #seed: number;
   /** A binary heap. Cancelled timers stay in it until they are due. */
-  readonly #heap: VirtualAlarm[] = [];
+  readonly #heap: VirtualTimer[] = [];
 
   constructor(seed = 1) {
     checkUsage(typeof seed === 'number', 'new VirtualPlatform(seed), with a number');
@@ -47,18 +47,18 @@ export class VirtualPlatform implements Platform {
 
   schedule(delayMs: number, callback: () => void): Alarm {
     checkUsage(typeof delayMs === 'number' && typeof callback === 'function', 'schedule(delayMs, callback)');
-    const alarm = new VirtualAlarm(this.#nowMs + delayMs, this.#order++, callback);
+    const timer = new VirtualTimer(this.#nowMs + delayMs, this.#order++, callback);
     const heap = this.#heap;
     let index = heap.length;
-    heap.push(alarm);
+    heap.push(timer);
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (!isBefore(alarm, heap[parent] as VirtualAlarm)) break;
-      heap[index] = heap[parent] as VirtualAlarm;
+      if (!isBefore(timer, heap[parent] as VirtualTimer)) break;
+      heap[index] = heap[parent] as VirtualTimer;
       index = parent;
     }
-    heap[index] = alarm;
-    return alarm;
+    heap[index] = timer;
+    return timer;
   }
 
   /** Uniform in [0, 1), by mixing a counter (Steele and others, SplitMix, 2014, at 32 bits). */
@@ -117,14 +117,14 @@ export class VirtualPlatform implements Platform {
 
   #removeFirst(): void {
     const heap = this.#heap;
-    const last = heap.pop() as VirtualAlarm;
+    const last = heap.pop() as VirtualTimer;
     if (heap.length === 0) return;
     let index = 0;
     for (;;) {
       let child = index * 2 + 1;
-      if (child + 1 < heap.length && isBefore(heap[child + 1] as VirtualAlarm, heap[child] as VirtualAlarm)) child++;
-      if (child >= heap.length || !isBefore(heap[child] as VirtualAlarm, last)) break;
-      heap[index] = heap[child] as VirtualAlarm;
+      if (child + 1 < heap.length && isBefore(heap[child + 1] as VirtualTimer, heap[child] as VirtualTimer)) child++;
+      if (child >= heap.length || !isBefore(heap[child] as VirtualTimer, last)) break;
+      heap[index] = heap[child] as VirtualTimer;
       index = child;
     }
     heap[index] = last;

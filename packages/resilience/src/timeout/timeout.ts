@@ -89,7 +89,7 @@ class CallTimer {
   readonly #pipeline: string;
   readonly #depth: number;
   readonly #cooperative: boolean;
-  readonly #alarm: Alarm;
+  readonly #timer: Alarm;
   /**
    * Null once the call has left the stage. The timer may keep running for a response body, and must not keep that body
    * from being garbage-collected.
@@ -105,22 +105,22 @@ class CallTimer {
     this.#depth = depth;
     this.#cooperative = cooperative;
     this.#call = call;
-    this.#alarm = call.runtime.platform.schedule(policy.afterMs, () => this.#expire());
+    this.#timer = call.runtime.platform.schedule(policy.afterMs, () => this.#expire());
   }
 
   /** By default the timer keeps running for the response body, which the caller reads after the call has returned. */
   leave(call: Call): void {
-    const alarm = this.#alarm;
+    const timer = this.#timer;
     const body = this.#policy.coversBody ? call.unreadBody() : null;
     this.#context = call.context;
     this.#call = null;
     if (call.throws && this.#error !== null && call.error === this.#error) recaptureStack(this.#error);
     if (body === null) {
-      alarm.cancel();
+      timer.cancel();
       return;
     }
-    alarm.keepAlive?.(false);
-    whenCollected(body, () => alarm.cancel());
+    timer.keepAlive?.(false);
+    whenCollected(body, () => timer.cancel());
   }
 
   #expire(): void {

@@ -44,8 +44,8 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
   }
   out.gauge('etcd_server_quota_backend_bytes', 'Size of the data at which writes are rejected.', status.quotaBytes);
   out.gauge('polder_data_bytes', 'Size of the data with all its versions, which the quota limits.', status.sizeBytes);
-  const full = 'Whether writes are rejected because the disk or the quota is full. 1 is yes, 0 is no.';
-  out.gauge('polder_no_space', full, status.noSpace ? 1 : 0);
+  const noSpaceHelp = 'Whether writes are rejected because the disk or the quota is full. 1 is yes, 0 is no.';
+  out.gauge('polder_no_space', noSpaceHelp, status.noSpace ? 1 : 0);
   out.gauge('polder_watches_max', 'Maximum number of watches.', store.watches.max);
   out.gauge('etcd_debugging_mvcc_keys_total', 'The number of keys.', status.keys);
   out.gauge('etcd_debugging_mvcc_current_revision', 'The current revision of the store.', status.revision);

@@ -2,11 +2,11 @@
  * Validates the arguments of public functions, because the compiler checks neither JavaScript callers nor spread
  * objects. Unknown names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a timeout.
  */
-import { argumentChecks, type Kind, type KindsOf } from '@polder/core';
+import { argumentChecks, type FieldValidators, type Validator } from '@polder/core';
 import { OperationError } from './errors.ts';
 import { isWellFormed } from './unicode.ts';
 
-export type { Kind, KindsOf };
+export type { FieldValidators, Validator };
 export const {
   ANYTHING,
   COUNT,
@@ -15,21 +15,30 @@ export const {
   INTEGER,
   OBJECT,
   fields,
-  kind,
+  createValidator,
   listOf,
-  nearestOf,
+  findClosestName,
   objectWith,
   oneOf,
   orNull,
 } = argumentChecks;
 
-const WELL_FORMED = kind(isWellFormedString, 'a string without lone surrogates');
-export const TEXT: Kind = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
-export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
-export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
-export const MILLISECONDS = kind(isNumber, 'a number of milliseconds, such as 1000');
-export const MICROSECONDS = kind((value) => isNumber(value) && Number(value) >= 0, 'a number of microseconds');
-export const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
+const WELL_FORMED = createValidator(isWellFormedString, 'a string without lone surrogates');
+export const TEXT: Validator = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
+export const BYTE_COUNT = createValidator(
+  (value) => Number.isSafeInteger(value) && Number(value) > 0,
+  'a number of bytes',
+);
+export const PORT = createValidator(
+  (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535,
+  'a port',
+);
+export const MILLISECONDS = createValidator(isNumber, 'a number of milliseconds, such as 1000');
+export const MICROSECONDS = createValidator(
+  (value) => isNumber(value) && Number(value) >= 0,
+  'a number of microseconds',
+);
+export const SIGNAL = createValidator(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
 
 /** Options of every operation that waits. */
 export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
@@ -40,8 +49,8 @@ export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: FLAG };
  * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as an example of a
  * valid call.
  */
-export function checkArgument(expectedKind: Kind, value: unknown, name: string, usage?: string): void {
-  const problem = expectedKind(value, name);
+export function checkArgument(validator: Validator, value: unknown, name: string, usage?: string): void {
+  const problem = validator(value, name);
   if (problem === null) return;
   const example = usage === undefined ? '' : ` Usage: ${usage}`;
   throw new OperationError('InvalidRequest', 'notApplied', `${problem}. Nothing was changed.${example}`);

@@ -1,5 +1,5 @@
 /** Parses listen URLs in etcd's format, such as `http://0.0.0.0:2379`. */
-import { type Kind, kind } from './arguments.ts';
+import { createValidator, type Validator } from './arguments.ts';
 
 export interface ListenAddress {
   readonly scheme: 'http' | 'https';
@@ -15,7 +15,7 @@ export function parseListenUrl(url: string): ListenAddress | null {
 }
 
 /** Accepts exactly one URL, because each port of a member binds to one address. */
-export const LISTEN_URLS: Kind = kind(
+export const LISTEN_URLS: Validator = createValidator(
   (value) =>
     Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && parseListenUrl(value[0]) !== null,
   'a list of one URL like http://0.0.0.0:2379 (0.0.0.0 and [::] bind to all interfaces)',

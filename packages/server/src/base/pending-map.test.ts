@@ -22,7 +22,7 @@ it('skips entries that are deleted during the iteration', () => {
   const visited: number[] = [];
   for (const [id] of map.entries()) {
     visited.push(id);
-    for (const gone of [id, id + 1]) map.delete(gone);
+    for (const deletedId of [id, id + 1]) map.delete(deletedId);
   }
   expect(visited).toEqual(Array.from({ length: 500 }, (_, i) => 2 * i));
 });

@@ -63,7 +63,7 @@ export class CausalService {
   readonly #propagation: Propagation;
   #failure: unknown = null;
   #malformedClocks = 0;
-  #forgottenPasts = 0;
+  #staleIncarnationClocks = 0;
 
   /** Throws `InvalidProcessName`, `EventLogExists` or the error of opening the file. */
   constructor(options: CausalServiceOptions) {
@@ -74,7 +74,7 @@ export class CausalService {
   }
 
   get counters(): CausalCounters {
-    return { malformedClocks: this.#malformedClocks, forgottenPasts: this.#forgottenPasts };
+    return { malformedClocks: this.#malformedClocks, forgottenPasts: this.#staleIncarnationClocks };
   }
 
   /** The error that stopped logging, or null. After such an error, nothing is logged and no clocks are sent. */
@@ -137,7 +137,7 @@ export class CausalService {
         return this.#recorder.receive(clock, text);
       } catch (error) {
         if (!(error instanceof PolderError)) throw error;
-        if (error.code === 'ForgottenPast') this.#forgottenPasts++;
+        if (error.code === 'ForgottenPast') this.#staleIncarnationClocks++;
         else this.#malformedClocks++;
         return this.#recorder.receive(null, text);
       }

@@ -99,8 +99,8 @@ test.each(['header', 'baggage'] as const)(
       'send 201 POST /buy',
     ]);
     expect(eventTexts(events, 'stock')).toEqual(['receive POST /reserve', 'local reserves', 'send 200 POST /reserve']);
-    const [reserves, heard] = [events.find('stock', 2), events.find('orders', 4)] as [number, number];
-    expect(shortestChain(events, reserves, heard)?.length).toBe(4);
+    const [reserveEvent, replyEvent] = [events.find('stock', 2), events.find('orders', 4)] as [number, number];
+    expect(shortestChain(events, reserveEvent, replyEvent)?.length).toBe(4);
   },
 );
 

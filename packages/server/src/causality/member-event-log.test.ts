@@ -82,17 +82,17 @@ test('in three members’ merged log, votes precede elections and elections prec
   expect(log.processes.toSorted()).toEqual(['m1', 'm2', 'm3']);
   const elections = findAll(log, /^elected: leads term/);
   expect(elections.length).toBeGreaterThanOrEqual(2);
-  for (const elected of elections) {
-    const { process, text } = log.event(elected);
+  for (const election of elections) {
+    const { process, text } = log.event(election);
     // Only one peer's vote must precede the election; the third member's vote may follow it.
     const votes = findAll(log, new RegExp(`^vote of term ${/\d+$/.exec(text)?.[0]} to ${process}$`));
-    expect(votes.some((vote) => log.happensBefore(vote, elected))).toBe(true);
+    expect(votes.some((vote) => log.happensBefore(vote, election))).toBe(true);
   }
   // Other members append an entry before the leader commits it, and learn of the commit from the leader.
   const commits = findAll(log, /^committed through/);
-  expect(new Set(commits.map((committed) => log.event(committed).process)).size).toBe(3);
-  for (const committed of commits) {
-    expect(elections.some((elected) => log.happensBefore(elected, committed))).toBe(true);
+  expect(new Set(commits.map((commit) => log.event(commit).process)).size).toBe(3);
+  for (const commit of commits) {
+    expect(elections.some((election) => log.happensBefore(election, commit))).toBe(true);
   }
   expect(eventTexts(log, 'm1').some((text) => text.startsWith('registers push "r" to '))).toBe(true);
 });

@@ -18,7 +18,7 @@ import { CHANNELS } from '../base/channels.ts';
 import { EventFile } from './event-file.ts';
 import { describeFrame } from './frame-text.ts';
 
-export const MAX_BYTES = 64 * 1024 * 1024;
+export const MAX_EVENT_LOG_BYTES = 64 * 1024 * 1024;
 const FLUSH_MS = 100;
 
 export interface EventLogOptions {
@@ -61,14 +61,14 @@ export class MemberEventLog {
 
   /** Opens the log. Throws if the file cannot be created. */
   constructor(options: MemberEventLogOptions) {
-    const { file, start } = findUnusedFile(options.file);
-    const name = start === 1 ? options.member : `${options.member}#${start}`;
+    const { file, incarnation } = findUnusedFile(options.file);
+    const name = incarnation === 1 ? options.member : `${options.member}#${incarnation}`;
     this.#options = options;
     this.#protocol = options.protocol ?? protocolOf();
-    this.#maxBytes = options.maxBytes ?? MAX_BYTES;
+    this.#maxBytes = options.maxBytes ?? MAX_EVENT_LOG_BYTES;
     this.#recorder = new EventRecorder({ process: name, sink: (event) => this.#unwrittenEvents.push(event) });
     this.#file = new EventFile(file);
-    this.#logLocal(start === 1 ? 'started' : `restarted: incarnation ${start} in this series of logs`);
+    this.#logLocal(incarnation === 1 ? 'started' : `restarted: incarnation ${incarnation} in this series of logs`);
   }
 
   /** Wraps the links so that each sent frame is logged. */
@@ -178,16 +178,16 @@ export class MemberEventLog {
   }
 }
 
-function findUnusedFile(path: string): { file: string; start: number } {
+function findUnusedFile(path: string): { file: string; incarnation: number } {
   const extension = extname(path);
   const stem = path.slice(0, path.length - extension.length);
-  for (let start = 1; ; start++) {
-    const file = start === 1 ? path : `${stem}-${start}${extension}`;
-    if (!existsSync(file)) return { file, start };
+  for (let incarnation = 1; ; incarnation++) {
+    const file = incarnation === 1 ? path : `${stem}-${incarnation}${extension}`;
+    if (!existsSync(file)) return { file, incarnation };
   }
 }
 
-function describeRoleChange(role: DriverStatus['role'], before: DriverStatus['role'], term: number): string {
+function describeRoleChange(role: DriverStatus['role'], previousRole: DriverStatus['role'], term: number): string {
   switch (role) {
     case 'leader':
       return `elected: leads term ${term}`;
@@ -196,7 +196,7 @@ function describeRoleChange(role: DriverStatus['role'], before: DriverStatus['ro
     case 'precandidate':
       return `asks whether it could win an election after term ${term}`;
     case 'follower':
-      return before === 'leader' ? `stepped down, now in term ${term}` : `follows in term ${term}`;
+      return previousRole === 'leader' ? `stepped down, now in term ${term}` : `follows in term ${term}`;
     default:
       return role satisfies never;
   }

@@ -29,12 +29,12 @@ export interface WithPosition<Value> {
 /** Node's maximum timer delay, 24 days. Longer timers would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
-export function timerMs(timeoutMs: number): number {
+export function clampTimerMs(timeoutMs: number): number {
   return Math.max(0, Math.min(Math.ceil(timeoutMs), MAX_TIMER_MS));
 }
 
 interface PendingCall<Value> {
-  readonly resolve: (answer: unknown) => void;
+  readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Maps the outcome to the caller's result. Without it, the caller gets the outcome itself. */
   readonly convert: ((value: Value) => unknown) | undefined;
@@ -76,7 +76,7 @@ export class PendingCalls<Value> {
         };
         signal?.addEventListener('abort', onAbort, { once: true });
         const onTimeout = (): void => this.fail(id, timeoutError());
-        const timer = timeoutMs === undefined ? null : setTimeout(onTimeout, timerMs(timeoutMs));
+        const timer = timeoutMs === undefined ? null : setTimeout(onTimeout, clampTimerMs(timeoutMs));
         release = () => {
           signal?.removeEventListener('abort', onAbort);
           if (timer !== null) clearTimeout(timer);
@@ -91,7 +91,7 @@ export class PendingCalls<Value> {
     return this.#calls.get(id) !== undefined;
   }
 
-  done(id: number, value: Value): void {
+  complete(id: number, value: Value): void {
     const call = this.#take(id);
     if (call === undefined) return;
     this.#observer.done(id, value);
@@ -124,7 +124,11 @@ export class PendingCalls<Value> {
 
 /** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
 export async function retryWhileRejected<Value>(
-  { code, timeoutMs, everyMs }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
+  {
+    code,
+    timeoutMs,
+    everyMs: intervalMs,
+  }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
   attempt: (remainingMs: number) => Promise<Value>,
 ): Promise<Value> {
   const endMs = performance.now() + timeoutMs;
@@ -133,8 +137,8 @@ export async function retryWhileRejected<Value>(
       return await attempt(remainingMs);
     } catch (error) {
       const isRetryable = error instanceof OperationError && error.code === code;
-      if (!isRetryable || performance.now() + everyMs > endMs) throw error;
-      await sleep(everyMs);
+      if (!isRetryable || performance.now() + intervalMs > endMs) throw error;
+      await sleep(intervalMs);
     }
   }
 }

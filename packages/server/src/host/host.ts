@@ -57,7 +57,7 @@ import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 import { Recovery } from './recovery.ts';
-import { releaseAll } from './release.ts';
+import { runCloseSteps } from './release.ts';
 import { StatusWaiters } from './status-waiters.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
@@ -115,18 +115,18 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: HostOptions,
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
-    host: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
+    createHosted: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment,
   ) {
-    const joins = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
-    this.options = { ...options, join: joins };
+    const isJoining = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
+    this.options = { ...options, join: isJoining };
     this.telemetry = telemetry;
     this.#proposals = new PendingCalls<WithPosition<Result>>(telemetry.requests.watch('proposal'));
     this.#reads = new LinearizableReads(telemetry.requests.watch('read'));
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stoppedResolvers.promise;
-    this.#hosted = host(this.#storageLocation());
+    this.#hosted = createHosted(this.#storageLocation());
     if (this.#hosted.durable !== undefined) telemetry.watchStore();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
     this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
@@ -157,7 +157,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.replacement = new ReplacementService(this, disk, this.admission, environment);
     this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
-      isAlone: () => this.#quorumMonitor.isAlone,
+      isAlone: () => this.#quorumMonitor.isLeaderOverdue,
       ask: () => {
         this.#world.schedule();
         return this.#driver.read(null);
@@ -179,7 +179,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
-    host: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
+    createHosted: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
     onUnreadable?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
@@ -188,7 +188,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     let disk: FileDisk | MemoryDisk | undefined;
     try {
       disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
-      started = new Host(withRecordedId(options, disk.identity), telemetry, disk, host, environment);
+      started = new Host(withRecordedId(options, disk.identity), telemetry, disk, createHosted, environment);
       await started.#open(onUnreadable);
       return started;
     } catch (error) {
@@ -249,9 +249,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       timing: this.options.timing ?? {},
       status: () => this.status(),
       probe: (peer) => this.admission.probe(peer),
-      onCutOff: (ids, why) => {
-        const silent = ids.map((id) => this.addressesOf(id)?.name ?? id);
-        this.options.logger.warn({ silent }, why);
+      onCutOff: (ids, reason) => {
+        const silentPeers = ids.map((id) => this.addressesOf(id)?.name ?? id);
+        this.options.logger.warn({ silent: silentPeers }, reason);
         this.#driver.giveUp();
         this.#world.schedule();
       },
@@ -318,7 +318,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   /** Waits for the catch-up and starts emitting events. It is the last step of starting a member. */
   begin(): Promise<void> {
     return this.catchUp.waitAtStartup().then(() => {
-      this.#recovery.done(this.status());
+      this.#recovery.recordIfComplete(this.status());
       this.#emitter.replayLatest();
     });
   }
@@ -438,7 +438,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       leader: () => this.leader(),
       addressesOf: (id) => this.addressesOf(id),
       reachable: () => this.#transport.reachable(),
-      begin: (to) => {
+      startTransfer: (to) => {
         this.#driver.transferLeadership(to);
         this.#world.schedule();
       },
@@ -466,7 +466,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   onProposed(id: number, outcome: ProposalOutcome<Result>): void {
     if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#toRejectionError(outcome.reason));
     this.catchUp.done();
-    this.#proposals.done(id, { term: outcome.term, index: outcome.index, value: outcome.result });
+    this.#proposals.complete(id, { term: outcome.term, index: outcome.index, value: outcome.result });
   }
 
   onRead(id: number, outcome: ReadOutcome<Answer>): void {
@@ -507,8 +507,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (event.type === 'damageFound') this.catchUp.reset();
   }
 
-  onWaits(reporter: number, number: number): void {
-    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(reporter, number));
+  onWaits(reporter: number, nextMemberId: number): void {
+    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(reporter, nextMemberId));
   }
 
   /** Stops the member. Other components also call this on a fatal error. */
@@ -518,7 +518,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   reportDivergence(event: MemberEventMap['diverged'][0]): void {
     this.options.logger.error({ err: event.error }, 'the states of the members have diverged');
-    this.#emitter.diverged(event);
+    this.#emitter.emitDiverged(event);
   }
 
   #tick(): void {
@@ -581,7 +581,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.changes.end();
     this.#statusWaiters.stop();
     const failure = await this.#release().then(() => null, asError);
-    this.#emitter.stopped(error ?? failure);
+    this.#emitter.emitStopped(error ?? failure);
     this.#stoppedResolvers.resolve(error ?? failure);
   }
 
@@ -594,7 +594,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#world.stop();
     this.telemetry.stop();
     this.#eventLog?.close();
-    const rest = [() => this.#transport.close(), () => this.#hosted.close?.(), () => this.#disk.close()];
-    await releaseAll([...this.#closeHooks, ...rest], this.status().isDiskStalled);
+    const resourceClosers = [() => this.#transport.close(), () => this.#hosted.close?.(), () => this.#disk.close()];
+    await runCloseSteps([...this.#closeHooks, ...resourceClosers], this.status().isDiskStalled);
   }
 }

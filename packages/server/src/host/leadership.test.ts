@@ -22,7 +22,7 @@ function createHost(attemptsNeeded: number): LeadershipHost & { readonly transfe
     leader: () => members[leader() - 1] ?? null,
     addressesOf: () => null,
     reachable: () => [3, 2],
-    begin: (to) => transferTargets.push(to),
+    startTransfer: (to) => transferTargets.push(to),
     until: async (isOver, { timeoutMs = 0 }) => {
       for (let waitedMs = 0; !isOver(status()); waitedMs += 10) {
         if (waitedMs >= timeoutMs) throw new Error('timed out');

@@ -11,7 +11,7 @@ const HAND_OVER_TIMEOUT_MS = 1_000;
 /** Long enough for the successor to lose one election, and for another election to follow. */
 const TRANSFER_TIMEOUT_MS = 5_000;
 const RETRY_MS = 250;
-const FIXED_PRIMARY =
+const PBFT_TRANSFER_MESSAGE =
   'PBFT replaces its primary only after a timeout, because no single member may force a view change. Stop the primary to replace it.';
 
 export interface CloseOptions {
@@ -28,7 +28,7 @@ export interface LeadershipHost {
   /** Ids of the connected members. */
   reachable(): readonly number[];
   /** Starts a transfer, which may fail. */
-  begin(to: number): void;
+  startTransfer(to: number): void;
   until(condition: (status: DriverStatus) => boolean, options: CallOptions): Promise<void>;
 }
 
@@ -41,7 +41,8 @@ export async function transferLeadership(
   to: string | undefined,
   options: CallOptions,
 ): Promise<MemberAddresses> {
-  if (protocolOf(host.options.consensus).signs) throw new OperationError('NeedsRaft', 'notApplied', FIXED_PRIMARY);
+  if (protocolOf(host.options.consensus).signs)
+    throw new OperationError('NeedsRaft', 'notApplied', PBFT_TRANSFER_MESSAGE);
   if (host.status().role !== 'leader') throw new NotLeaderError(host.leader());
   const { self } = host.options;
   const targetId = host.clusterMembers.members.find(({ name }) => name === to)?.id ?? null;
@@ -69,7 +70,7 @@ export async function handOver(host: LeadershipHost): Promise<void> {
 async function retryTransfer(host: LeadershipHost, targetId: number | null, wait: () => Promise<void>): Promise<void> {
   const attempt = (): void => {
     const to = findSuccessor(host, targetId);
-    if (host.status().role === 'leader' && to !== undefined) host.begin(to);
+    if (host.status().role === 'leader' && to !== undefined) host.startTransfer(to);
   };
   const timer = setInterval(attempt, RETRY_MS);
   try {

@@ -17,11 +17,11 @@ it('executes confirmed reads in order, within a time budget per tick, and skips 
     nowMs += 1;
     return id;
   };
-  const aborted = new AbortController();
-  const results = [1, 2, 3, 4, 5].map((id) => reads.wait(id, read(id), id === 2 ? { signal: aborted.signal } : {}));
+  const controller = new AbortController();
+  const results = [1, 2, 3, 4, 5].map((id) => reads.wait(id, read(id), id === 2 ? { signal: controller.signal } : {}));
   const rejected = expect(results[1]).rejects.toMatchObject({ code: 'Aborted' });
   for (const id of [1, 2, 3, 4]) reads.confirm(id);
-  aborted.abort();
+  controller.abort();
   expect(reads.run(POSITION)).toBe(false);
   expect(executed).toEqual([1, 3]);
   expect(reads.run(POSITION)).toBe(true);

@@ -72,7 +72,7 @@ export class LinearizableReads {
   #execute(id: number, read: Read, { term, appliedIndex: index, isRepairing = false }: Position): void {
     if (isRepairing) return this.#calls.fail(id, repairingError());
     try {
-      this.#calls.done(id, { term, index, value: read() });
+      this.#calls.complete(id, { term, index, value: read() });
     } catch (error) {
       if (!isCorruptStore(error)) throw error;
       this.#calls.fail(id, new OperationError(error.code, 'notApplied', error.message, { cause: error }));

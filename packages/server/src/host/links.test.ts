@@ -11,7 +11,7 @@ function createFaultInjector() {
   const effects: unknown[] = [];
   const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;
   const transport = { setLink: (...link: unknown[]) => effects.push(link) } as unknown as PeerTransport;
-  const faults = createLinkFaults(members, { id: 1 }, transport, (lie) => void effects.push(lie));
+  const faults = createLinkFaults(members, { id: 1 }, transport, (fault) => void effects.push(fault));
   const apply = (...rules: readonly object[]): void => faults.apply(parseLinkRules(JSON.stringify(rules), NAMES));
   return { apply, effects, list: () => faults.list() };
 }

@@ -11,7 +11,7 @@ export function createLinkFaults(
   clusterMembers: ClusterMembers,
   self: { readonly id: number },
   transport: PeerTransport,
-  injectByzantineFault: (lie: ByzantineFault | null) => void,
+  injectByzantineFault: (fault: ByzantineFault | null) => void,
 ): Faults {
   const activeRules = new Map<string, LinkRule>();
   const setByzantineFault = (rule: LinkRule | null): void => {

@@ -153,8 +153,8 @@ export class LocalNetwork {
     checkArgument(TEXT, name, 'the name of a member', usage);
     const id = this.#idsByName.get(name);
     if (id !== undefined) return id;
-    const known =
+    const hint =
       this.#idsByName.size === 0 ? 'Start it first.' : `Its members are ${[...this.#idsByName.keys()].join(', ')}.`;
-    throw new PolderError('UnknownMember', `No member named ${name} was started on this network. ${known}`);
+    throw new PolderError('UnknownMember', `No member named ${name} was started on this network. ${hint}`);
   }
 }

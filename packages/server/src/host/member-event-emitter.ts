@@ -93,13 +93,13 @@ export class MemberEventEmitter {
   }
 
   /** Emits the event, or a process warning if there is no listener, so that a divergence never goes unnoticed. */
-  diverged(event: MemberEventMap['diverged'][0]): void {
+  emitDiverged(event: MemberEventMap['diverged'][0]): void {
     if (!this.#hasListener('diverged'))
       process.emitWarning(event.error.message, { type: 'PolderWarning', code: event.error.code });
     this.#emit('diverged', () => event);
   }
 
-  stopped(error: Error | null): void {
+  emitStopped(error: Error | null): void {
     this.#emit('stopped', () => ({ error }));
   }
 

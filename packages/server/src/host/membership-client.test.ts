@@ -18,15 +18,15 @@ function it(title: string, body: () => Promise<void>): void {
   test(title, () => retryOnUnknownOutcome(body, closeMembers));
 }
 
-function startTestMember(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
-  return startTrackedMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
+function startTestMember(network: LocalNetwork, id: number, isJoining: boolean, name = `m${id}`): Promise<Member> {
+  return startTrackedMember({ name, members: [{ name, id }], network, join: isJoining, timing: TIMING });
 }
 
 /** Creates a state machine that sums its commands. */
 const createSum = () => {
   let total = 0;
   return {
-    apply: (by: number) => (total += by),
+    apply: (amount: number) => (total += amount),
     snapshot: () => total,
     restore: (state: number) => {
       total = state;
@@ -90,17 +90,17 @@ describe('an embedded member', () => {
     const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');
     await startTestMember(network, 2, true);
-    const before = first.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
-    await expect(before).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
+    const abortedAdd = first.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
+    await expect(abortedAdd).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
     expect(first.membership.list()).toHaveLength(1);
   });
 
   it('works with a user’s state machine: a new member gets a snapshot, and rejoins after a restart', async () => {
     const network = new LocalNetwork();
     const directory = temporaryDirectory();
-    const start = async (id: number, joins: boolean): Promise<Replicated<number, number, number>> => {
+    const start = async (id: number, isJoining: boolean): Promise<Replicated<number, number, number>> => {
       const name = `m${id}`;
-      const placement = { name, members: [{ name, id }], join: joins, dataDirectory: join(directory, name) };
+      const placement = { name, members: [{ name, id }], join: isJoining, dataDirectory: join(directory, name) };
       const sizes = { snapshotEntries: 5, trailingEntries: 1 };
       const options = { ...placement, network, timing: TIMING, stateMachine: createSum };
       const member = await startReplicated<number, number, number, number>(options, { sizes });

@@ -2,7 +2,7 @@ import { PolderError } from '@polder/core';
 import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { type CallOptions, timerMs } from './calls.ts';
+import { type CallOptions, clampTimerMs } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { MembershipService } from './membership/membership-service.ts';
 import type { MembershipRequest, NumberedChange } from './membership/request.ts';
@@ -31,7 +31,7 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 /** How long to wait until a change that this member requested appears in its own configuration. */
 const PROPAGATION_TIMEOUT_MS = 2_000;
 const LOCAL_HOST = '127.0.0.1';
-const UNKNOWN_CODES: readonly string[] = ['Unknown', 'Timeout'];
+const UNKNOWN_OUTCOME_CODES: readonly string[] = ['Unknown', 'Timeout'];
 
 /**
  * Lists and changes the members. Any member accepts changes; followers forward them to the leader. Throws an
@@ -122,7 +122,7 @@ export class MembershipClient {
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
     checkArgument(OPTIONS, options, 'options');
     const { signal, timeoutMs } = options;
-    const timeout = AbortSignal.timeout(timerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
+    const timeout = AbortSignal.timeout(clampTimerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
     try {
       return await this.#host.changes.perform(
         request,
@@ -133,7 +133,7 @@ export class MembershipClient {
       if (signal?.aborted === true && error.code === 'Aborted') throw abortError(signal, false);
       if (signal?.aborted === true && error.code === 'Timeout') throw abortError(signal, true);
       if (error.code === 'NotLeader') throw new NotLeaderError(this.#host.leader());
-      const outcome = UNKNOWN_CODES.includes(error.code) ? 'unknown' : 'notApplied';
+      const outcome = UNKNOWN_OUTCOME_CODES.includes(error.code) ? 'unknown' : 'notApplied';
       throw new OperationError(error.code, outcome, error.message, { cause: error });
     }
   }

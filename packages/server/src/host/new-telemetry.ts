@@ -7,18 +7,18 @@ import { MemberTelemetry } from './telemetry.ts';
 
 export function newTelemetry(
   { self, cluster, logger, slowRequestMs }: ResolvedOptions,
-  host: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'tcp' | 'clusterMembers'> | undefined,
+  getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'tcp' | 'clusterMembers'> | undefined,
 ): MemberTelemetry {
   return new MemberTelemetry({
     name: self.name,
     // The data directory may record a different id than the member list.
     get member() {
-      return (host()?.options.self ?? self).id;
+      return (getHost()?.options.self ?? self).id;
     },
-    status: () => defined(host(), 'the status is read only after the host exists').status(),
+    status: () => defined(getHost(), 'the status is read only after the host exists').status(),
     // Telemetry may call this before the host exists, while a slow disk is still opening.
     peers: () => {
-      const { tcp = null, clusterMembers } = host() ?? {};
+      const { tcp = null, clusterMembers } = getHost() ?? {};
       return tcp === null ? [] : (clusterMembers?.peers() ?? []);
     },
     getEtcdId: (member) => memberId64(cluster, member),

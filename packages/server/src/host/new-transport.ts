@@ -8,10 +8,10 @@ import { peerHost, type ResolvedOptions, resolveBindAddress, withDefaultAddresse
 export function newTransport(
   { cluster, self, certificates, listenPeerUrls, logger }: ResolvedOptions,
   clusterMembers: ClusterMembers,
-  others: Pick<PeerTransportOptions, 'directory' | 'admission' | 'onFrame' | 'onLink'>,
+  transportOptions: Pick<PeerTransportOptions, 'directory' | 'admission' | 'onFrame' | 'onLink'>,
 ): PeerTransport {
   return new PeerTransport({
-    ...others,
+    ...transportOptions,
     sockets: certificates.peers === null ? PLAIN_TCP : tlsSockets(certificates.peers),
     cluster,
     member: self.id,

@@ -3,7 +3,7 @@ import { PolderError } from '@polder/core';
 import { FileDisk, openError } from '../storage/disk/file-disk.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { Owner } from '../storage/disk/identity.ts';
-import { isSetAsideUnfinished, setAside } from '../storage/disk/set-aside.ts';
+import { isQuarantineUnfinished, quarantineFiles } from '../storage/disk/quarantine.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import { checkReplacementOptions, isUnusableDirectory, mayReplaceItself } from './membership/self-replacement.ts';
 import type { HostOptions } from './options.ts';
@@ -21,13 +21,13 @@ export async function openDisk(options: HostOptions, fileSystem: FileSystem): Pr
   const owner: Owner = { cluster, member: self.name, state, joins, replaces: replace, ...protocol };
   const open = (): Promise<FileDisk> => FileDisk.open(directory, { ...owner, fileSystem });
   const quarantineAndReopen = async (reason: string): Promise<FileDisk> => {
-    const folder = await setAside(directory, owner, fileSystem).catch((error: unknown) => {
+    const folder = await quarantineFiles(directory, owner, fileSystem).catch((error: unknown) => {
       throw openError(directory, error);
     });
     logger.warn({ code: 'SetAside', reason, folder }, `replacement: moved this member's files to ${folder}`);
     return open();
   };
-  if (await isSetAsideUnfinished(directory, fileSystem)) return quarantineAndReopen('Interrupted');
+  if (await isQuarantineUnfinished(directory, fileSystem)) return quarantineAndReopen('Interrupted');
   let disk: FileDisk;
   try {
     disk = await open();

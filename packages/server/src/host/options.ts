@@ -12,11 +12,10 @@ import { type Logger, pino } from 'pino';
 import {
   ANYTHING,
   BYTE_COUNT,
+  createValidator,
+  type FieldValidators,
   FLAG,
   fields,
-  type Kind,
-  type KindsOf,
-  kind,
   listOf,
   MICROSECONDS,
   MILLISECONDS,
@@ -24,6 +23,7 @@ import {
   orNull,
   PORT,
   TEXT,
+  type Validator,
 } from '../base/arguments.ts';
 import { LISTEN_URLS, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -157,9 +157,9 @@ const TLS_FILES = {
   trustedCaFile: TEXT,
   crlFile: TEXT,
   allowedHostname: TEXT,
-  cipherSuites: listOf(kind(isCipherSuite, 'a cipher suite such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256')),
+  cipherSuites: listOf(createValidator(isCipherSuite, 'a cipher suite such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256')),
 };
-export const ADDRESSES: KindsOf<MemberAddresses> & { readonly votes: Kind } = {
+export const ADDRESSES: FieldValidators<MemberAddresses> & { readonly votes: Validator } = {
   name: TEXT,
   id: ANYTHING,
   peerHost: TEXT,
@@ -169,7 +169,7 @@ export const ADDRESSES: KindsOf<MemberAddresses> & { readonly votes: Kind } = {
   // Accepted so that members from `membership.list()` can be passed on unchanged.
   votes: FLAG,
 };
-const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
+const OPTIONS: FieldValidators<EmbeddedOptions & Placement> = {
   name: TEXT,
   members: listOf(fields(ADDRESSES, 'name')),
   cluster: TEXT,
@@ -179,7 +179,7 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   replace: FLAG,
   consensus: oneOf(...Object.keys(PROTOCOLS)),
   signing: fields<SigningKeys>({ privateKey: TEXT, publicKeys: ANYTHING }, 'privateKey', 'publicKeys'),
-  network: kind(isNetwork, 'a LocalNetwork'),
+  network: createValidator(isNetwork, 'a LocalNetwork'),
   // The type argument makes it a compile error to add a field to the option without listing it here.
   clientTls: fields<NonNullable<EmbeddedOptions['clientTls']>>(
     { ...TLS_FILES, clientCertAuth: FLAG },
@@ -202,7 +202,7 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   leaseReads: FLAG,
   slowRequestMs: orNull(MILLISECONDS),
   eventLog: fields<EventLogOptions>({ file: TEXT, maxBytes: BYTE_COUNT }, 'file'),
-  logTo: kind(
+  logTo: createValidator(
     (value) => typeof (value as { write?: unknown } | null)?.write === 'function',
     'an object with a write method',
   ),
@@ -221,10 +221,10 @@ const SINGLE_MEMBER_TIMING: Partial<RaftTiming> = { electionTimeoutUs: 100_000, 
  */
 export function resolveOptions(
   options: EmbeddedOptions & Placement,
-  extraKinds: Readonly<Record<string, Kind>> = {},
+  extraValidators: Readonly<Record<string, Validator>> = {},
   ...required: readonly string[]
 ): ResolvedOptions {
-  const problem = fields<Record<string, unknown>>({ ...OPTIONS, ...extraKinds }, ...required)(options, 'options');
+  const problem = fields<Record<string, unknown>>({ ...OPTIONS, ...extraValidators }, ...required)(options, 'options');
   if (problem !== null) throw new PolderError('InvalidOptions', `${problem}. The member was not started.`);
   const name = options.name ?? DEFAULT_NAME;
   // Copy the members, because the caller may change the list later.

@@ -3,10 +3,10 @@ import { afterEach, expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember } from '../index.ts';
 import { NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
-let running: Member[] = [];
+let members: Member[] = [];
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close()));
+  await Promise.all(members.map((member) => member.close()));
 });
 
 /** Resolves once the member knows a leader, or, if `hasLeader` is false, once it knows none. */
@@ -16,8 +16,8 @@ async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> 
 
 it('a PBFT member that started a view change while cut off serves again in the others’ view', async () => {
   const network = new LocalNetwork();
-  running = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
-  const d = running[3] as Member;
+  members = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
+  const d = members[3] as Member;
   await d.put('key', 'before');
   network.cut('d');
   await expect(d.put('key', 'meanwhile')).rejects.toThrow();

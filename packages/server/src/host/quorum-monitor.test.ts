@@ -17,8 +17,8 @@ let senders: readonly number[];
 /** The members that respond to probes. */
 let responders: readonly number[];
 
-function start(size: number, passedMs = 10_000): void {
-  voters = Array.from({ length: size }, (_, at) => at + 1);
+function start(size: number, elapsedMs = 10_000): void {
+  voters = Array.from({ length: size }, (_, index) => index + 1);
   [nowMs, leader, cutOffCount, senders, responders] = [0, 2, 0, [2], voters];
   probedPeers = new Set();
   monitor = new QuorumMonitor({
@@ -39,7 +39,7 @@ function start(size: number, passedMs = 10_000): void {
     },
     nowMs: () => nowMs,
   });
-  advance(passedMs);
+  advance(elapsedMs);
 }
 
 function advance(ms: number): void {
@@ -132,20 +132,20 @@ it('a member reports a missing leader after startup once an election should have
   start(3, 0);
   [leader, senders, responders] = [0, [], []];
   advance(3_000);
-  expect(monitor.isAlone).toBe(false);
+  expect(monitor.isLeaderOverdue).toBe(false);
   advance(POLL_INTERVAL_MS);
-  expect([monitor.isAlone, monitor.isCutOff]).toEqual([true, false]);
+  expect([monitor.isLeaderOverdue, monitor.isCutOff]).toEqual([true, false]);
   leader = 2;
-  expect(monitor.isAlone).toBe(false);
+  expect(monitor.isLeaderOverdue).toBe(false);
 });
 
 it('a member that hears from a majority allows time for a second election', () => {
   start(3, 0);
   [leader, senders] = [0, [2]];
   advance(6_000);
-  expect(monitor.isAlone).toBe(false);
+  expect(monitor.isLeaderOverdue).toBe(false);
   advance(POLL_INTERVAL_MS);
-  expect(monitor.isAlone).toBe(true);
+  expect(monitor.isLeaderOverdue).toBe(true);
 });
 
 it('the only voter does not report a missing leader while a slow start delays its own election', () => {
@@ -160,7 +160,7 @@ it('the only voter does not report a missing leader while a slow start delays it
     nowMs: () => elapsedMs,
   });
   elapsedMs = 2_000;
-  expect(single.isAlone).toBe(false);
+  expect(single.isLeaderOverdue).toBe(false);
   elapsedMs = 6_000;
-  expect(single.isAlone).toBe(true);
+  expect(single.isLeaderOverdue).toBe(true);
 });

@@ -69,7 +69,7 @@ export class QuorumMonitor {
    * Whether no leader was found for as long as an election takes. Unlike `isCutOff`, this has no grace period after
    * startup.
    */
-  get isAlone(): boolean {
+  get isLeaderOverdue(): boolean {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
     const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#startedMs);
@@ -159,8 +159,8 @@ export class QuorumMonitor {
   }
 }
 
-function describeCutOff(voters: number, silent: number): string {
-  if (voters === 0) return 'this member waits to be added to a cluster, and serves no clients until then';
-  const reason = silent === 0 ? 'no leader was found, although all voters answer' : 'cut off from the majority';
+function describeCutOff(voterCount: number, silentCount: number): string {
+  if (voterCount === 0) return 'this member waits to be added to a cluster, and serves no clients until then';
+  const reason = silentCount === 0 ? 'no leader was found, although all voters answer' : 'cut off from the majority';
   return `${reason}: clients are told to ask another member`;
 }

@@ -37,7 +37,7 @@ export class Recovery {
   }
 
   /** Records the recovery as done if the member has become leader. Otherwise the next start resumes it. */
-  done({ role }: Pick<DriverStatus, 'role'>): void {
+  recordIfComplete({ role }: Pick<DriverStatus, 'role'>): void {
     if (this.#name !== null && role === 'leader') this.#disk?.updateIdentity({ recovered: this.#name });
   }
 }

@@ -12,7 +12,7 @@ const STALLED_STEP_TIMEOUT_MS = 1_000;
  * Runs every step in order, even if some fail or hang. Throws the first error, or `CloseTimeout`. A step that hangs keeps its files and
  * the directory's lock, because its write may still happen.
  */
-export async function releaseAll(
+export async function runCloseSteps(
   steps: readonly (() => Promise<void> | undefined)[],
   isDiskStalled: boolean,
 ): Promise<void> {

@@ -2,13 +2,13 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { Sequence } from './session.ts';
+import { SessionSequencer } from './session.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
 it('a long session keeps no results in memory', async () => {
-  const sequence = new Sequence({ id: 'session', settled: 0 }, true);
+  const sequence = new SessionSequencer({ id: 'session', settled: 0 }, true);
   const results: WeakRef<object>[] = [];
   for (let i = 0; i < 10; i++) results.push(new WeakRef(await sequence.run(async () => ({ i }))));
   await nextTurn();

@@ -5,9 +5,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { checkArgument, FLAG, fields, type Kind, kind, WAIT_OPTIONS } from '../base/arguments.ts';
+import { checkArgument, createValidator, FLAG, fields, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
-import { type CallOptions, timerMs } from './calls.ts';
+import { type CallOptions, clampTimerMs } from './calls.ts';
 
 /** What another process needs to continue the session. It can be stored as JSON. */
 export interface SessionToken {
@@ -42,25 +42,27 @@ const RETRY_DELAY_MS = 20;
 /** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
 const HANDOVER_STRIDE = 2 ** 20;
 
-const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const OPTIONS = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: FLAG });
-const isToken = (value: unknown, id: RegExp): boolean => {
-  const { id: given, settled } = (value ?? {}) as Partial<SessionToken>;
-  return typeof given === 'string' && id.test(given) && Number.isSafeInteger(settled) && Number(settled) >= 0;
+const validateCallOptions = fields<CallOptions>(WAIT_OPTIONS);
+const validateSessionOptions = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: FLAG });
+const isToken = (value: unknown, idPattern: RegExp): boolean => {
+  const { id: tokenId, settled } = (value ?? {}) as Partial<SessionToken>;
+  return (
+    typeof tokenId === 'string' && idPattern.test(tokenId) && Number.isSafeInteger(settled) && Number(settled) >= 0
+  );
 };
 
 /** Returns the validator for tokens whose id matches `idPattern`. */
-export function tokenValidator(id: RegExp): Kind {
-  return kind((value) => isToken(value, id), 'the `token` of such a session');
+export function tokenValidator(idPattern: RegExp): Validator {
+  return createValidator((value) => isToken(value, idPattern), 'the `token` of such a session');
 }
 
 /** Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time. */
-export class Sequence {
+export class SessionSequencer {
   readonly id: string;
   #settledSequence: number;
   #sequence: number;
   #previousOperations: Promise<unknown> = Promise.resolve();
-  #ended = false;
+  #isEnded = false;
   #endPromise: Promise<void> | null = null;
   /** Whether the session was resumed from another holder and has not executed anything here yet. */
   #isResumed: boolean;
@@ -80,14 +82,16 @@ export class Sequence {
 
   /** Runs `attempt`, with retries. All attempts of one operation have the same sequence number. */
   async run<Value>(attempt: Attempt<Value>, options: SessionOptions = {}): Promise<Value> {
-    checkArgument(OPTIONS, options, 'options');
-    if (this.#ended) {
+    checkArgument(validateSessionOptions, options, 'options');
+    if (this.#isEnded) {
       const message = 'This session was closed, so nothing was changed. Open another one.';
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
-    const endMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const deadlineMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const earlierDone = waitForEarlier(this.#previousOperations, options);
-    const result = earlierDone.then(() => this.#runNext(attempt, { ...options, timeoutMs: endMs - performance.now() }));
+    const result = earlierDone.then(() =>
+      this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - performance.now() }),
+    );
     // Discard the results here. Otherwise each promise would keep all earlier results in memory.
     this.#previousOperations = Promise.allSettled([this.#previousOperations, result]).then(() => undefined);
     return result;
@@ -98,7 +102,7 @@ export class Sequence {
    * calls return the same promise, unless it has failed.
    */
   end(finalOperation: (next: number) => Promise<unknown>): Promise<void> {
-    this.#ended = true;
+    this.#isEnded = true;
     this.#endPromise ??= this.#previousOperations
       .then(() => (this.#isFenced ? undefined : finalOperation(this.#sequence + 1)))
       .then(
@@ -143,19 +147,19 @@ function waitForEarlier(
   earlierOperations: Promise<unknown>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS, retry = false }: SessionOptions,
 ): Promise<void> {
-  const timeoutSignal = AbortSignal.timeout(timerMs(timeoutMs));
+  const timeoutSignal = AbortSignal.timeout(clampTimerMs(timeoutMs));
   const stopSignal = signal === undefined ? timeoutSignal : AbortSignal.any([signal, timeoutSignal]);
   return new Promise((resolve, reject) => {
-    const onEnd = (): void => {
+    const onAbort = (): void => {
       const message =
         'The operation timed out while waiting for earlier operations of its session, so nothing was changed. Try again.';
-      const timedOut = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
-      reject(signal?.aborted === true ? abortError(signal, retry) : timedOut);
+      const errorOnTimeout = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
+      reject(signal?.aborted === true ? abortError(signal, retry) : errorOnTimeout);
     };
-    if (stopSignal.aborted) return onEnd();
-    stopSignal.addEventListener('abort', onEnd, { once: true });
+    if (stopSignal.aborted) return onAbort();
+    stopSignal.addEventListener('abort', onAbort, { once: true });
     void earlierOperations.then(() => {
-      stopSignal.removeEventListener('abort', onEnd);
+      stopSignal.removeEventListener('abort', onAbort);
       resolve();
     });
   });
@@ -170,11 +174,11 @@ export async function retryUntilSettled<Value>(
   options: CallOptions,
   isRetry = false,
 ): Promise<Value> {
-  checkArgument(CALL_OPTIONS, options, 'options');
+  checkArgument(validateCallOptions, options, 'options');
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
-  const endMs = performance.now() + timeoutMs;
+  const deadlineMs = performance.now() + timeoutMs;
   for (let isOutcomeUnknown = isRetry; ; ) {
-    const remainingMs = Math.ceil(endMs - performance.now());
+    const remainingMs = Math.ceil(deadlineMs - performance.now());
     try {
       return await attempt(
         { timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) },
@@ -183,7 +187,7 @@ export async function retryUntilSettled<Value>(
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       isOutcomeUnknown ||= error.outcome === 'unknown';
-      const isTimedOut = performance.now() + RETRY_DELAY_MS >= endMs;
+      const isTimedOut = performance.now() + RETRY_DELAY_MS >= deadlineMs;
       if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw isOutcomeUnknown ? asUnknown(error, signal) : error;
     }
     await sleep(RETRY_DELAY_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {

@@ -4,22 +4,22 @@ import { withSignatureCache } from './signatures.ts';
 const VOTE = Buffer.from('vote');
 const SIGNATURE = Buffer.alloc(64, 1);
 
-let checks: number;
+let verifyCount: number;
 let isValid: boolean;
 const countingVerify = (): boolean => {
-  checks++;
+  verifyCount++;
   return isValid;
 };
 
 const keys = { sign: () => SIGNATURE, verify: countingVerify };
 
 beforeEach(() => {
-  [checks, isValid] = [0, true];
+  [verifyCount, isValid] = [0, true];
 });
 
 it('a valid signature is verified once, because view changes resend it', () => {
   const { verify } = withSignatureCache(1, keys);
-  expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), checks]).toEqual([true, true, 1]);
+  expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), verifyCount]).toEqual([true, true, 1]);
 });
 
 it('a cached signature does not match another member, message or signature', () => {
@@ -30,7 +30,9 @@ it('a cached signature does not match another member, message or signature', () 
   expect(verify(1, Buffer.from('veto'), SIGNATURE)).toBe(false);
   expect(verify(1, VOTE, Buffer.alloc(64, 2))).toBe(false);
   const shifted = Buffer.concat([SIGNATURE, VOTE]);
-  expect(verify(1, shifted.subarray(63), shifted.subarray(0, 63)), 'the same bytes, split at a different offset').toBe(false);
+  expect(verify(1, shifted.subarray(63), shifted.subarray(0, 63)), 'the same bytes, split at a different offset').toBe(
+    false,
+  );
 });
 
 it('an invalid signature is verified each time, and old valid ones are evicted', () => {
@@ -39,13 +41,13 @@ it('an invalid signature is verified each time, and old valid ones are evicted',
   for (let i = 0; i < 2; i++) expect(verify(1, VOTE, SIGNATURE)).toBe(false);
   isValid = true;
   for (const member of [1, 2, 1]) verify(member, VOTE, SIGNATURE);
-  expect(checks).toBe(5);
+  expect(verifyCount).toBe(5);
 });
 
 it('a member does not verify its own signatures, which are not valid for other members', () => {
   const { sign, verify } = withSignatureCache(1, keys);
   isValid = false;
   const signature = sign(VOTE);
-  expect([verify(1, VOTE, signature), checks]).toEqual([true, 0]);
+  expect([verify(1, VOTE, signature), verifyCount]).toEqual([true, 0]);
   expect(verify(2, VOTE, signature)).toBe(false);
 });

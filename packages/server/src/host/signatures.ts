@@ -31,11 +31,11 @@ const MAX_CACHED_SIGNATURES = 16_384;
 export function createSigner(
   { privateKey, publicKeys }: SigningKeys,
   self: MemberAddresses,
-  all: readonly MemberAddresses[],
+  members: readonly MemberAddresses[],
 ): Signer {
   const ownKey = parseKey('privateKey', () => createPrivateKey(privateKey));
-  const keysByMember = new Map(all.map(({ id, name }) => [id, parsePublicKeys(name, publicKeys[name])]));
-  const unknownName = Object.keys(publicKeys).find((name) => !all.some((member) => member.name === name));
+  const keysByMember = new Map(members.map(({ id, name }) => [id, parsePublicKeys(name, publicKeys[name])]));
+  const unknownName = Object.keys(publicKeys).find((name) => !members.some((member) => member.name === name));
   if (unknownName !== undefined)
     throw invalidKeyError(`publicKeys has a key for ${unknownName}, which is not in the list of members`);
   const signBytes: Signer['sign'] = (bytes) => sign(null, bytes, ownKey);
@@ -56,8 +56,8 @@ export function createSigner(
  */
 export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED_SIGNATURES): Signing {
   const validSignatures = new Set<string>();
-  const remember = (name: string): void => {
-    validSignatures.add(name);
+  const addToCache = (key: string): void => {
+    validSignatures.add(key);
     for (const oldest of validSignatures) {
       if (validSignatures.size <= max) break;
       validSignatures.delete(oldest);
@@ -66,16 +66,16 @@ export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED
   return {
     sign: (bytes) => {
       const signature = keys.sign(bytes);
-      remember(cacheKey(self, bytes, signature));
+      addToCache(cacheKey(self, bytes, signature));
       return signature;
     },
     verify: (member, bytes, signature) => {
       // A fixed length keeps the cache key unambiguous, because it hashes the signature and the bytes together.
       if (signature.length !== SIGNATURE_BYTES) return false;
-      const name = cacheKey(member, bytes, signature);
-      if (validSignatures.has(name)) return true;
+      const key = cacheKey(member, bytes, signature);
+      if (validSignatures.has(key)) return true;
       if (!keys.verify(member, bytes, signature)) return false;
-      remember(name);
+      addToCache(key);
       return true;
     },
   };

@@ -1,12 +1,12 @@
 /** Lets callers wait until the member's status satisfies a condition. */
 import type { DriverStatus } from '@polder/core';
 import { abortError, stoppedInFlightError, timeoutError } from '../base/errors.ts';
-import { type CallOptions, timerMs } from './calls.ts';
+import { type CallOptions, clampTimerMs } from './calls.ts';
 
 type Condition = (status: DriverStatus) => boolean;
 
 interface Waiter {
-  readonly isOver: Condition;
+  readonly condition: Condition;
   /** `isStopped` is true if the member stopped before the condition held. */
   readonly settle: (isStopped: boolean) => void;
 }
@@ -15,11 +15,11 @@ export class StatusWaiters {
   readonly #waiters = new Set<Waiter>();
 
   /** Resolves when the condition holds. Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
-  async until(isOver: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
-    if (isOver(status)) return;
+  async until(condition: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
+    if (condition(status)) return;
     const combinedSignal = AbortSignal.any([
       ...(signal === undefined ? [] : [signal]),
-      ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timerMs(timeoutMs))]),
+      ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(clampTimerMs(timeoutMs))]),
     ]);
     await new Promise<void>((resolve, reject) => {
       const onAbort = (): void => {
@@ -27,7 +27,7 @@ export class StatusWaiters {
         reject(signal?.aborted === true ? abortError(signal, true) : timeoutError());
       };
       const waiter: Waiter = {
-        isOver,
+        condition,
         settle: (isStopped) => {
           this.#waiters.delete(waiter);
           combinedSignal.removeEventListener('abort', onAbort);
@@ -41,7 +41,7 @@ export class StatusWaiters {
   }
 
   observe(status: DriverStatus): void {
-    for (const waiter of this.#waiters) if (waiter.isOver(status)) waiter.settle(false);
+    for (const waiter of this.#waiters) if (waiter.condition(status)) waiter.settle(false);
   }
 
   stop(): void {

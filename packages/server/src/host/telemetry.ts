@@ -9,7 +9,7 @@ import { DriverEvents } from '../metrics/driver-events.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
 import { PeerProbe, type ProbedPeer } from '../metrics/peer-probe.ts';
-import { processMetrics } from '../metrics/process-metrics.ts';
+import { writeProcessMetrics } from '../metrics/process-metrics.ts';
 import { Progress } from '../metrics/progress.ts';
 import { RequestMetrics } from '../metrics/requests.ts';
 import type { PeerTraffic, TransportCounters } from '../transport/counters.ts';
@@ -114,7 +114,7 @@ export class MemberTelemetry {
       [{ kind: 'read' }, seconds.read],
     ]);
     this.events.write(out, this.#options.status());
-    processMetrics(out);
+    writeProcessMetrics(out);
   }
 
   /** Writes the metrics of the peer connections. `transport` is null if there are no peers over TCP. */

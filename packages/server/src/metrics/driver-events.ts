@@ -18,7 +18,7 @@ export class DriverEvents {
   readonly #logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly #counts = {
     stalls: 0,
-    damages: 0,
+    corruptions: 0,
     repairs: 0,
     sent: 0,
     abandoned: 0,
@@ -50,7 +50,7 @@ export class DriverEvents {
         this.#counts.repairs++;
         return this.#logger.warn({ code: 'StoreRepaired', index: event.index }, 'the data is repaired; check the disk');
       case 'storeMissing':
-        this.#counts.damages++;
+        this.#counts.corruptions++;
         this.#counts.repairs++;
         return this.#logger.warn(
           { code: 'StoreRepaired' },
@@ -70,7 +70,7 @@ export class DriverEvents {
   }
 
   #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
-    this.#counts.damages++;
+    this.#counts.corruptions++;
     // If no repair follows, the member stops and logs the error itself. Only the message of `CorruptStore` is logged,
     // because the advice in the other errors' messages does not apply during a repair.
     if (repairs)
@@ -113,11 +113,11 @@ export class DriverEvents {
   }
 
   write(out: Exposition, { isDiskStalled, isRepairing }: DriverStatus): void {
-    const { stalls, damages, repairs, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
+    const { stalls, corruptions, repairs, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
     out.gauge('polder_disk_stalled', 'Whether a write to the log or the store is overdue.', isDiskStalled ? 1 : 0);
     out.counter('polder_disk_stalls_total', 'Times that the disk has stalled.', stalls);
     out.gauge('polder_store_repairing', 'Whether this member is replacing its damaged data.', isRepairing ? 1 : 0);
-    out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
+    out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', corruptions);
     out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
     out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#outgoingTransfers.size);
     out.counter('polder_snapshots_sent_total', 'Snapshots that were sent in full.', sent);

@@ -36,9 +36,9 @@ export class MethodMetrics {
   readonly type: MethodType;
   readonly durations = new Histogram(CALL_SECONDS);
   readonly endedByCode = new Float64Array(CODES.length);
-  started = 0;
-  received = 0;
-  sent = 0;
+  startedCalls = 0;
+  receivedMessages = 0;
+  sentMessages = 0;
   receivedBytes = 0;
   sentBytes = 0;
 
@@ -47,12 +47,12 @@ export class MethodMetrics {
   }
 
   onReceived(bytes: number): void {
-    this.received++;
+    this.receivedMessages++;
     this.receivedBytes += bytes;
   }
 
   onSent(bytes: number): void {
-    this.sent++;
+    this.sentMessages++;
     this.sentBytes += bytes;
   }
 
@@ -83,22 +83,22 @@ export class GrpcMetrics {
     out.counter(
       'grpc_server_started_total',
       'Calls started.',
-      seriesByMethod(({ started }) => started),
+      seriesByMethod(({ startedCalls }) => startedCalls),
     );
     out.counter(
       'grpc_server_handled_total',
       'Calls ended, by code.',
-      methods.flatMap(({ labels, method }) => endedByCode(labels, method)),
+      methods.flatMap(({ labels, method }) => seriesByCode(labels, method)),
     );
     out.counter(
       'grpc_server_msg_received_total',
       'Messages received.',
-      seriesByMethod(({ received }) => received),
+      seriesByMethod(({ receivedMessages }) => receivedMessages),
     );
     out.counter(
       'grpc_server_msg_sent_total',
       'Messages sent.',
-      seriesByMethod(({ sent }) => sent),
+      seriesByMethod(({ sentMessages }) => sentMessages),
     );
     out.histogram(
       'grpc_server_handling_seconds',
@@ -118,7 +118,7 @@ export class GrpcMetrics {
       'Bytes of messages sent to clients.',
       sum(({ sentBytes }) => sentBytes),
     );
-    out.counter('polder_grpc_unknown_calls_total', 'Calls of unsupported methods.', this.#unknownMethods.started);
+    out.counter('polder_grpc_unknown_calls_total', 'Calls of unsupported methods.', this.#unknownMethods.startedCalls);
   }
 }
 
@@ -136,7 +136,7 @@ function methodLabels(path: string, { type }: MethodMetrics): Labels {
  * Returns the counts by code. `OK` is always included, so that its series exists. Other codes are included only if they
  * have occurred.
  */
-function endedByCode(labels: Labels, method: MethodMetrics): (readonly [Labels, number])[] {
+function seriesByCode(labels: Labels, method: MethodMetrics): (readonly [Labels, number])[] {
   return CODES.map((code, i) => [{ ...labels, grpc_code: code }, method.endedByCode[i] as number] as const).filter(
     ([, count], i) => i === 0 || count > 0,
   );

@@ -52,9 +52,10 @@ async function runLoad({ leader: member }: Cluster) {
   await fetch(`${member.clientUrl}/health`);
   // The store is flushed periodically, after the puts were acknowledged.
   const last = await waitFor('the store to be written', async () => {
-    const now = await scrape(member);
+    const metrics = await scrape(member);
     return (
-      STORE_METRICS.every((name) => total(getMetric(name, now), name) > total(getMetric(name, first), name)) && now
+      STORE_METRICS.every((name) => total(getMetric(name, metrics), name) > total(getMetric(name, first), name)) &&
+      metrics
     );
   });
   const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
@@ -103,8 +104,10 @@ describe('a member’s metrics', () => {
       sumSamples('etcd_mvcc_put_total') - total(getMetric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total'),
     ).toBe(PUTS);
     // Each put waited for the previous one, so each had its own sync.
-    const syncs = 'etcd_disk_wal_fsync_duration_seconds';
-    expect(total(getMetric(syncs), syncs) - total(getMetric(syncs, before), syncs)).toBeGreaterThanOrEqual(PUTS);
+    const fsyncMetric = 'etcd_disk_wal_fsync_duration_seconds';
+    expect(
+      total(getMetric(fsyncMetric), fsyncMetric) - total(getMetric(fsyncMetric, before), fsyncMetric),
+    ).toBeGreaterThanOrEqual(PUTS);
     expect(sumSamples('etcd_network_client_grpc_received_bytes_total')).toBeGreaterThan(PUTS * 2_000);
     expect(sumSamples('polder_store_file_used_bytes')).toBeLessThanOrEqual(sumSamples('polder_store_file_bytes') ?? 0);
     expect(sumSamples('etcd_server_proposals_pending')).toBe(0);

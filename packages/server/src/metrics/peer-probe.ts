@@ -20,7 +20,7 @@ export class PeerProbe {
   #roundTripHistograms = new Map<number, Histogram>();
   readonly #nowUs: () => number;
   readonly #timer: NodeJS.Timeout;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(peers: () => readonly ProbedPeer[], nowUs: () => number) {
     this.#nowUs = nowUs;
@@ -35,29 +35,29 @@ export class PeerProbe {
 
   /** Measures the round trip to each peer once. */
   probe(): void {
-    if (this.#stopped) return;
-    const seconds = new Map<number, Histogram>();
+    if (this.#isStopped) return;
+    const histograms = new Map<number, Histogram>();
     for (const peer of this.#peers()) {
       const histogram = this.#roundTripHistograms.get(peer.id) ?? new Histogram(ROUND_TRIP_SECONDS);
-      seconds.set(peer.id, histogram);
+      histograms.set(peer.id, histogram);
       this.#measure(peer, histogram);
     }
-    this.#roundTripHistograms = seconds;
+    this.#roundTripHistograms = histograms;
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     clearInterval(this.#timer);
   }
 
-  #measure({ host, port }: ProbedPeer, seconds: Histogram): void {
+  #measure({ host, port }: ProbedPeer, histogram: Histogram): void {
     const startUs = this.#nowUs();
     const socket = connect({ host, port });
     socket.unref();
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy());
     socket.on('error', () => socket.destroy());
     socket.once('connect', () => {
-      seconds.observe((this.#nowUs() - startUs) / 1e6);
+      histogram.observe((this.#nowUs() - startUs) / 1e6);
       socket.destroy();
     });
   }

@@ -6,7 +6,7 @@ import type { MetricSource } from './exposition.ts';
  * Metrics of this process, with the names that Prometheus' own clients use. Values that the system does not provide are
  * omitted.
  */
-export const processMetrics: MetricSource = (out) => {
+export const writeProcessMetrics: MetricSource = (out) => {
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed } = process.memoryUsage();
   out.counter('process_cpu_seconds_total', 'CPU time used, in seconds.', (user + system) / 1e6);
@@ -22,10 +22,10 @@ export const processMetrics: MetricSource = (out) => {
     'Time in which the event loop was busy. A rate near 1 means that all requests are delayed.',
     performance.eventLoopUtilization().active / 1_000,
   );
-  const used = countOpenFiles();
-  if (used !== null) {
-    out.gauge('process_open_fds', 'Open file descriptors.', used);
-    out.gauge('os_fd_used', 'Open file descriptors.', used);
+  const openFileCount = countOpenFiles();
+  if (openFileCount !== null) {
+    out.gauge('process_open_fds', 'Open file descriptors.', openFileCount);
+    out.gauge('os_fd_used', 'Open file descriptors.', openFileCount);
   }
   const limit = openFilesLimit();
   if (limit !== null) {

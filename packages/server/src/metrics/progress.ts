@@ -105,10 +105,10 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
 
   #majorityMatchIndex(voters: readonly number[]): number {
     const { member } = this.#options;
-    const matches = voters.map((voter) =>
+    const matchIndexes = voters.map((voter) =>
       voter === member ? this.#appendedIndex : (this.#matchIndexes.get(voter) ?? 0),
     );
-    matches.sort((a, b) => b - a);
-    return matches[Math.floor(voters.length / 2)] ?? 0;
+    matchIndexes.sort((a, b) => b - a);
+    return matchIndexes[Math.floor(voters.length / 2)] ?? 0;
   }
 }

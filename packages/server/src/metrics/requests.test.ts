@@ -37,8 +37,8 @@ function createMember(slowRequestMs = 500) {
   return { progress, requests, lines, advanceMs };
 }
 
-const microtasks = (): Promise<void> => Promise.resolve();
-const appended = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1, matchIndex }) as const;
+const flushMicrotasks = (): Promise<void> => Promise.resolve();
+const appendResponse = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1, matchIndex }) as const;
 
 describe('the log of slow requests', () => {
   it('shows how long each phase of a proposal took; the sum is the total', async () => {
@@ -49,7 +49,7 @@ describe('the log of slow requests', () => {
     progress.onAppended(42);
     progress.onWriting();
     advanceMs(30);
-    progress.onMessage(2, appended(42));
+    progress.onMessage(2, appendResponse(42));
     advanceMs(500);
     progress.onDurable();
     advanceMs(1);
@@ -57,7 +57,7 @@ describe('the log of slow requests', () => {
     advanceMs(4);
     requests.done(1, 42);
     advanceMs(2);
-    await microtasks();
+    await flushMicrotasks();
     expect(lines).toEqual([
       {
         kind: 'proposal',
@@ -83,7 +83,7 @@ describe('the log of slow requests', () => {
     unlimited.requests.asked(1, 'proposal');
     unlimited.advanceMs(60_000);
     unlimited.requests.done(1, 1);
-    await microtasks();
+    await flushMicrotasks();
     expect(lines.concat(unlimited.lines)).toEqual([]);
   });
 
@@ -94,7 +94,7 @@ describe('the log of slow requests', () => {
     progress.onAppended(9);
     advanceMs(5_000);
     requests.failedWith(1, 'Timeout');
-    await microtasks();
+    await flushMicrotasks();
     expect(lines[0]).toMatchObject({ outcome: 'Timeout', totalMs: 5_000, durableIndex: 0, committedIndex: 0 });
     requests.done(1, 9);
     expect(requests.failed.proposal).toBe(1);
@@ -108,7 +108,7 @@ describe('the log of slow requests', () => {
       for (let id = first; id < first + count; id++) requests.asked(id, 'read');
       advanceMs(600);
       for (let id = first; id < first + count; id++) requests.done(id, 1);
-      await microtasks();
+      await flushMicrotasks();
     };
     await runSlowReads(1, 25);
     expect(lines.length).toBe(10);
@@ -125,7 +125,7 @@ describe('the progress of a leader’s log', () => {
     progress.onMessage(2, { type: 'appended', term: 7, round: 1, matchIndex: 3 });
     expect(progress.replicated.position).toBe(3);
     advanceMs(1);
-    progress.onMessage(3, appended(5));
+    progress.onMessage(3, appendResponse(5));
     expect(progress.replicated.position).toBe(5);
     expect(progress.durable.position).toBe(0);
   });
@@ -134,7 +134,7 @@ describe('the progress of a leader’s log', () => {
     const { progress } = createMember();
     progress.onAppended(5);
     progress.onMessage(2, { type: 'appended', term: 6, round: 1, matchIndex: 2 });
-    progress.onMessage(3, appended(1));
+    progress.onMessage(3, appendResponse(1));
     expect(progress.replicated.position).toBe(2);
     progress.onAppended(2);
     expect(progress.replicated.position).toBe(1);

@@ -48,13 +48,14 @@ async function waitForSpan(exporter: InMemorySpanExporter): Promise<ReadableSpan
     await new Promise((resolve) => setImmediate(resolve));
   }
   const [span, ...others] = exporter.getFinishedSpans();
-  if (span === undefined || others.length > 0) throw new Error(`expected one span per put, but got ${others.length + 1}`);
+  if (span === undefined || others.length > 0)
+    throw new Error(`expected one span per put, but got ${others.length + 1}`);
   return span;
 }
 
 /** Performs one put on the leader or a follower and returns its span. Retries if the leader changes meanwhile. */
 function tracePut(
-  at: 'leader' | 'follower',
+  role: 'leader' | 'follower',
   metadata: Readonly<Record<string, string>> = {},
 ): Promise<{ span: ReadableSpan; member: Member }> {
   return withElections(
@@ -62,7 +63,7 @@ function tracePut(
     () => withCurrentRoles(cluster),
     async ({ leader, followers }) => {
       const exporter = registerSdk();
-      const member = at === 'leader' ? leader : followers[0];
+      const member = role === 'leader' ? leader : followers[0];
       const client = await Client.connect(member);
       await client.withMetadata(metadata).put('key');
       await client.close();

@@ -31,7 +31,7 @@ interface MaybeProxy extends TracerProvider {
   getDelegateTracer?(name: string): Tracer | undefined;
 }
 
-const HEADERS = {
+const HEADER_GETTER = {
   get: (headers: IncomingHttpHeaders, name: string): string | string[] | undefined => headers[name],
   keys: (headers: IncomingHttpHeaders): string[] => Object.keys(headers),
 };
@@ -52,7 +52,7 @@ export function withCallerContext<Result>(headers: IncomingHttpHeaders, run: () 
   if (headers['traceparent'] === undefined || activeTracer() === null) return run();
   const { context, propagation } = globalApi();
   if (context === undefined || propagation === undefined) return run();
-  return context.with(propagation.extract(context.active(), headers, HEADERS), run);
+  return context.with(propagation.extract(context.active(), headers, HEADER_GETTER), run);
 }
 
 export interface ProposalSpan {

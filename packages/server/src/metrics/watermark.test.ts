@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Watermark } from './watermark.ts';
 
-const step = fc.record({ by: fc.integer({ min: 1, max: 5 }), afterUs: fc.integer({ min: 20, max: 1_000 }) });
+const step = fc.record({ distance: fc.integer({ min: 1, max: 5 }), afterUs: fc.integer({ min: 20, max: 1_000 }) });
 
 describe('a watermark', () => {
   it('knows when each position was first reached', () => {
@@ -11,13 +11,13 @@ describe('a watermark', () => {
         const watermark = new Watermark();
         const expected = new Map<number, number>();
         let [position, nowUs] = [0, 0];
-        for (const { by, afterUs } of steps) {
+        for (const { distance, afterUs } of steps) {
           nowUs += afterUs;
-          for (let i = 1; i <= by; i++) expected.set(position + i, nowUs);
-          position += by;
+          for (let i = 1; i <= distance; i++) expected.set(position + i, nowUs);
+          position += distance;
           watermark.reach(position, nowUs);
         }
-        for (const [reached, timeUs] of expected) expect(watermark.timeOf(reached)).toBe(timeUs);
+        for (const [reachedPosition, timeUs] of expected) expect(watermark.timeOf(reachedPosition)).toBe(timeUs);
         expect(watermark.timeOf(position + 1)).toBeNull();
         expect(watermark.position).toBe(position);
       }),

@@ -37,8 +37,9 @@ export class Watermark {
   /** Moves back to `position`, for example after the log was truncated. */
   rewind(position: number): void {
     while (this.#next > this.#oldest && this.position > position) {
-      const before = this.#next - 1 > this.#oldest ? (this.#positions[(this.#next - 2) % CAPACITY] as number) : 0;
-      if (before < position) this.#positions[(this.#next - 1) % CAPACITY] = position;
+      const previousPosition =
+        this.#next - 1 > this.#oldest ? (this.#positions[(this.#next - 2) % CAPACITY] as number) : 0;
+      if (previousPosition < position) this.#positions[(this.#next - 1) % CAPACITY] = position;
       else this.#next--;
     }
   }

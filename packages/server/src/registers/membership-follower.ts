@@ -37,7 +37,7 @@ export interface LocalRegisters {
   status(): HostStatus | null;
   changeMembership(membership: Membership): void;
   /** Starts the registers if they are not running yet. */
-  open(first: readonly number[]): void;
+  open(initialMembers: readonly number[]): void;
   /** Closes the registers if they are running. */
   close(): void;
 }
@@ -53,10 +53,10 @@ export class MembershipFollower {
   #lastChangeMs = Number.NEGATIVE_INFINITY;
   #retryAtMs = 0;
 
-  constructor(cluster: FollowedCluster, member: number, follower: LocalRegisters) {
+  constructor(cluster: FollowedCluster, member: number, registers: LocalRegisters) {
     this.#cluster = cluster;
     this.#member = member;
-    this.#registers = follower;
+    this.#registers = registers;
     this.#timer = setInterval(() => this.check(), CHECK_EVERY_MS);
     this.#timer.unref();
   }
@@ -67,26 +67,26 @@ export class MembershipFollower {
 
   check(): void {
     const { configuration } = this.#cluster.status();
-    const agreed = this.#cluster.machine.registers;
-    if (configuration !== this.#configuration || agreed !== this.#agreedMembership) {
+    const agreedMembership = this.#cluster.machine.registers;
+    if (configuration !== this.#configuration || agreedMembership !== this.#agreedMembership) {
       this.#isInSync = false;
       this.#lastChangeMs = performance.now();
     }
-    if (agreed !== this.#agreedMembership) this.#retryAtMs = 0;
+    if (agreedMembership !== this.#agreedMembership) this.#retryAtMs = 0;
     this.#configuration = configuration;
-    this.#agreedMembership = agreed;
+    this.#agreedMembership = agreedMembership;
     if (this.#isInSync) return;
     if (configuration.members.length === 0) this.#registers.close();
-    if (agreed?.members.includes(this.#member) === true) this.#registers.open(agreed.first);
+    if (agreedMembership?.members.includes(this.#member) === true) this.#registers.open(agreedMembership.first);
     const status = this.#registers.status();
     if (status !== null) this.#isInSync = this.#follow(status);
   }
 
   /** Takes the next step towards the cluster's membership. Returns whether the registers already match it. */
   #follow({ membership, voting }: HostStatus): boolean {
-    const [agreed, configuration] = [this.#agreedMembership, this.#cluster.status().configuration];
-    if (agreed !== null && agreed.epoch > membership.epoch) {
-      if (agreed.members.includes(this.#member)) this.#registers.changeMembership(agreed);
+    const [agreedMembership, configuration] = [this.#agreedMembership, this.#cluster.status().configuration];
+    if (agreedMembership !== null && agreedMembership.epoch > membership.epoch) {
+      if (agreedMembership.members.includes(this.#member)) this.#registers.changeMembership(agreedMembership);
       return false;
     }
     const next = nextMembership(membership, configuration);

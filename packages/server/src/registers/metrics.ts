@@ -36,7 +36,7 @@ export class RegisterMetrics {
       series.count++;
       this.#requestCounts.set(key, series);
     };
-    return { answered: (served) => end(served === level ? 'ok' : 'degraded'), failed: end };
+    return { answered: (servedLevel) => end(servedLevel === level ? 'ok' : 'degraded'), failed: end };
   }
 
   write({ status, failed, sizeBytes }: RegistersSample, out: Exposition): void {
@@ -77,7 +77,11 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
     'Writes kept for members that have not acknowledged them.',
     status.hintBacklog,
   );
-  out.gauge('polder_registers_peers_away', 'Peers that have been silent for at least three seconds.', status.away.length);
+  out.gauge(
+    'polder_registers_peers_away',
+    'Peers that have been silent for at least three seconds.',
+    status.away.length,
+  );
   out.counter('polder_registers_superseded_total', 'Versions that arrived after a newer version.', status.superseded);
   out.counter('polder_registers_unknown_outcomes_total', 'Writes with an unknown outcome.', counters.unknownOutcomes);
   out.counter(

@@ -6,12 +6,12 @@ import {
   LEVELS,
   type Level,
   type RegisterRequest,
-  type Service,
-  type SiblingTerms,
+  type RegisterRequestOptions,
+  type ServiceReport,
+  type SiblingRequestOptions,
   type Tag,
-  type Terms,
 } from '@polder/core/registers';
-import { ANYTHING, COUNT, fields, type Kind, kind, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
+import { ANYTHING, COUNT, createValidator, fields, TEXT, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
@@ -55,11 +55,11 @@ export type RegisterWriteOptions = RequestOptions &
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
 /** The result of a write or deletion, including how it was served. */
-export interface RegisterWritten extends Service {
+export interface RegisterWritten extends ServiceReport {
   readonly tag: string;
 }
 
-export interface RegisterRead extends Service {
+export interface RegisterRead extends ServiceReport {
   /** The value, or null if the key does not exist. */
   readonly value: Uint8Array | null;
   /** Tag of the version or of the tombstone, or null if nothing is known about the key. */
@@ -67,7 +67,7 @@ export interface RegisterRead extends Service {
 }
 
 /** The concurrent values of a key: those that no later write has superseded. */
-export interface RegisterSiblings extends Service {
+export interface RegisterSiblings extends ServiceReport {
   /** The values, newest first. */
   readonly siblings: readonly { readonly value: Uint8Array; readonly tag: string }[];
   /** Pass this to a write or deletion that replaces these values. */
@@ -84,7 +84,7 @@ export type SiblingWriteOptions = RequestOptions & {
   readonly context?: Uint8Array;
 };
 
-export interface RegisterRange extends Service {
+export interface RegisterRange extends ServiceReport {
   readonly entries: readonly { readonly key: string; readonly value: Uint8Array; readonly tag: string }[];
   /** Whether there are more entries than the limit. */
   readonly more: boolean;
@@ -93,8 +93,8 @@ export interface RegisterRange extends Service {
 const DEFAULT_LIMIT = 1_000;
 const EMPTY_CONTEXT = new Uint8Array(0);
 
-const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
-const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
+const BYTES = createValidator(isUint8Array, 'a Uint8Array from an earlier response');
+const VALUE: Validator = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
 /** `parseRequestOptions` validates the levels. */
 const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READ_OPTIONS = fields<RegisterReadOptions>(REQUEST_FIELDS);
@@ -154,8 +154,8 @@ export class RegistersClient {
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
-    const terms = parseSiblingOptions(options, options.level);
-    const response = await this.#send({ type: 'readSiblings', key, ...terms }, options.signal);
+    const requestOptions = parseSiblingOptions(options, options.level);
+    const response = await this.#send({ type: 'readSiblings', key, ...requestOptions }, options.signal);
     assert(response.type === 'siblings', 'a siblings request gets a siblings response');
     const { type: _, siblings, ...rest } = response;
     return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
@@ -216,10 +216,10 @@ export class RegistersClient {
     checkArgument(TEXT, key, 'key');
     checkArgument(SIBLING_WRITE_OPTIONS, options, 'options');
     const { context = EMPTY_CONTEXT, signal } = options;
-    const terms = parseSiblingOptions(options, options.level);
-    if ((terms.level as WeakerLevel) === 'weak')
+    const requestOptions = parseSiblingOptions(options, options.level);
+    if ((requestOptions.level as WeakerLevel) === 'weak')
       throw invalidRequest('siblings must be written at level eventual or causal');
-    const response = await this.#send({ type: 'writeSibling', key, value, context, ...terms }, signal);
+    const response = await this.#send({ type: 'writeSibling', key, value, context, ...requestOptions }, signal);
     assert(response.type === 'written', 'a write request gets a write response');
     const { type: _, ...rest } = response;
     return { ...rest, tag: formatTag(response.tag) };
@@ -245,8 +245,8 @@ export class RegistersClient {
   }
 }
 
-function checkArgument(expectedKind: Kind, value: unknown, name: string): void {
-  const problem = expectedKind(value, name);
+function checkArgument(validate: Validator, value: unknown, name: string): void {
+  const problem = validate(value, name);
   if (problem !== null) throw invalidRequest(problem);
 }
 
@@ -257,20 +257,25 @@ function checkArgument(expectedKind: Kind, value: unknown, name: string): void {
 function parseSiblingOptions<RequestedLevel extends WeakerLevel>(
   options: RequestOptions,
   level: RequestedLevel | undefined,
-): SiblingTerms & { level: RequestedLevel } {
-  const terms = parseRequestOptions({ ...options, ...(level === undefined ? {} : { level }) });
-  if (terms.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
-  return { ...terms, level: terms.level as RequestedLevel, degradeTo: null };
+): SiblingRequestOptions & { level: RequestedLevel } {
+  const requestOptions = parseRequestOptions({ ...options, ...(level === undefined ? {} : { level }) });
+  if (requestOptions.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
+  return { ...requestOptions, level: requestOptions.level as RequestedLevel, degradeTo: null };
 }
 
 /**
  * Converts the options to the engine's form: consistency level, fallback level, timeout and session token. Throws
  * `InvalidRequest` for invalid options.
  */
-function parseRequestOptions({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
+function parseRequestOptions({
+  level = DEFAULT_LEVEL,
+  degradeTo,
+  timeoutMs,
+  token,
+}: RegisterReadOptions): RegisterRequestOptions {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))
-      throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);
+      throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.describeArgument(each)}`);
   }
   if (timeoutMs === Number.POSITIVE_INFINITY)
     throw invalidRequest('timeoutMs is Infinity, and must be finite, such as 5000');

@@ -81,12 +81,12 @@ afterAll(async () => {
 
 test('writes, reads, lists and deletes at a given level, and reports the members that took part', async () => {
   const terms = { level: 'STRONG' };
-  const written = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
-  expect(written.served.level).toBe('STRONG');
-  expect(written.served.reached.length).toBeGreaterThanOrEqual(2);
+  const writeResponse = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
+  expect(writeResponse.served.level).toBe('STRONG');
+  expect(writeResponse.served.reached.length).toBeGreaterThanOrEqual(2);
   const read = await call(1, 'Read', { key: 'name', terms });
   expect(read.value?.toString()).toBe('taken');
-  expect(read.tag).toBe(written.tag);
+  expect(read.tag).toBe(writeResponse.tag);
   await call(0, 'Write', { key: 'names', value: Buffer.from([0xff]) });
   const range = await call(0, 'Range', { prefix: 'name', limit: 1 });
   expect(range).toMatchObject({ entries: [{ key: 'name' }], more: true, served: { level: 'EVENTUAL' } });
@@ -96,13 +96,13 @@ test('writes, reads, lists and deletes at a given level, and reports the members
 
 test('a session token is valid on every member', async () => {
   const level = 'CAUSAL';
-  const pendingCall = await call(0, 'Write', {
+  const writeResponse = await call(0, 'Write', {
     key: 'question',
     value: Buffer.from('why'),
     terms: { level, token: Buffer.alloc(0) },
   });
-  const seen = await call(2, 'Read', { key: 'question', terms: { level, token: pendingCall.served.token } });
-  expect(seen.value?.toString()).toBe('why');
+  const readResponse = await call(2, 'Read', { key: 'question', terms: { level, token: writeResponse.served.token } });
+  expect(readResponse.value?.toString()).toBe('why');
   expect((await call(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
 });
 
@@ -146,8 +146,10 @@ test('a failed call reports its outcome in its status details', async () => {
 
 test('a write with an unknown outcome returns its tag, and a status that clients do not retry', async () => {
   const tag = '1.0@1.1.1';
-  const unknown = new RegisterError('NoMajority', 'unknown', { reached: [1], tag });
-  const error = await withGrpcErrors(() => Promise.reject(unknown)).catch((reason: unknown) => reason as GrpcError);
+  const unknownOutcomeError = new RegisterError('NoMajority', 'unknown', { reached: [1], tag });
+  const error = await withGrpcErrors(() => Promise.reject(unknownOutcomeError)).catch(
+    (reason: unknown) => reason as GrpcError,
+  );
   expect(error.code).toBe(GrpcCode.unknown);
   const failures = error.details.map(({ value }) => Failure.decode(value));
   expect(failures).toEqual([{ outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag }]);

@@ -46,7 +46,7 @@ function hookedFileSystem(before: () => Promise<void>): FileSystem {
       const file = await realFileSystem.open(path, mode);
       if (!path.includes(`${sep}registers${sep}`)) return file;
       return {
-        write: (...written) => before().then(() => file.write(...written)),
+        write: (...args) => before().then(() => file.write(...args)),
         datasync: () => before().then(() => file.datasync()),
         read: (...read) => file.read(...read),
         sync: () => file.sync(),
@@ -81,15 +81,15 @@ describe('a failure of the registers does not affect the replicated store', () =
   });
 
   it('the store works when the registers’ disk fails, and requests in flight have an unknown outcome', async () => {
-    let isGone = false;
+    let hasDiskFailed = false;
     const fileSystem = hookedFileSystem(async () => {
-      if (isGone) throw Object.assign(new Error('the disk is gone'), { code: 'EIO' });
+      if (hasDiskFailed) throw Object.assign(new Error('the disk is gone'), { code: 'EIO' });
     });
     const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', {}, { fileSystem });
     await member.registers.write('k', 'kept');
-    isGone = true;
-    const written = member.registers.write('k', 'lost');
-    await expect(written).rejects.toMatchObject({ code: 'Failed', outcome: 'unknown' });
+    hasDiskFailed = true;
+    const pendingWrite = member.registers.write('k', 'lost');
+    await expect(pendingWrite).rejects.toMatchObject({ code: 'Failed', outcome: 'unknown' });
     await expectOnlyStoreWorks(member);
   });
 });
@@ -108,9 +108,9 @@ it('a member that stops returns the tags of writes in flight', async () => {
   gate = new Promise((resolve) => {
     release = resolve;
   });
-  const written = member.registers.write('k', 'held');
+  const pendingWrite = member.registers.write('k', 'held');
   const closed = member.close();
-  await expect(written).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag: expect.any(String) });
+  await expect(pendingWrite).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag: expect.any(String) });
   release();
   await closed;
 });
@@ -137,10 +137,10 @@ it('metrics count requests by level, operation and outcome, and show missing mem
   for (let n = 0; n < 3; n++) await one.registers.write('k', `${n}`, { level: 'causal' });
   await two.registers.read('k', { level: 'strong' });
   await setLinks(one, 'block');
-  const shortStrong = { level: 'strong', timeoutMs: 100 } as const;
-  await expect(one.registers.write('k', 'cut', shortStrong)).rejects.toMatchObject({ code: 'NoMajority' });
+  const strongWithShortTimeout = { level: 'strong', timeoutMs: 100 } as const;
+  await expect(one.registers.write('k', 'cut', strongWithShortTimeout)).rejects.toMatchObject({ code: 'NoMajority' });
   await retryOn(
-    () => one.registers.read('k', { ...shortStrong, degradeTo: 'weak' }),
+    () => one.registers.read('k', { ...strongWithShortTimeout, degradeTo: 'weak' }),
     ({ code }) => code === 'NoMajority',
   );
 

@@ -82,9 +82,9 @@ it('registers follow the cluster’s membership, and keep the writes of every le
   // A member that joined later finds its registers again after a restart.
   await four.member.close({ handOver: false });
   await five.member.registers.write('strong', 'newer', { level: 'strong' });
-  const again = await four.restart();
-  await waitForRegisterMembers(again, ['m3', 'm4', 'm5']);
-  expect(await readStrong(again, 'strong')).toBe('newer');
+  const restarted = await four.restart();
+  await waitForRegisterMembers(restarted, ['m3', 'm4', 'm5']);
+  expect(await readStrong(restarted, 'strong')).toBe('newer');
 }, 240_000);
 
 it('a new member does not report keys as missing before it has fetched the registers', async () => {
@@ -92,8 +92,9 @@ it('a new member does not report keys as missing before it has fetched the regis
   const join = network.join.bind(network);
   let mayFetch = false;
   network.join = (introduction, directory, onFrame) =>
-    join(introduction, directory, (from, of, frame, channel) => {
-      if (introduction.member !== 2 || channel !== CHANNELS.registers || mayFetch) onFrame(from, of, frame, channel);
+    join(introduction, directory, (from, senderDirectory, frame, channel) => {
+      if (introduction.member !== 2 || channel !== CHANNELS.registers || mayFetch)
+        onFrame(from, senderDirectory, frame, channel);
     });
   await using one = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
   await one.registers.write('key', 'value', { level: 'strong' });

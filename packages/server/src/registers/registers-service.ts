@@ -5,11 +5,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { memberOf, type Network } from '@polder/core';
 import {
+  getRetryTag,
   type HostStatus,
   isWrite,
   type RegisterOutcome,
   type RegisterRequest,
-  repeatedTag,
 } from '@polder/core/registers';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
@@ -51,8 +51,8 @@ export function findInitialMembers(member: RegistersHostingMember): readonly num
   const isInitialMember = (id: number): boolean =>
     id < configuration.nextMember && (memberOf(configuration, id)?.directory ?? 0) === 0;
   const knownIds = [...configuration.members, ...options.members].map(({ id }) => id);
-  const first = [...new Set(knownIds)].filter(isInitialMember);
-  return first.includes(options.self.id) ? first : null;
+  const initialMembers = [...new Set(knownIds)].filter(isInitialMember);
+  return initialMembers.includes(options.self.id) ? initialMembers : null;
 }
 
 export class RegistersService {
@@ -74,11 +74,11 @@ export class RegistersService {
   private constructor(memberHost: RegistersHostingMember, options: Omit<ServiceOptions, 'first'>) {
     this.#memberHost = memberHost;
     this.#options = options;
-    this.#network = memberHost.openChannel(CHANNELS.registers, (...received) => this.#engine?.receive(...received));
+    this.#network = memberHost.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
     this.#follower = new MembershipFollower(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
-      open: (first) => void this.#open(first),
+      open: (initialMembers) => void this.#open(initialMembers),
       close: () => void this.#leave(),
     });
   }
@@ -101,12 +101,12 @@ export class RegistersService {
   }
 
   /** Opens the registers, unless they are already open. */
-  async #open(first: readonly number[]): Promise<void> {
+  async #open(initialMembers: readonly number[]): Promise<void> {
     if (this.#openingEngine !== null || this.#isStopped) return;
     const { isFull: _, ...options } = this.#options;
     this.#openingEngine = RegistersEngine.open(this.#memberHost, {
       ...options,
-      first,
+      first: initialMembers,
       network: this.#network,
       onAnswer: (id, outcome) => this.#onAnswer(id, outcome),
       onFailure: (error) => this.#fail(error),
@@ -235,7 +235,7 @@ export class RegistersService {
    * retries an earlier write, which may have taken effect.
    */
   #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
-    const retriedTag = repeatedTag(request);
+    const retriedTag = getRetryTag(request);
     const outcome = retriedTag !== null || (mayHaveApplied && isWrite(request)) ? 'unknown' : 'notApplied';
     const cause = this.#failure?.message ?? 'they were not opened';
     const message = `The registers of this member have failed (${cause}). Ask another member.`;
@@ -244,14 +244,15 @@ export class RegistersService {
   }
 
   #onAnswer(id: number, outcome: RegisterOutcome): void {
-    const waiting = this.#pendingRequests.get(id);
+    const pendingRequest = this.#pendingRequests.get(id);
     this.#pendingRequests.delete(id);
-    if (outcome.type !== 'NotApplied' && outcome.type !== 'Unknown') return waiting?.resolve(outcome);
+    if (outcome.type !== 'NotApplied' && outcome.type !== 'Unknown') return pendingRequest?.resolve(outcome);
     const { reached } = outcome;
     const code = this.#isStopped && outcome.code === 'Cancelled' ? 'Stopped' : outcome.code;
-    if (outcome.type === 'NotApplied') return waiting?.reject(new RegisterError(code, 'notApplied', { reached }));
+    if (outcome.type === 'NotApplied')
+      return pendingRequest?.reject(new RegisterError(code, 'notApplied', { reached }));
     const tag = outcome.tag === null ? null : formatTag(outcome.tag);
-    waiting?.reject(new RegisterError(code, 'unknown', { reached, tag }));
+    pendingRequest?.reject(new RegisterError(code, 'unknown', { reached, tag }));
   }
 
   #fail(error: Error): void {

@@ -34,8 +34,8 @@ describe('registers', () => {
     expect(read.value && text(read.value)).toBe('taken');
 
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      const written = await one.registers.write(`at/${level}`, level, { level });
-      expect(written).toMatchObject({ level, reached: [1] });
+      const writeResult = await one.registers.write(`at/${level}`, level, { level });
+      expect(writeResult).toMatchObject({ level, reached: [1] });
     }
     const { entries, more } = await one.registers.range('at/', { limit: 2 });
     expect(entries.map(({ key }) => key)).toEqual(['at/causal', 'at/eventual']);
@@ -47,8 +47,8 @@ describe('registers', () => {
 
     const session = await one.registers.write('question', 'why', { level: 'causal', token: new Uint8Array(0) });
     const tokenOption = session.token === null ? {} : { token: session.token };
-    const seen = await two.registers.read('question', { level: 'causal', ...tokenOption });
-    expect(seen.value && text(seen.value)).toBe('why');
+    const causalRead = await two.registers.read('question', { level: 'causal', ...tokenOption });
+    expect(causalRead.value && text(causalRead.value)).toBe('why');
 
     await one.registers.delete('name', { level: 'strong' });
     expect((await two.registers.read('name', { level: 'strong' })).value).toBeNull();
@@ -114,9 +114,13 @@ describe('registers', () => {
       });
       return { status: response.status, body: await response.json() };
     };
-    const written = await post('write', { key: 'k', value: 'v', level: 'causal', token: '' });
-    expect(written).toMatchObject({ status: 200, body: { key: 'k', level: 'causal', reached: [1] } });
-    const read = await post('read', { key: 'k', level: 'strong', token: (written.body as { token: string }).token });
+    const writeResponse = await post('write', { key: 'k', value: 'v', level: 'causal', token: '' });
+    expect(writeResponse).toMatchObject({ status: 200, body: { key: 'k', level: 'causal', reached: [1] } });
+    const read = await post('read', {
+      key: 'k',
+      level: 'strong',
+      token: (writeResponse.body as { token: string }).token,
+    });
     expect(read).toMatchObject({ status: 200, body: { value: 'v', level: 'strong' } });
     expect(await post('write', { key: 'k/b', valueBase64: '/w==' })).toMatchObject({ status: 200 });
     const range = await post('range', { prefix: 'k' });
@@ -138,14 +142,17 @@ describe('registers', () => {
     expect(await post('delete', { key: 'carts/a', context: cart.context })).toMatchObject({ status: 200 });
     expect((await post('siblings', { key: 'carts/a' })).body).toMatchObject({ siblings: [] });
 
-    for (const bad of [
+    for (const invalidBody of [
       {},
       { key: 'carts/a' },
       { key: 'k', level: 'best' },
       { key: 'k', token: 'AAAA' },
       { key: 'k', degradeTo: 'weak' },
     ]) {
-      expect(await post('read', bad)).toMatchObject({ status: 400, body: { error: { outcome: 'notApplied' } } });
+      expect(await post('read', invalidBody)).toMatchObject({
+        status: 400,
+        body: { error: { outcome: 'notApplied' } },
+      });
     }
     await setLinks(one, 'block');
     const rejected = await post('write', { key: 'k', value: 'w', level: 'strong', timeoutMs: 200 });
@@ -158,8 +165,8 @@ describe('registers', () => {
     const registers = { buckets: [{ prefix: 'locks/', admits: 'strong' }] } as const;
     const [one] = await startRegistersCluster('memory', { registers });
     await one.registers.write('locks/a', 'mine', { level: 'strong' });
-    const weaker = one.registers.write('locks/a', 'yours', { level: 'eventual' });
-    await expect(weaker).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
+    const weakerWrite = one.registers.write('locks/a', 'yours', { level: 'eventual' });
+    await expect(weakerWrite).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
     await one.registers.write('elsewhere', 'v');
     const invalidSettings = [
       { buckets: [{ prefix: 'x', admits: 'weak' }] },
@@ -167,8 +174,8 @@ describe('registers', () => {
       { initial: { k: 1 } },
       'strong',
     ];
-    for (const wrong of invalidSettings) {
-      const started = startMember({ registers: wrong as object });
+    for (const settings of invalidSettings) {
+      const started = startMember({ registers: settings as object });
       await expect(started).rejects.toMatchObject({ code: 'InvalidRegisters' });
     }
   });
@@ -188,8 +195,8 @@ describe('registers', () => {
     expect((await one.registers.siblings('carts/a')).siblings).toEqual([]);
     await expect(one.registers.read('carts/a')).rejects.toMatchObject({ code: 'SiblingsOnly' });
     await expect(one.registers.siblings('elsewhere')).rejects.toMatchObject({ code: 'NoSiblings' });
-    const strong = one.registers.siblings('carts/a', { level: 'strong' } as object);
-    await expect(strong).rejects.toMatchObject({ code: 'SiblingsOnly', outcome: 'notApplied' });
+    const strongRead = one.registers.siblings('carts/a', { level: 'strong' } as object);
+    await expect(strongRead).rejects.toMatchObject({ code: 'SiblingsOnly', outcome: 'notApplied' });
   });
 
   it('registers work without sockets and files', async () => {
@@ -211,8 +218,8 @@ describe('registers', () => {
     await expect(retry(AbortSignal.abort())).rejects.toMatchObject({ code: 'Cancelled', outcome: 'unknown', tag });
     await one.close();
     await expect(retry()).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag });
-    const joined = new RegistersClient(null, () => null, 4).write('k', 'v', { level: 'strong', tag });
-    await expect(joined).rejects.toMatchObject({ code: 'NotServed', outcome: 'unknown', tag });
+    const writeWithoutRegisters = new RegistersClient(null, () => null, 4).write('k', 'v', { level: 'strong', tag });
+    await expect(writeWithoutRegisters).rejects.toMatchObject({ code: 'NotServed', outcome: 'unknown', tag });
   });
 });
 

@@ -15,13 +15,13 @@ export interface RegistersSettings {
   readonly initial?: Readonly<Record<string, string | Uint8Array>>;
 }
 
-const ADMITS: readonly Bucket['admits'][] = ['any', 'strong', 'siblings'];
+const BUCKET_POLICIES: readonly Bucket['admits'][] = ['any', 'strong', 'siblings'];
 
 /** Validates settings from files and untyped callers. Throws `InvalidRegisters`. */
 export function checkRegistersSettings(settings: RegistersSettings): void {
   if (!isObject(settings)) throw invalidSettingsError('registers must be an object, such as { "buckets": [] }');
-  const { buckets = [], initial = {}, ...unknown } = settings;
-  const [name] = Object.keys(unknown);
+  const { buckets = [], initial = {}, ...unknownOptions } = settings;
+  const [name] = Object.keys(unknownOptions);
   if (name !== undefined) throw invalidSettingsError(`registers has no option ${name}: it has buckets and initial`);
   if (!Array.isArray(buckets) || !buckets.every(isBucket)) {
     throw invalidSettingsError('a bucket must be { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
@@ -62,7 +62,7 @@ function isValue(value: unknown): boolean {
 
 function isBucket(bucket: unknown): boolean {
   const { prefix, admits } = (bucket ?? {}) as Partial<Bucket>;
-  return typeof prefix === 'string' && ADMITS.some((known) => known === admits);
+  return typeof prefix === 'string' && BUCKET_POLICIES.some((known) => known === admits);
 }
 
 function invalidSettingsError(message: string): PolderError {

@@ -3,21 +3,21 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
 
-const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 const STRONG = { level: 'strong', timeoutMs: 60_000 } as const;
 const SHORT_TIMEOUT = { level: 'strong', timeoutMs: 100 } as const;
 let network = new LocalNetwork();
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 async function start(name: string, options: Partial<MemberOptions> = {}): Promise<Member> {
   const member = await startMember({ name, members, network, ...options } as MemberOptions);
-  running.push(member);
+  runningMembers.push(member);
   return member;
 }
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  runningMembers = [];
   network = new LocalNetwork();
 });
 
@@ -73,7 +73,7 @@ it('a member that is being added holds requests until it has the registers', asy
 
 it('partition() isolates a group from all other members, and heal() undoes partitions and cuts', async () => {
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
-  for (const { registers } of running) await registers.read('k', STRONG);
+  for (const { registers } of runningMembers) await registers.read('k', STRONG);
   network.partition(['a']);
   await expect(a.registers.read('k', SHORT_TIMEOUT)).rejects.toMatchObject({ code: 'NoMajority' });
   await b.registers.write('k', 'v', STRONG);

@@ -28,7 +28,7 @@ export class SqliteCluster {
   }
 
   async start(name: string, overrides: Partial<SqliteOptions> = {}): Promise<ReplicatedSqlite> {
-    const members = NAMES.map((each, at) => ({ name: each, id: at + 1 }));
+    const members = NAMES.map((each, index) => ({ name: each, id: index + 1 }));
     const options = { name, members, network: this.network, dataDirectory: this.directoryOf(name), ...overrides };
     const db = await replicatedSqlite(options as SqliteOptions, this.#environment);
     this.#running.push(db);
@@ -56,8 +56,8 @@ export async function startSingleMember(dataDirectory = temporaryDirectory()): P
 }
 
 /** Returns the first column of each row. */
-export async function queryColumn(db: ReplicatedSqlite, text: string): Promise<unknown[]> {
-  return (await db.execute(text)).rows.map(([value]) => value);
+export async function queryColumn(db: ReplicatedSqlite, sql: string): Promise<unknown[]> {
+  return (await db.execute(sql)).rows.map(([value]) => value);
 }
 
 /** Returns a common table expression `n(i)` with the numbers from 1 to `count`. */

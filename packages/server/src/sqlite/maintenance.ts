@@ -2,7 +2,7 @@
  * The background work of a member: checkpoints, scrubbing (a periodic checksum scan), and the upgrade from the legacy
  * format.
  */
-import { encodeRaise } from '@polder/core';
+import { encodeVersionUpgrade } from '@polder/core';
 import { retireLegacyDatabase } from './legacy/retire.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
@@ -84,14 +84,17 @@ export class Maintenance {
   #scrub(machine: SqliteMachine): void {
     if (!machine.mayApply) return;
     const { replica, shadow } = machine;
-    const first = this.#scrubbedSlices++ * replica.pagesPerSlice + 1;
-    if (first > replica.pageCount) {
+    const firstPage = this.#scrubbedSlices++ * replica.pagesPerSlice + 1;
+    if (firstPage > replica.pageCount) {
       if (this.#scrubbedSlices >= SCRUB_TICKS) this.#scrubbedSlices = 0;
       return;
     }
-    const pages = shadow.scrub(replica.readSlice(first));
-    if (pages > 0)
-      this.#member.logger.warn({ pages }, `${shadow.path} differs from the database, and is restored from it`);
+    const mismatchedPageCount = shadow.scrub(replica.readSlice(firstPage));
+    if (mismatchedPageCount > 0)
+      this.#member.logger.warn(
+        { pages: mismatchedPageCount },
+        `${shadow.path} differs from the database, and is restored from it`,
+      );
   }
 
   async #checkpoint(machine: SqliteMachine): Promise<void> {
@@ -122,7 +125,7 @@ export class Maintenance {
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
       )
         return;
-      host.submit(encodeRaise(PAGES_VERSION));
+      host.submit(encodeVersionUpgrade(PAGES_VERSION));
     } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.transferLeadership();
     else if (machine.unconvertedDatabase !== null) {
       await Rewriter.use(member, this.#writes.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>

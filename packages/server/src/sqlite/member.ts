@@ -21,7 +21,7 @@ export class SqliteMember {
   /** The member's public API. */
   readonly replicated: Hosted['member'];
   readonly wake: () => void;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
 
   constructor({ host, member, wake }: Hosted) {
     this.host = host;
@@ -43,11 +43,11 @@ export class SqliteMember {
 
   /** Aborts when the member closes or stops. */
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
   }
 
   /**
@@ -81,10 +81,13 @@ export class SqliteMember {
    */
   async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
-    for (let limits = options; ; limits = { ...options, timeoutMs: deadlineMs - performance.now() }) {
+    for (let attemptOptions = options; ; attemptOptions = { ...options, timeoutMs: deadlineMs - performance.now() }) {
       try {
         // The host calls this in its own tick, where an exception would stop the member.
-        const { value: outcome } = await this.host.whenCurrent(() => attempt(() => use(this.publish())), limits);
+        const { value: outcome } = await this.host.whenCurrent(
+          () => captureResult(() => use(this.publish())),
+          attemptOptions,
+        );
         if ('error' in outcome) throw outcome.error;
         return outcome.value;
       } catch (error) {
@@ -114,7 +117,7 @@ export class SqliteMember {
   }
 }
 
-function attempt<Value>(work: () => Value): { readonly value: Value } | { readonly error: unknown } {
+function captureResult<Value>(work: () => Value): { readonly value: Value } | { readonly error: unknown } {
   try {
     return { value: work() };
   } catch (error) {

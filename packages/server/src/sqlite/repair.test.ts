@@ -31,8 +31,9 @@ async function startWithData() {
   const all = await cluster.startAll();
   await all[0].migrate(SCHEMA);
   for (const db of all) await queryColumn(db, NOTES);
-  const isSetAside = (db: ReplicatedSqlite): boolean => existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
-  return { cluster, all, isSetAside };
+  const isQuarantined = (db: ReplicatedSqlite): boolean =>
+    existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
+  return { cluster, all, isSetAside: isQuarantined };
 }
 
 describe('a member whose data was damaged while it was stopped fetches the database again', () => {
@@ -43,14 +44,14 @@ describe('a member whose data was damaged while it was stopped fetches the datab
     ['if the file is gone', (path) => rmSync(path)],
     ['if its state file is damaged', (path) => truncateSync(join(path, '../state'), 20)],
   ])('%s', async (_, damage) => {
-    const { cluster, all, isSetAside } = await startWithData();
+    const { cluster, all, isSetAside: isQuarantined } = await startWithData();
     const { file, name } = all[2];
     await all[2].snapshot();
     await all[2].close();
     damage(file);
     const restarted = await cluster.start(name);
     expect(await queryColumn(restarted, NOTES)).toEqual(['balance=1000']);
-    expect(isSetAside(restarted)).toBe(true);
+    expect(isQuarantined(restarted)).toBe(true);
     await restarted.execute('delete from accounts');
     expect(await queryColumn(all[1], NOTES)).toEqual([]);
   });
@@ -59,11 +60,11 @@ describe('a member whose data was damaged while it was stopped fetches the datab
 it.each([
   ['leader', 0],
   ['follower', 1],
-] as const)('a running %s detects a flipped bit in a page that is never written, and is repaired', async (_, at) => {
-  const { all, isSetAside } = await startWithData();
-  flipBit(`${all[at].file}-wal`);
-  await expect.poll(() => isSetAside(all[at])).toBe(true);
-  await all[at].execute('insert into others values (6)');
+] as const)('a running %s detects a flipped bit in a page that is never written, and is repaired', async (_, index) => {
+  const { all, isSetAside: isQuarantined } = await startWithData();
+  flipBit(`${all[index].file}-wal`);
+  await expect.poll(() => isQuarantined(all[index])).toBe(true);
+  await all[index].execute('insert into others values (6)');
   for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
 });
 

@@ -5,7 +5,7 @@ import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startSingleMember } 
 import type { Sql } from './index.ts';
 
 const SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;
-const ENDLESS = `${numbersCte('9e18')} select count(*) from n`;
+const ENDLESS_QUERY = `${numbersCte('9e18')} select count(*) from n`;
 
 function book(sql: Sql, customer: string): number {
   const seat = sql.prepare('select id from seats where customer is null limit 1').get();
@@ -17,11 +17,16 @@ function book(sql: Sql, customer: string): number {
 describe('a cluster', () => {
   it('a cluster serializes the transactions of all members, and ends with identical files', async () => {
     const all = await new SqliteCluster().startAll();
-    const books = all.map((db) => db.transaction('book', book));
+    const bookTransactions = all.map((db) => db.transaction('book', book));
     await Promise.all(all.map((db) => db.migrate(SEATS)));
-    const booked = await Promise.all(Array.from({ length: 50 }, async (_, at) => books[at % 3]?.(`customer ${at}`)));
-    expect(new Set(booked).size).toBe(50);
-    await expect(books[1]?.('late')).rejects.toMatchObject({ message: 'no seat is free', outcome: 'notApplied' });
+    const seatIds = await Promise.all(
+      Array.from({ length: 50 }, async (_, index) => bookTransactions[index % 3]?.(`customer ${index}`)),
+    );
+    expect(new Set(seatIds).size).toBe(50);
+    await expect(bookTransactions[1]?.('late')).rejects.toMatchObject({
+      message: 'no seat is free',
+      outcome: 'notApplied',
+    });
     for (const db of all) expect(await queryColumn(db, 'select count(distinct customer) from seats')).toEqual([50]);
     const files = all.map((db) => db.file);
     await Promise.all(all.map((db) => db.close({ handOver: false })));
@@ -34,9 +39,9 @@ describe('a cluster', () => {
     await leader.migrate('create table done (call integer)');
     const caller = async (first: number): Promise<void> => {
       for (let call = first; call < 300; call += 10) {
-        const done = others[call % 2]?.execute('insert into done values (?)', [call]);
+        const insertion = others[call % 2]?.execute('insert into done values (?)', [call]);
         if (call === 150) cluster.network.cut(leader.name);
-        await done;
+        await insertion;
       }
     };
     await Promise.all(Array.from({ length: 10 }, (_, first) => caller(first)));
@@ -48,13 +53,14 @@ describe('a cluster', () => {
     const [leader, , offline] = await cluster.startAll();
     await leader.migrate('create table blobs (id integer primary key, bytes blob not null)');
     await offline.close();
-    let [count, isBack] = [0, false];
+    let [count, hasRestarted] = [0, false];
     const writing = (async () => {
-      while (count < 12 || !isBack) await leader.execute('insert into blobs values (?, randomblob(2e6))', [++count]);
+      while (count < 12 || !hasRestarted)
+        await leader.execute('insert into blobs values (?, randomblob(2e6))', [++count]);
     })();
     await expect.poll(() => count).toBeGreaterThan(11);
     const restarted = await cluster.start(offline.name);
-    isBack = true;
+    hasRestarted = true;
     await writing;
     expect(await queryColumn(restarted, 'select sum(length(bytes)) from blobs')).toEqual([count * 2e6]);
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
@@ -62,12 +68,12 @@ describe('a cluster', () => {
 
   it('four of five members can bootstrap a cluster, and the first call and read wait for a leader', async () => {
     const cluster = new SqliteCluster();
-    const members = ['a', 'b', 'c', 'd', 'e'].map((name, at) => ({ name, id: at + 1 }));
+    const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
     const first = await cluster.start('a', { members });
-    const waiting = Promise.all([first.execute('create table notes (text)'), first.read(() => 'read')]);
+    const pendingCalls = Promise.all([first.execute('create table notes (text)'), first.read(() => 'read')]);
     await expect(first.execute('select 1', [], { timeoutMs: 300 })).rejects.toMatchObject({ outcome: 'notApplied' });
     await Promise.all(['b', 'c', 'd'].map((name) => cluster.start(name, { members })));
-    expect((await waiting)[1]).toBe('read');
+    expect((await pendingCalls)[1]).toBe('read');
     expect(await queryColumn(await cluster.start('e', { members }), 'select count(*) from notes')).toEqual([0]);
   });
 });
@@ -84,8 +90,8 @@ describe('during a deployment', () => {
       other.transaction('pay', inCents),
     ];
     await Promise.all(
-      calls.map(async (pay, at) => {
-        for (let round = 0; round < 20; round++) await pay(at === 1 ? 5 : 500);
+      calls.map(async (pay, index) => {
+        for (let round = 0; round < 20; round++) await pay(index === 1 ? 5 : 500);
       }),
     );
     expect((await other.execute('select cents, count(*) from paid group by 1')).rows).toEqual([[500, 60]]);
@@ -106,10 +112,10 @@ describe('reads', () => {
   it('a read sees a new column through a previously prepared statement', async () => {
     const db = await startSingleMember();
     await db.migrate('create table notes (id); insert into notes values (1)');
-    const all = (sql: Sql) => sql.prepare('select * from notes').all();
-    expect(await db.read(all)).toEqual([{ id: 1 }]);
+    const selectAll = (sql: Sql) => sql.prepare('select * from notes').all();
+    expect(await db.read(selectAll)).toEqual([{ id: 1 }]);
     await db.execute("alter table notes add column text default 'x'");
-    expect(await db.read(all)).toEqual([{ id: 1, text: 'x' }]);
+    expect(await db.read(selectAll)).toEqual([{ id: 1, text: 'x' }]);
   });
 
   it('a read is not affected if the caller later changes its array of values', async () => {
@@ -154,14 +160,16 @@ describe('queries', () => {
 
   it('a query is interrupted by its timeout, by its signal, and when the member closes', async () => {
     const db = await startSingleMember();
-    await expect(db.query(ENDLESS, [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
-    await expect(db.query(ENDLESS, [], { signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
+    await expect(db.query(ENDLESS_QUERY, [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
+    await expect(db.query(ENDLESS_QUERY, [], { signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
       code: 'Aborted',
     });
     expect(await db.query('select 1 as n')).toEqual([{ n: 1 }]);
-    const interrupted = expect(db.query(ENDLESS, [], { local: true })).rejects.toMatchObject({ code: 'Stopped' });
+    const expectedRejection = expect(db.query(ENDLESS_QUERY, [], { local: true })).rejects.toMatchObject({
+      code: 'Stopped',
+    });
     await db.close();
-    await interrupted;
+    await expectedRejection;
   });
 });
 

@@ -1,6 +1,15 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
-import { checkArgument, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
+import {
+  checkArgument,
+  createValidator,
+  FLAG,
+  FUNCTION,
+  fields,
+  listOf,
+  TEXT,
+  WAIT_OPTIONS,
+} from '../base/arguments.ts';
 import { hostOnDisk, type OnDiskOptions } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
 import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
@@ -27,7 +36,7 @@ import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, Stateme
 import { Subprocess } from './subprocess/subprocess.ts';
 import { assertOutsideTransaction } from './write/nesting.ts';
 import type { TransactionFunction } from './write/transaction-runner.ts';
-import { defaultVersion, STATEMENTS, WriteRouter } from './write/writes.ts';
+import { defaultVersion, STATEMENTS_TRANSACTION_ID, WriteRouter } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
@@ -64,7 +73,7 @@ const QUERY_TIMEOUT_MS = 60_000;
 const BACKUP_TIMEOUT_MS = 3_600_000;
 const SUBPROCESS_IDLE_MS = 30_000;
 const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
-const VALUES = kind(Array.isArray, 'an array of values');
+const VALUES = createValidator(Array.isArray, 'an array of values');
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
 const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({
@@ -75,7 +84,7 @@ const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({
 const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: TEXT });
 const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: TEXT, onProgress: FUNCTION });
 const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));
-const MIGRATIONS = kind(
+const MIGRATIONS = createValidator(
   (value) => typeof value === 'string' || [value].flat().every(isMigration),
   'SQL, a migration { name, sql } or { name, run }, or an array of migrations',
 );
@@ -85,7 +94,7 @@ export class ReplicatedSqlite extends HostedMember {
   readonly #member: SqliteMember;
   readonly #writes: WriteRouter;
   readonly #maintenance: Maintenance;
-  readonly #queries = new Subprocess(SUBPROCESS_IDLE_MS);
+  readonly #querySubprocess = new Subprocess(SUBPROCESS_IDLE_MS);
   /** Running migrations and backups, whose child processes must exit before the directory is released. */
   readonly #longOperations = new Set<Promise<unknown>>();
 
@@ -93,7 +102,7 @@ export class ReplicatedSqlite extends HostedMember {
     super(hosted.host);
     const member = new SqliteMember(hosted);
     const writes = new WriteRouter(member);
-    const maintenance = new Maintenance(member, writes, this.#queries);
+    const maintenance = new Maintenance(member, writes, this.#querySubprocess);
     this.#member = member;
     this.#writes = writes;
     this.#maintenance = maintenance;
@@ -153,10 +162,10 @@ export class ReplicatedSqlite extends HostedMember {
       run as unknown as TransactionFunction,
     );
     const within =
-      (limits: CallOptions) =>
+      (callOptions: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
-        checkArgument(CALL_OPTIONS, limits, 'options');
-        return (await this.#writes.calls.call(definition, args, limits)) as Awaited<Result>;
+        checkArgument(CALL_OPTIONS, callOptions, 'options');
+        return (await this.#writes.calls.call(definition, args, callOptions)) as Awaited<Result>;
       };
     return Object.assign(within({}), { within });
   }
@@ -173,15 +182,16 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(TEXT, text, 'text');
     checkArgument(VALUES, values, 'values');
     checkArgument(STATEMENT_OPTIONS, options, 'options');
-    const { readBigInts = false, local = false, ...limits } = options;
+    const { readBigInts = false, local = false, ...callOptions } = options;
     const statement = { text, values: copyValues(values), readBigInts };
     if (isSelect(text) || isReportingPragma(text)) {
       checkStandalone(text);
-      return this.read((sql) => executeStatement(sql, statement), { ...limits, local });
+      return this.read((sql) => executeStatement(sql, statement), { ...callOptions, local });
     }
     checkLastingEffect(text);
-    if (leadingWords(text, 2).join() !== 'vacuum') return (await this.batch([statement], limits))[0] as StatementResult;
-    await this.vacuum(limits);
+    if (leadingWords(text, 2).join() !== 'vacuum')
+      return (await this.batch([statement], callOptions))[0] as StatementResult;
+    await this.vacuum(callOptions);
     return { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
   }
 
@@ -190,7 +200,7 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(BOUND_STATEMENTS, statements, 'statements');
     checkArgument(CALL_OPTIONS, options, 'options');
     checkStandalone(statements[0]?.text ?? '');
-    return (await this.#writes.calls.call(STATEMENTS, [statements], options)) as StatementResult[];
+    return (await this.#writes.calls.call(STATEMENTS_TRANSACTION_ID, [statements], options)) as StatementResult[];
   }
 
   /**
@@ -262,7 +272,7 @@ export class ReplicatedSqlite extends HostedMember {
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
     const statement = { text, values: copyValues(values), readBigInts };
     return this.#inSubprocess({ ...options, timeoutMs }, ({ path }, remainingMs) =>
-      this.#queries.run({ type: 'query', path, ...statement }, { signal, timeoutMs: remainingMs }),
+      this.#querySubprocess.run({ type: 'query', path, ...statement }, { signal, timeoutMs: remainingMs }),
     );
   }
 

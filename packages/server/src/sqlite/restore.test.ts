@@ -50,10 +50,7 @@ it('a backup is an ordinary database, and a restored cluster keeps its rowids, t
 
 it.each([
   ['includes the commits in a WAL', `pragma journal_mode = wal; ${NOTES}`],
-  [
-    'rolls back a hot journal',
-    `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`,
-  ],
+  ['rolls back a hot journal', `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`],
   ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${NOTES}`],
 ])('a restore %s, and does not modify the source', async (_, text) => {
   const [file, dataDirectory] = [simulateCrashAfter(text), temporaryDirectory()];
@@ -73,12 +70,12 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   ['truncated inside its last page', (bytes) => bytes.subarray(0, -100)],
   ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
 ])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
-  const [file, existing] = [simulateCrashAfter(NOTES), temporaryDirectory()];
+  const [file, existingDirectory] = [simulateCrashAfter(NOTES), temporaryDirectory()];
   writeFileSync(file, damage(readFileSync(file)));
-  for (const dataDirectory of [existing, join(existing, 'new')]) {
+  for (const dataDirectory of [existingDirectory, join(existingDirectory, 'new')]) {
     await expect(restoreSqlite({ file, dataDirectory })).rejects.toMatchObject({ code: 'DamagedDatabase' });
   }
-  expect([existsSync(existing), readdirSync(existing)]).toEqual([true, []]);
+  expect([existsSync(existingDirectory), readdirSync(existingDirectory)]).toEqual([true, []]);
 });
 
 it('a backup does not overwrite a concurrent backup, and is not written beside a foreign WAL', async () => {

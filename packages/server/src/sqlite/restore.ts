@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
 import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
-import { createDataDirectory, firstRecord } from '../embed/state-machine/backup.ts';
+import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';
@@ -26,7 +26,7 @@ export const STATE_NAME = 'sqlite';
  */
 const SUFFIXES = ['', '-wal', '-journal'];
 /** Offset of the page size in the database header. The value 1 stands for 65,536. */
-const PAGE_SIZE_AT = 16;
+const PAGE_SIZE_OFFSET = 16;
 const TIMEOUT_MS = 3_600_000;
 
 export interface RestoreSqliteOptions extends CallOptions {
@@ -73,8 +73,11 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       const replica = await Replica.open(path);
       replica.close();
       await syncFile(path);
-      const position = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
-      await writeState(store, encodeState({ ...position, record: firstRecord(term, PAGES_VERSION), usesPages: true }));
+      const state = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
+      await writeState(
+        store,
+        encodeState({ ...state, record: encodeInitialRecord(term, PAGES_VERSION), usesPages: true }),
+      );
       return firstStoreName(term);
     },
   );
@@ -89,9 +92,9 @@ async function checkSize(file: string): Promise<void> {
   try {
     const { size } = await handle.stat();
     if (size === 0) throw damagedDatabaseError(file, 'it is empty');
-    const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_AT + 2), 0, PAGE_SIZE_AT + 2, 0);
-    const stored = header.readUInt16BE(PAGE_SIZE_AT);
-    if (size % (stored === 1 ? 65_536 : stored) !== 0)
+    const { buffer: header } = await handle.read(Buffer.alloc(PAGE_SIZE_OFFSET + 2), 0, PAGE_SIZE_OFFSET + 2, 0);
+    const pageSizeField = header.readUInt16BE(PAGE_SIZE_OFFSET);
+    if (size % (pageSizeField === 1 ? 65_536 : pageSizeField) !== 0)
       throw damagedDatabaseError(file, 'it does not end with a whole page');
   } finally {
     await handle.close();
@@ -120,6 +123,6 @@ function damagedDatabaseError(file: string, evidence: string, cause?: unknown): 
 
 async function checksumFiles(files: readonly string[]): Promise<number> {
   const hash = createHash('sha256');
-  for (const file of files) for await (const piece of createReadStream(file)) hash.update(piece as Uint8Array);
+  for (const file of files) for await (const chunk of createReadStream(file)) hash.update(chunk as Uint8Array);
   return hash.digest().readUInt32LE();
 }

@@ -165,7 +165,7 @@ class Client {
 }
 
 /** Puts keys until `shouldStop` returns true, and returns the acknowledged ones. */
-async function putUntil(client: Client, prefix: string, shouldStop: (done: number) => boolean): Promise<string[]> {
+async function putUntil(client: Client, prefix: string, shouldStop: (putCount: number) => boolean): Promise<string[]> {
   const acknowledged: string[] = [];
   for (let i = 0; !shouldStop(i); i++) {
     const key = `${prefix} ${String(i).padStart(4, '0')}`;
@@ -182,7 +182,7 @@ describe('R29: crash recovery', () => {
     // On a busy machine the process may die before its first response. In that case, retry with a later crash.
     for (let extraPasses = 0; extraPasses < 10 && acknowledged.length === 0; extraPasses++) {
       const child = await start(members, 'm1', point, passes + extraPasses);
-      acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
+      acknowledged.push(...(await putUntil(client, 'key', (putCount) => !isAlive(child) || putCount === 2_000)));
       expect(await waitForExit(child), 'the process was killed at the crash point').toBe('SIGKILL');
     }
     await start(members, 'm1');
@@ -202,20 +202,20 @@ describe('R29: crash recovery', () => {
     // A new cluster tolerates no failure until all three members have participated. A successful read through a member
     // proves that it has participated.
     for (const member of members) {
-      const each = new Client([member]);
-      await each.keys(false);
-      await each.close();
+      const memberClient = new Client([member]);
+      await memberClient.keys(false);
+      await memberClient.close();
     }
     for (const [point, passes] of INSTALL_CRASH_POINTS) {
       await kill(lagging);
-      const acknowledged = await putUntil(client, point, (done) => done === 60);
+      const acknowledged = await putUntil(client, point, (putCount) => putCount === 60);
       lagging = await start(members, 'm3', point, passes);
       expect(await waitForExit(lagging), `killed at ${point}`).toBe('SIGKILL');
       lagging = await start(members, 'm3');
       await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
       // The leader keeps older log entries until it takes a snapshot while the member is caught up, so write enough to
       // trigger one.
-      acknowledged.push(...(await putUntil(client, `${point}, after`, (done) => done === 45)));
+      acknowledged.push(...(await putUntil(client, `${point}, after`, (putCount) => putCount === 45)));
       await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
     }
     await expect.poll(async () => (await readdir(join(directory, 'm3'))).filter(isStore)).toHaveLength(1);

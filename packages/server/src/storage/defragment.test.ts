@@ -28,7 +28,7 @@ async function putMegabytes(store: TestStore, count: number): Promise<void> {
 test('defragmenting shrinks the file, repeatedly, while an open snapshot keeps its data (T12)', async () => {
   const { path, store } = await openFilledStore();
   const { machine } = store.store;
-  for (let time = 0; time < 2; time++) {
+  for (let round = 0; round < 2; round++) {
     await putMegabytes(store, 5);
     const snapshot = machine.openSnapshot();
     const bytes = Buffer.from(snapshot.rest());
@@ -100,13 +100,13 @@ test.each([3, 8, 14])('loses no transaction when its process is killed (T12)', a
   const path = join(temporaryDirectory(), 'store-0-0');
   const child = spawn(process.execPath, ['--experimental-strip-types', PROGRAM, path, 'write'], { timeout: 100_000 });
   const closed = once(child, 'close');
-  const durable: number[] = [];
+  const durableIndexes: number[] = [];
   for await (const line of createInterface(child.stdout))
-    if (durable.push(Number(line)) === count) child.kill('SIGKILL');
+    if (durableIndexes.push(Number(line)) === count) child.kill('SIGKILL');
   expect(await closed).toEqual([null, 'SIGKILL']);
   const store = await TestStore.open(path);
   store.scrub();
-  expect(store.store.machine.appliedIndex()).toBeGreaterThanOrEqual(Math.max(...durable));
+  expect(store.store.machine.appliedIndex()).toBeGreaterThanOrEqual(Math.max(...durableIndexes));
   await store.close();
 });
 

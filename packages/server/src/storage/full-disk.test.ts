@@ -23,8 +23,8 @@ it('a member with a full disk rejects puts, serves reads and deletions, and has 
   } catch {
     return skip('This system does not allow mounts in a user namespace');
   }
-  const fill = [...unshareArgs, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
-  const { stdout } = await run('unshare', fill, { timeout: 120_000, killSignal: 'SIGKILL' });
+  const fillArgs = [...unshareArgs, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
+  const { stdout } = await run('unshare', fillArgs, { timeout: 120_000, killSignal: 'SIGKILL' });
   expect(
     stdout
       .trim()

@@ -13,7 +13,7 @@ import { decodeCount } from './store-state.ts';
  * every page.
  */
 const LARGE_LEVEL_ENTRIES = 64;
-const MAX_REMEMBERED = 10_000;
+const MAX_CACHED_LINKS = 10_000;
 const verifiedLinksByView = new WeakMap<ReadView, Set<string>>();
 
 /**
@@ -22,9 +22,9 @@ const verifiedLinksByView = new WeakMap<ReadView, Set<string>>();
  */
 export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
   const expected = decodeCount(stored);
-  const name = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;
+  const cacheKey = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;
   const verifiedLinks = verifiedLinksByView.get(view) ?? new Set();
-  if (verifiedLinks.has(name)) return;
+  if (verifiedLinks.has(cacheKey)) return;
   const table = view.file.table(tableName);
   let [entries, keys] = [0, 0];
   for (const key of table.getKeys({ start: level, end: afterLevel(level), ...view.options })) {
@@ -33,6 +33,6 @@ export function verifyLink(view: ReadView, tableName: string, level: Uint8Array,
     keys += count === null ? 1 : decodeCount(count ?? new Uint8Array(0));
   }
   if (keys !== expected) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_REMEMBERED)
-    verifiedLinksByView.set(view, verifiedLinks.add(name));
+  if (entries >= LARGE_LEVEL_ENTRIES && verifiedLinks.size < MAX_CACHED_LINKS)
+    verifiedLinksByView.set(view, verifiedLinks.add(cacheKey));
 }

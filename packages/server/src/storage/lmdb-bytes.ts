@@ -10,19 +10,19 @@ const SLAB_BYTES = 4 * 1024;
 const LARGE_BYTES = SLAB_BYTES / 8;
 
 let slab = new Uint8Array(SLAB_BYTES);
-let used = 0;
+let slabOffset = 0;
 
 function copyBytes(source: Uint8Array, start: number, length: number): Uint8Array {
   if (length > LARGE_BYTES) return new Uint8Array(source.subarray(start, start + length));
-  if (used + length > SLAB_BYTES) {
+  if (slabOffset + length > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);
-    used = 0;
+    slabOffset = 0;
   }
   const target = slab;
-  if (length > LOOP_BYTES) target.set(source.subarray(start, start + length), used);
-  else for (let i = 0; i < length; i++) target[used + i] = source[start + i] as number;
-  used += length;
-  return target.subarray(used - length, used);
+  if (length > LOOP_BYTES) target.set(source.subarray(start, start + length), slabOffset);
+  else for (let i = 0; i < length; i++) target[slabOffset + i] = source[start + i] as number;
+  slabOffset += length;
+  return target.subarray(slabOffset - length, slabOffset);
 }
 
 /** The encoder options for every table. The LMDB library supports them, but its types lack them. */

@@ -162,12 +162,12 @@ describe('a store in LMDB', () => {
       encoding: 'binary',
     } as const;
     const reader = open({ path: join(directory, 'store-0-0'), ...options }).openDB('tree', options);
-    const seen = new Set<number>();
+    const observedKeyCounts = new Set<number>();
     function* changes(): Generator<Change> {
       for (let i = 0; i < MANY_CHANGES; i++) {
         if (i % 1_000 === 0) {
           reader.resetReadTxn();
-          seen.add(reader.getKeysCount());
+          observedKeyCounts.add(reader.getKeysCount());
         }
         yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
       }
@@ -177,7 +177,7 @@ describe('a store in LMDB', () => {
     expect(await subject.commit(changes())).toEqual({ type: 'done' });
     clearInterval(timer);
     reader.resetReadTxn();
-    expect([...seen, reader.getKeysCount()]).toEqual([0, MANY_CHANGES]);
+    expect([...observedKeyCounts, reader.getKeysCount()]).toEqual([0, MANY_CHANGES]);
     expect(timerTicks).toBeGreaterThan(1);
     await reader.close();
     await subject.close();
@@ -198,8 +198,8 @@ describe('a store in LMDB', () => {
   it('rejects other files, stores of another owner, and unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
     await expect(TestEngine.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
-    const mine = await TestEngine.open();
-    await mine.close();
+    const ownStore = await TestEngine.open();
+    await ownStore.close();
     await expect(TestEngine.open(undefined, 'another')).rejects.toMatchObject({
       code: 'ForeignStore',
       message: expect.stringContaining('belongs to me, not to another'),

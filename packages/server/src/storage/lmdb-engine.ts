@@ -53,7 +53,7 @@ export interface DefragmentResult {
  * Initial size of the transaction buffer, enough for most transactions. Larger ones grow it temporarily. Untouched
  * pages cost no memory.
  */
-const MEMORY_BYTES = 32 * 1024 * 1024;
+const TRANSACTION_BUFFER_BYTES = 32 * 1024 * 1024;
 
 export class LmdbEngine implements Engine {
   readonly crc32 = crc32;
@@ -61,11 +61,11 @@ export class LmdbEngine implements Engine {
   readonly isNew: boolean;
   readonly #options: LmdbEngineOptions;
   readonly #pageCheck: PageCheck;
-  readonly #closing = new AbortController();
+  readonly #closeController = new AbortController();
   #file: LmdbFile;
   /** Files that a defragmentation has replaced, and that older views still read. */
   #retiredFiles: LmdbFile[] = [];
-  memory = new ByteWriter(MEMORY_BYTES);
+  memory = new ByteWriter(TRANSACTION_BUFFER_BYTES);
   #view: ReadView;
   /** Older read transactions that snapshots may still use. */
   #olderViews: ReadView[] = [];
@@ -108,9 +108,9 @@ export class LmdbEngine implements Engine {
       // An earlier process may have died between writing and syncing, and data must be durable before it is used.
       await syncFile(path);
       await syncDirectory(dirname(path));
-      const existing = await file.claim(path, owner, trees);
+      const existingTrees = await file.claim(path, owner, trees);
       file.openTables(
-        trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(treeTableNames),
+        trees.filter((tree) => !lateTrees.includes(tree) || existingTrees.includes(tree)).flatMap(treeTableNames),
       );
       engine = new LmdbEngine(options, file, pageCheck);
       if (engine.damage !== null) throw engine.damage;
@@ -158,7 +158,7 @@ export class LmdbEngine implements Engine {
     const wasNearlyFull = isNearlyFull(path);
     try {
       while (this.#commitBarrier !== null) await this.#commitBarrier;
-      if (!this.#closing.signal.aborted) this.#lastSettlement = Promise.withResolvers();
+      if (!this.#closeController.signal.aborted) this.#lastSettlement = Promise.withResolvers();
       const names = [...transaction.changes.keys()];
       assert(
         names.every((name) => trees.includes(name)),
@@ -192,7 +192,7 @@ export class LmdbEngine implements Engine {
     this.#lastSettlement.resolve();
     if (outcome === 'error') {
       // LMDB may still read the buffer of the failed transaction, so do not reuse it.
-      this.memory = new ByteWriter(MEMORY_BYTES);
+      this.memory = new ByteWriter(TRANSACTION_BUFFER_BYTES);
       return;
     }
     this.memory.rewind();
@@ -208,10 +208,10 @@ export class LmdbEngine implements Engine {
    * `StateReplaced`, `Aborted` or `DiskError`, in which case the old file is kept.
    */
   defragment(signal: AbortSignal): Promise<DefragmentResult> {
-    const combinedSignal = AbortSignal.any([signal, this.#closing.signal]);
-    const done = this.#backgroundWork.then(() => this.#defragment(combinedSignal));
-    this.#backgroundWork = done.catch(() => undefined);
-    return done;
+    const combinedSignal = AbortSignal.any([signal, this.#closeController.signal]);
+    const result = this.#backgroundWork.then(() => this.#defragment(combinedSignal));
+    this.#backgroundWork = result.catch(() => undefined);
+    return result;
   }
 
   async #defragment(signal: AbortSignal): Promise<DefragmentResult> {
@@ -236,7 +236,7 @@ export class LmdbEngine implements Engine {
       this.#copy = null;
       await copy?.file.root.close();
       await removeCopy(path);
-      if (this.#closing.signal.aborted) throw stateReplacedError();
+      if (this.#closeController.signal.aborted) throw stateReplacedError();
       const failure = await translateCopyError(path, error, signal);
       if (isCorruptStore(failure)) this.#damage ??= failure;
       throw failure;
@@ -285,10 +285,10 @@ export class LmdbEngine implements Engine {
     this.#file = file;
     this.#view.moveTo(file);
     this.#closeRetiredFiles();
-    const durable = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
-    await durable.catch((error: unknown) => {
+    const renameAndSync = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
+    await renameAndSync.catch((error: unknown) => {
       // A crash could restore the old file and lose later writes, so block all further transactions.
-      this.#commitBarrier = durable;
+      this.#commitBarrier = renameAndSync;
       throw error;
     });
   }
@@ -303,8 +303,8 @@ export class LmdbEngine implements Engine {
 
   /** Waits for a commit in progress. The trees must not be used afterwards. */
   async close(): Promise<void> {
-    if (this.#closing.signal.aborted) return;
-    this.#closing.abort();
+    if (this.#closeController.signal.aborted) return;
+    this.#closeController.abort();
     // After close, the driver may never settle the last transaction.
     this.#lastSettlement.resolve();
     await this.#backgroundWork;
@@ -319,10 +319,12 @@ export class LmdbEngine implements Engine {
   async #beginPageCheck(): Promise<void> {
     const file = await openFile(this.#options.path, 'r');
     const view = this.#view.retain();
-    const checked = this.#pageCheck.verifyInBackground(file, this.#closing.signal).catch((error: unknown) => {
-      if (isCorruptStore(error)) this.#damage ??= error;
-    });
-    this.#backgroundWork = Promise.allSettled([checked.then(() => view.release()).then(() => file.close())]);
+    const verification = this.#pageCheck
+      .verifyInBackground(file, this.#closeController.signal)
+      .catch((error: unknown) => {
+        if (isCorruptStore(error)) this.#damage ??= error;
+      });
+    this.#backgroundWork = Promise.allSettled([verification.then(() => view.release()).then(() => file.close())]);
   }
 
   /** Queues the operations of a transaction one by one. */

@@ -24,7 +24,7 @@ const MDB_MAP_FULL = -30_792;
  */
 const MDB_BAD_TXN = -30_782;
 /** The errors by which LMDB reports damage. */
-const MDB_DAMAGE: readonly number[] = Object.values({
+const MDB_CORRUPTION_CODES: readonly number[] = Object.values({
   MDB_PAGE_NOTFOUND: -30_797,
   MDB_CORRUPTED: -30_796,
   MDB_CURSOR_FULL: -30_787,
@@ -85,7 +85,8 @@ export async function translateOpenError(path: string, error: unknown): Promise<
 /** Maps an LMDB error that indicates corruption to `CorruptStore`, and returns any other error unchanged. */
 export function translateReadError(path: string, error: unknown): unknown {
   const isDamage =
-    error instanceof Error && (MDB_DAMAGE.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
+    error instanceof Error &&
+    (MDB_CORRUPTION_CODES.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
   return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
 }
 

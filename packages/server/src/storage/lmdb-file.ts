@@ -72,21 +72,21 @@ export class LmdbFile {
   /** Claims a new file for `owner`. Returns the trees that the file has. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. */
   async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
     const names = [META, ...trees.flatMap(treeTableNames)];
-    const existing = [...this.root.getKeys({ start: new Uint8Array(1) })];
-    const unknown = existing.find((name) => !isNameAmong(name, names));
-    if (unknown !== undefined) {
-      const isDamaged = names.some((name) => differInOneBit(unknown, encodeTableName(name)));
+    const existingTables = [...this.root.getKeys({ start: new Uint8Array(1) })];
+    const unknownTable = existingTables.find((name) => !isNameAmong(name, names));
+    if (unknownTable !== undefined) {
+      const isDamaged = names.some((name) => differInOneBit(unknownTable, encodeTableName(name)));
       if (isDamaged) throw corruptStore(path, 'the name of a table is invalid');
       throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${FOREIGN_STORE_ADVICE}`);
     }
     this.openTables([META]);
     const meta = this.table(META);
     // If a member died while creating its store, the file has at most one table.
-    if (existing.length <= 1 && meta.get(OWNER_KEY) === undefined) await meta.put(OWNER_KEY, encodeOwner(owner));
-    const stored = meta.get(OWNER_KEY);
-    if (stored === undefined) throw corruptStore(path, 'its owner record is missing');
-    checkOwner(path, owner, stored);
-    return trees.filter((tree) => existing.some((name) => isNameAmong(name, [tree])));
+    if (existingTables.length <= 1 && meta.get(OWNER_KEY) === undefined) await meta.put(OWNER_KEY, encodeOwner(owner));
+    const storedOwner = meta.get(OWNER_KEY);
+    if (storedOwner === undefined) throw corruptStore(path, 'its owner record is missing');
+    checkOwner(path, owner, storedOwner);
+    return trees.filter((tree) => existingTables.some((name) => isNameAmong(name, [tree])));
   }
 
   /** Opens or creates tables in a single transaction, because LMDB syncs after each transaction. */

@@ -163,7 +163,7 @@ class PageVerifier {
     const [lower, upper] = [page.readUInt16LE(PAGE.lower), page.readUInt16LE(PAGE.upper)];
     this.#assertPageValid(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
     const nodes: number[] = [];
-    for (let at = 0; at < lower; at += 2) nodes.push(PAGE.bytes + page.readUInt16LE(PAGE.bytes + at));
+    for (let offset = 0; offset < lower; offset += 2) nodes.push(PAGE.bytes + page.readUInt16LE(PAGE.bytes + offset));
     let end = PAGE.bytes + upper;
     for (const node of Uint32Array.from(nodes).sort()) {
       this.#assertPageValid(node === end && node + NODE.bytes <= page.length, number);
@@ -183,15 +183,23 @@ class PageVerifier {
     const type = page.readUInt16LE(node + NODE.flags);
     if (type === NODE_TYPE.inline && walk.kind !== 'free') return;
     const size = page.readUInt32LE(node);
-    const at = node + NODE.bytes + page.readUInt16LE(node + NODE.keySize);
+    const dataOffset = node + NODE.bytes + page.readUInt16LE(node + NODE.keySize);
     if (type === NODE_TYPE.inline) {
-      this.#freeLists.push(Buffer.from(page.subarray(at, at + size)));
+      this.#freeLists.push(Buffer.from(page.subarray(dataOffset, dataOffset + size)));
     } else if (type === NODE_TYPE.table) {
       this.#assertPageValid(walk.kind === 'main' && size === TABLE.bytes, number);
-      this.#tables.push(Buffer.from(page.subarray(at, at + size)));
+      this.#tables.push(Buffer.from(page.subarray(dataOffset, dataOffset + size)));
     } else {
-      this.#assertPageValid(type === NODE_TYPE.overflow && readU64(page, at + OVERFLOW.txn) <= this.#txn, number);
-      this.#checkOverflow(readU64(page, at + OVERFLOW.page), readU64(page, at + OVERFLOW.pages), size, walk.kind);
+      this.#assertPageValid(
+        type === NODE_TYPE.overflow && readU64(page, dataOffset + OVERFLOW.txn) <= this.#txn,
+        number,
+      );
+      this.#checkOverflow(
+        readU64(page, dataOffset + OVERFLOW.page),
+        readU64(page, dataOffset + OVERFLOW.pages),
+        size,
+        walk.kind,
+      );
     }
   }
 
@@ -261,8 +269,8 @@ function hasMagic(meta: Buffer): boolean {
   return meta.readUInt32LE(META.magic) === MAGIC;
 }
 
-function readU64(bytes: Buffer, at: number): number {
-  return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
+function readU64(bytes: Buffer, offset: number): number {
+  return bytes.readUInt32LE(offset) + bytes.readUInt32LE(offset + 4) * 2 ** 32;
 }
 
 function readKey(page: Buffer, node: number): Buffer {

@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ByteWriter, type DiskResult, type Entry, encodeRaise, utf8 } from '@polder/core';
+import { ByteWriter, type DiskResult, type Entry, encodeVersionUpgrade, utf8 } from '@polder/core';
 import { DurableKvStateMachine, encodeKvRequest, KvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it } from 'vitest';
@@ -42,11 +42,11 @@ class TestMachine {
 
   static async open(store = FIRST_STORE): Promise<TestMachine> {
     const subject = new TestMachine();
-    await subject.do((machine) => machine.open(1, store));
+    await subject.runOperation((machine) => machine.open(1, store));
     return subject;
   }
 
-  async do(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
+  async runOperation(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
     const outcome = this.#next();
     begin(this.machine);
     expect(await outcome).toEqual({ type: 'done' });
@@ -69,71 +69,71 @@ it.skipIf(process.platform === 'win32')('creates files that only their owner can
 
 describe('the key-value machine over LMDB', () => {
   it('a reopened machine continues from its last checkpoint, and reaches the same state (R29 T4)', async () => {
-    const memory = new KvStateMachine();
+    const inMemoryMachine = new KvStateMachine();
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++)
-      for (const machine of [memory, subject.machine]) machine.apply(put(index));
-    const stateAtIndex20 = serialize(memory);
-    await subject.do((machine) => machine.checkpoint(2, 3));
+      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(put(index));
+    const stateAtIndex20 = serialize(inMemoryMachine);
+    await subject.runOperation((machine) => machine.checkpoint(2, 3));
     for (let index = 21; index <= 30; index++)
-      for (const machine of [memory, subject.machine]) machine.apply(put(index));
-    expect(serialize(subject.machine)).toEqual(serialize(memory));
+      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(put(index));
+    expect(serialize(subject.machine)).toEqual(serialize(inMemoryMachine));
     await subject.storage.close();
 
     const reopened = await TestMachine.open();
     expect(reopened.machine.durable).toEqual({ index: 20, term: 3 });
     expect(serialize(reopened.machine)).toEqual(stateAtIndex20);
     for (let index = 21; index <= 30; index++) reopened.machine.apply(put(index));
-    expect(serialize(reopened.machine)).toEqual(serialize(memory));
+    expect(serialize(reopened.machine)).toEqual(serialize(inMemoryMachine));
     await reopened.storage.close();
   });
 
   it('creates the table for large values lazily, because older releases reject it (T9)', async () => {
-    const memory = new KvStateMachine();
+    const inMemoryMachine = new KvStateMachine();
     let subject = await TestMachine.open();
     const apply = (command: Uint8Array): void => {
-      const next = { ...put(memory.appliedIndex() + 1), command };
-      for (const machine of [memory, subject.machine]) machine.apply(next);
+      const next = { ...put(inMemoryMachine.appliedIndex() + 1), command };
+      for (const machine of [inMemoryMachine, subject.machine]) machine.apply(next);
     };
     const putLarge = (byte: number): void =>
       apply(encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000).fill(byte) }));
     const hasTable = async () => (await readFile(join(directory, FIRST_STORE))).includes('values long');
     putLarge(1);
-    apply(encodeRaise(3));
-    await subject.do((machine) => machine.checkpoint(2, 3));
+    apply(encodeVersionUpgrade(3));
+    await subject.runOperation((machine) => machine.checkpoint(2, 3));
     expect(await hasTable()).toBe(false);
-    const [before, expectedSnapshot] = [subject.machine.openSnapshot(), memory.openSnapshot()];
+    const [earlierSnapshot, expectedSnapshot] = [subject.machine.openSnapshot(), inMemoryMachine.openSnapshot()];
     for (const byte of [2, 3]) {
       putLarge(byte);
-      await subject.do((machine) => machine.checkpoint(2, 3));
-      expect(serialize(subject.machine)).toEqual(serialize(memory));
+      await subject.runOperation((machine) => machine.checkpoint(2, 3));
+      expect(serialize(subject.machine)).toEqual(serialize(inMemoryMachine));
     }
     expect(await hasTable()).toBe(true);
-    expect(before.rest()).toEqual(expectedSnapshot.rest());
-    before.close();
+    expect(earlierSnapshot.rest()).toEqual(expectedSnapshot.rest());
+    earlierSnapshot.close();
     await subject.storage.close();
     subject = await TestMachine.open();
-    expect(serialize(subject.machine)).toEqual(serialize(memory));
+    expect(serialize(subject.machine)).toEqual(serialize(inMemoryMachine));
     await subject.storage.close();
   });
 
   it('the store stays readable if the large-value table is created right after a checkpoint (T9)', async () => {
-    const memory = new KvStateMachine();
+    const inMemoryMachine = new KvStateMachine();
     const subject = await TestMachine.open();
     const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
-    for (const machine of [memory, subject.machine]) {
+    for (const machine of [inMemoryMachine, subject.machine]) {
       machine.apply(put(1));
-      machine.apply({ ...put(2), command: encodeRaise(3) });
+      machine.apply({ ...put(2), command: encodeVersionUpgrade(3) });
     }
-    await subject.do((machine) => machine.checkpoint(2, 3));
-    const [before, expectedSnapshot] = [subject.machine.openSnapshot(), memory.openSnapshot()];
-    for (const machine of [memory, subject.machine]) machine.apply({ ...put(3), command: large });
-    await subject.do((machine) => {
+    await subject.runOperation((machine) => machine.checkpoint(2, 3));
+    const [earlierSnapshot, expectedSnapshot] = [subject.machine.openSnapshot(), inMemoryMachine.openSnapshot()];
+    for (const machine of [inMemoryMachine, subject.machine]) machine.apply({ ...put(3), command: large });
+    await subject.runOperation((machine) => {
       machine.checkpoint(2, 3);
-      expect(serialize(machine)).toEqual(serialize(memory));
+      expect(serialize(machine)).toEqual(serialize(inMemoryMachine));
     });
-    expect(before.rest()).toEqual(expectedSnapshot.rest());
-    before.close();
+    expect(earlierSnapshot.rest()).toEqual(expectedSnapshot.rest());
+    earlierSnapshot.close();
     await subject.storage.close();
   });
 
@@ -143,16 +143,16 @@ describe('the key-value machine over LMDB', () => {
     const subject = await TestMachine.open();
     subject.machine.apply(put(1));
     const source = peer.openSnapshot();
-    await subject.do((machine) => machine.stage(3, 'store-20-3'));
+    await subject.runOperation((machine) => machine.stage(3, 'store-20-3'));
     subject.machine.staging.write(source.read(100));
-    await subject.do((machine) => machine.flushStage(4));
+    await subject.runOperation((machine) => machine.flushStage(4));
     subject.machine.staging.write(source.rest());
-    await subject.do((machine) => machine.finishStage(5, 3));
+    await subject.runOperation((machine) => machine.finishStage(5, 3));
     expect(subject.machine.appliedIndex()).toBe(1);
     subject.machine.adopt();
     expect(serialize(subject.machine)).toEqual(serialize(peer));
     subject.machine.apply(put(21));
-    await subject.do((machine) => machine.checkpoint(4, 3));
+    await subject.runOperation((machine) => machine.checkpoint(4, 3));
     await subject.storage.close();
     expect((await readdir(directory)).toSorted()).toEqual(['store-20-3', 'store-20-3-lock']);
     const reopened = await TestMachine.open('store-20-3');
@@ -164,9 +164,9 @@ describe('the key-value machine over LMDB', () => {
     const peer = new KvStateMachine();
     for (let index = 1; index <= 20; index++) peer.apply(put(index));
     const subject = await TestMachine.open();
-    await subject.do((machine) => machine.stage(3, 'store-20-3'));
+    await subject.runOperation((machine) => machine.stage(3, 'store-20-3'));
     subject.machine.staging.write(peer.openSnapshot().read(100));
-    await subject.do((machine) => machine.flushStage(4));
+    await subject.runOperation((machine) => machine.flushStage(4));
     subject.machine.discardStage();
     await subject.storage.close();
     expect((await readdir(directory)).toSorted()).toEqual(['store-0-0', 'store-0-0-lock']);
@@ -175,17 +175,17 @@ describe('the key-value machine over LMDB', () => {
   it('fails reads of an open snapshot once a newer state has replaced the store (T5)', async () => {
     const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++) subject.machine.apply(put(index));
-    await subject.do((machine) => machine.checkpoint(1, 3));
-    const read = subject.machine.openSnapshot();
-    read.read(40);
+    await subject.runOperation((machine) => machine.checkpoint(1, 3));
+    const snapshot = subject.machine.openSnapshot();
+    snapshot.read(40);
     const peer = new KvStateMachine();
     for (let index = 1; index <= 30; index++) peer.apply(put(index));
-    await subject.do((machine) => machine.stage(2, 'store-30-3'));
+    await subject.runOperation((machine) => machine.stage(2, 'store-30-3'));
     subject.machine.staging.write(peer.openSnapshot().rest());
-    await subject.do((machine) => machine.finishStage(3, 3));
+    await subject.runOperation((machine) => machine.finishStage(3, 3));
     subject.machine.adopt();
     await subject.storage.close();
-    expect(() => read.rest()).toThrow(expect.objectContaining({ code: 'StateReplaced' }));
-    read.close();
+    expect(() => snapshot.rest()).toThrow(expect.objectContaining({ code: 'StateReplaced' }));
+    snapshot.close();
   });
 });

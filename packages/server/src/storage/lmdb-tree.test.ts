@@ -45,15 +45,15 @@ test.each([
   const tree = await createTree(keys);
   const bounds = [...SHORT_KEYS, ...LONG_KEYS];
   const indexOfKey = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
-  for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {
-    for (const [toAt, to] of [...bounds, null].entries()) {
+  for (const [fromIndex, from] of [EMPTY, ...bounds].entries()) {
+    for (const [toIndex, to] of [...bounds, null].entries()) {
       const keysInRange = keys.filter(
         (key) => compareBytes(from, key) <= 0 && (to === null || compareBytes(key, to) < 0),
       );
       const backward: Uint8Array[] = [];
       tree.scanBackward(from, to, (key) => backward.push(Uint8Array.from(key)) > 0);
       const skipped = [0, 1, 3].map((count) => indexOfKey(tree.skip(from, to, count)));
-      expect([tree.count(from, to), backward.map(indexOfKey), skipped], `bounds ${fromAt} and ${toAt}`).toEqual([
+      expect([tree.count(from, to), backward.map(indexOfKey), skipped], `bounds ${fromIndex} and ${toIndex}`).toEqual([
         keysInRange.length,
         keysInRange.toReversed().map(indexOfKey),
         [0, 1, 3].map((count) => indexOfKey(keysInRange[count] ?? null)),

@@ -147,10 +147,10 @@ export class LmdbTree implements Tree {
     visit: Visit<Uint8Array>,
   ): boolean {
     const { from, to, direction } = range;
-    const start = levelRange(level, range);
-    let seekKey = start.start;
+    const lmdbRange = levelRange(level, range);
+    let seekKey = lmdbRange.start;
     for (const { key, value } of this.#table(level).getRange({
-      ...start,
+      ...lmdbRange,
       transaction: this.#view.options.transaction,
     })) {
       // A damaged key in a branch page leads a search to the wrong leaf.
@@ -198,10 +198,10 @@ function shortRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Arra
 
 function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
-  let at = 0;
+  let offset = 0;
   for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
+    bytes.set(piece, offset);
+    offset += piece.length;
   }
   return bytes;
 }
@@ -231,8 +231,8 @@ function levelRange(
 /** Returns a position before the level's first key and after all earlier levels. */
 function beforeLevel(level: Uint8Array): Uint8Array {
   const previous = level.slice();
-  let at = previous.length - 1;
-  while (previous[at] === 0) previous[at--] = 0xff;
-  previous[at] = (previous[at] as number) - 1;
+  let index = previous.length - 1;
+  while (previous[index] === 0) previous[index--] = 0xff;
+  previous[index] = (previous[index] as number) - 1;
   return withLevel(previous, LAST_PIECE);
 }

@@ -55,8 +55,8 @@ export function withLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
  */
 export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Array | 'below' | 'above' {
   const length = Math.min(bound.length, LINK_BYTES);
-  for (let at = 0; at < length; at++) {
-    if (bound[at] !== link[at]) return (bound[at] as number) < (link[at] as number) ? 'below' : 'above';
+  for (let i = 0; i < length; i++) {
+    if (bound[i] !== link[i]) return (bound[i] as number) < (link[i] as number) ? 'below' : 'above';
   }
   return bound.length < LINK_BYTES ? 'below' : bound.subarray(LINK_BYTES);
 }
@@ -64,8 +64,8 @@ export function boundInChildLevel(bound: Uint8Array, link: Uint8Array): Uint8Arr
 /** Returns the first position after this level. A level is a hash, so in practice it is never all 0xff. */
 export function afterLevel(level: Uint8Array): Uint8Array {
   const next = level.slice();
-  let at = next.length - 1;
-  while (next[at] === 0xff) next[at--] = 0;
-  next[at] = (next[at] as number) + 1;
+  let index = next.length - 1;
+  while (next[index] === 0xff) next[index--] = 0;
+  next[index] = (next[index] as number) + 1;
   return next;
 }

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core';
 
 /** The appended chunks of a file, so that a log can grow without being copied. */
-type Pieces = Uint8Array[];
+type Chunks = Uint8Array[];
 
 export class MemoryDisk implements Disk {
   /**
@@ -11,9 +11,9 @@ export class MemoryDisk implements Disk {
    * zoo, the catalog of known bugs).
    */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
-  readonly #files = new Map<string, Pieces>();
+  readonly #files = new Map<string, Chunks>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
-  #closed = false;
+  #isClosed = false;
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     assert(this.#deliver === null, 'completions have one receiver');
@@ -25,26 +25,26 @@ export class MemoryDisk implements Disk {
 
   /** Executes the operation immediately and delivers its result later, in the order of submission. */
   submit(token: number, operation: DiskOperation): void {
-    assert(!this.#closed, 'the disk is open');
+    assert(!this.#isClosed, 'the disk is open');
     const deliver = this.#deliver;
     assert(deliver !== null, 'completions have a receiver');
     const result = this.#run(operation);
     queueMicrotask(() => {
-      if (!this.#closed) deliver(token, result);
+      if (!this.#isClosed) deliver(token, result);
     });
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#files.clear();
   }
 
   #run(operation: DiskOperation): DiskResult {
     switch (operation.type) {
       case 'append': {
-        const pieces = this.#files.get(operation.file) ?? [];
-        if (operation.bytes.length > 0) pieces.push(operation.bytes);
-        this.#files.set(operation.file, pieces);
+        const chunks = this.#files.get(operation.file) ?? [];
+        if (operation.bytes.length > 0) chunks.push(operation.bytes);
+        this.#files.set(operation.file, chunks);
         return { type: 'done' };
       }
       case 'syncDirectory':
@@ -63,24 +63,24 @@ export class MemoryDisk implements Disk {
 
   #runOnFile(
     operation: Exclude<DiskOperation, { type: 'append' | 'syncDirectory' | 'list' }>,
-    pieces: Pieces | undefined,
+    chunks: Chunks | undefined,
   ): DiskResult {
     const { type, file } = operation;
-    if (pieces === undefined)
+    if (chunks === undefined)
       return { type: 'error', code: 'ENOENT', message: `${type} of ${file} failed: no such file` };
     switch (operation.type) {
       case 'sync':
         return { type: 'done' };
       case 'size':
-        return { type: 'size', sizeBytes: totalLength(pieces) };
+        return { type: 'size', sizeBytes: totalLength(chunks) };
       case 'read':
-        return { type: 'bytes', bytes: read(pieces, operation.offset, operation.length) };
+        return { type: 'bytes', bytes: read(chunks, operation.offset, operation.length) };
       case 'truncate':
-        this.#files.set(file, [resize(pieces, operation.length)]);
+        this.#files.set(file, [resize(chunks, operation.length)]);
         return { type: 'done' };
       case 'rename':
         this.#files.delete(file);
-        this.#files.set(operation.to, pieces);
+        this.#files.set(operation.to, chunks);
         return { type: 'done' };
       case 'remove':
         this.#files.delete(file);
@@ -89,26 +89,26 @@ export class MemoryDisk implements Disk {
   }
 }
 
-function totalLength(pieces: Pieces): number {
-  return pieces.reduce((sum, piece) => sum + piece.length, 0);
+function totalLength(chunks: Chunks): number {
+  return chunks.reduce((sum, chunk) => sum + chunk.length, 0);
 }
 
 /** Reads a range. Returns fewer bytes than requested at the end of the file. */
-function read(pieces: Pieces, offset: number, length: number): Uint8Array {
-  const bytes = new Uint8Array(Math.max(0, Math.min(length, totalLength(pieces) - offset)));
-  let at = 0;
-  for (const piece of pieces) {
-    const from = Math.max(0, offset - at);
-    const to = Math.min(piece.length, offset + bytes.length - at);
-    if (to > from) bytes.set(piece.subarray(from, to), at + from - offset);
-    at += piece.length;
+function read(chunks: Chunks, offset: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(Math.max(0, Math.min(length, totalLength(chunks) - offset)));
+  let chunkStart = 0;
+  for (const chunk of chunks) {
+    const from = Math.max(0, offset - chunkStart);
+    const to = Math.min(chunk.length, offset + bytes.length - chunkStart);
+    if (to > from) bytes.set(chunk.subarray(from, to), chunkStart + from - offset);
+    chunkStart += chunk.length;
   }
   return bytes;
 }
 
 /** Truncates or extends a file. Added bytes are zeros, as with ftruncate. */
-function resize(pieces: Pieces, length: number): Uint8Array {
+function resize(chunks: Chunks, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
-  bytes.set(read(pieces, 0, length));
+  bytes.set(read(chunks, 0, length));
   return bytes;
 }

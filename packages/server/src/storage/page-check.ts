@@ -104,9 +104,9 @@ export class PageCheck {
    */
   async #writeMarker(state: 'closed' | 'checking' | null): Promise<void> {
     const path = this.#markerPath;
-    const done =
+    const update =
       state === null ? rm(path, { force: true }) : writeFile(path, this.#markerText(state), { mode: FILE_MODE });
-    await done.catch(() => undefined);
+    await update.catch(() => undefined);
   }
 
   get #markerPath(): string {

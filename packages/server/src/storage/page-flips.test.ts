@@ -1,7 +1,7 @@
 /** Flips bits in the pages of an open store, where the startup check can no longer find them. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { defined, encodeRaise, utf8 } from '@polder/core';
+import { defined, encodeVersionUpgrade, utf8 } from '@polder/core';
 import { CHECKSUM_RULES } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
@@ -16,23 +16,23 @@ const makeKey = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
 
 interface Page {
   readonly number: number;
-  readonly at: number;
+  readonly offset: number;
   readonly flags: number;
   /** In a branch page, each node begins with its child's page number. */
-  readonly nodes: readonly { readonly at: number; readonly key: string }[];
+  readonly nodes: readonly { readonly offset: number; readonly key: string }[];
 }
 
 /** Parses all pages, both live and free. */
 function parsePages(file: Buffer): Page[] {
   return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
-    const at = number * PAGE_BYTES;
-    const flags = file.readUInt16LE(at + FLAGS);
-    const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(at + COUNT) / 2 : 0;
+    const offset = number * PAGE_BYTES;
+    const flags = file.readUInt16LE(offset + FLAGS);
+    const length = flags === BRANCH || flags === LEAF ? file.readUInt16LE(offset + COUNT) / 2 : 0;
     const nodes = Array.from({ length }, (_, i) => {
-      const node = at + NODES + file.readUInt16LE(at + NODES + 2 * i);
-      return { at: node, key: file.toString('latin1', node + 8, node + 8 + file.readUInt16LE(node + 6)) };
+      const node = offset + NODES + file.readUInt16LE(offset + NODES + 2 * i);
+      return { offset: node, key: file.toString('latin1', node + 8, node + 8 + file.readUInt16LE(node + 6)) };
     });
-    return { number, at, flags, nodes };
+    return { number, offset, flags, nodes };
   });
 }
 
@@ -42,7 +42,7 @@ function parsePages(file: Buffer): Page[] {
 async function openFilledStore() {
   const path = join(temporaryDirectory(), 'store-0-0');
   const store = await TestStore.open(path);
-  store.apply(encodeRaise(CHECKSUM_RULES));
+  store.apply(encodeVersionUpgrade(CHECKSUM_RULES));
   for (let n = 0; n < 400; n++) store.apply({ type: 'put', key: utf8(makeKey(n)), value: new Uint8Array(200) });
   await store.checkpoint();
   store.apply({ type: 'put', key: utf8(makeKey(200)), value: utf8('balance-2') });
@@ -50,20 +50,20 @@ async function openFilledStore() {
   const file = readFileSync(path);
   const pages = parsePages(file);
   const copies = pages.filter(({ flags, nodes }) => flags === LEAF && nodes.some(({ key }) => key === makeKey(200)));
-  const isLive = ({ at }: Page): boolean => file.subarray(at, at + PAGE_BYTES).includes('balance-2');
+  const isLive = ({ offset }: Page): boolean => file.subarray(offset, offset + PAGE_BYTES).includes('balance-2');
   const leaf = defined(copies.find(isLive), 'the file has the new leaf');
   const oldLeaf = defined(
     copies.find((page) => !isLive(page)),
     'the file has the old leaf',
   );
-  const pointsToLeaf = ({ at }: { at: number }): boolean => file.readUInt32LE(at) === leaf.number;
+  const pointsToLeaf = ({ offset }: { offset: number }): boolean => file.readUInt32LE(offset) === leaf.number;
   const branch = defined(
     pages.find(({ flags, nodes }) => flags === BRANCH && nodes.some(pointsToLeaf)),
     'the leaf has a parent',
   );
-  const write = (at: number, bytes: Uint8Array): void => {
+  const write = (offset: number, bytes: Uint8Array): void => {
     const descriptor = openSync(path, 'r+');
-    writeSync(descriptor, bytes, 0, bytes.length, at);
+    writeSync(descriptor, bytes, 0, bytes.length, offset);
     closeSync(descriptor);
   };
   return {
@@ -72,8 +72,10 @@ async function openFilledStore() {
     oldLeaf,
     branch,
     /** Clears the lowest set bit of the page's node count. */
-    hideNodes: ({ at, nodes }: Page) => write(at + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
-    redirect: (to: number) => write(defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').at, Uint8Array.of(to)),
+    hideNodes: ({ offset, nodes }: Page) =>
+      write(offset + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
+    redirect: (to: number) =>
+      write(defined(branch.nodes.find(pointsToLeaf), 'the branch points to the leaf').offset, Uint8Array.of(to)),
   };
 }
 
@@ -104,19 +106,19 @@ test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail i
   const { store } = file;
   const { machine, checksums } = store.store;
   const key = utf8(damage(file));
-  const isNew = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
+  const keyIsAbsent = { key, target: 'create', result: 'equal', createRevision: 0 } as const;
   const source = machine.openSnapshot();
   expect(() => machine.query({ type: 'range', key })).toThrow(CORRUPT_STORE);
   const rangeEnd = Uint8Array.of(...key, 0xff);
   expect(() => machine.query({ type: 'range', key, rangeEnd })).toThrow(CORRUPT_STORE);
   expect(() => machine.query({ type: 'range', key, rangeEnd, countOnly: true })).toThrow(CORRUPT_STORE);
-  expect(() => store.apply({ type: 'txn', compare: [{ ...isNew, rangeEnd }], success: [], failure: [] })).toThrow(
+  expect(() => store.apply({ type: 'txn', compare: [{ ...keyIsAbsent, rangeEnd }], success: [], failure: [] })).toThrow(
     CORRUPT_STORE,
   );
   expect(() => source.rest()).toThrow(CORRUPT_STORE);
   expect(() => store.scrub()).toThrow(CORRUPT_STORE);
   expect(() => [...checksums.verifyAll(10_000)]).toThrow(CORRUPT_STORE);
-  expect(() => store.apply({ type: 'txn', compare: [isNew], success: [], failure: [] })).toThrow(CORRUPT_STORE);
+  expect(() => store.apply({ type: 'txn', compare: [keyIsAbsent], success: [], failure: [] })).toThrow(CORRUPT_STORE);
   source.close();
   await store.close();
 });

@@ -14,7 +14,7 @@ export class ReadView {
   #file: LmdbFile;
   #options: { readonly transaction: Transaction };
   #refCount = 1;
-  #ended = false;
+  #hasEnded = false;
 
   /** Opens a view of the last committed transaction of `file`. */
   constructor(path: string, file: LmdbFile, onEnd: () => void) {
@@ -30,7 +30,7 @@ export class ReadView {
 
   /** Options for each read. Throws `StateReplaced` if the store was closed because a newer state replaced it. */
   get options(): { readonly transaction: Transaction } {
-    if (!this.#ended) return this.#options;
+    if (!this.#hasEnded) return this.#options;
     throw stateReplacedError();
   }
 
@@ -43,7 +43,7 @@ export class ReadView {
   }
 
   retain(): ReadView {
-    assert(!this.#ended, 'a view that has ended is not read');
+    assert(!this.#hasEnded, 'a view that has ended is not read');
     this.#refCount++;
     return this;
   }
@@ -55,14 +55,14 @@ export class ReadView {
 
   /** Ends the transaction, even if trees still use it. Called when the store closes. */
   end(): void {
-    if (this.#ended) return;
-    this.#ended = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#options.transaction.done();
     this.#onEnd();
   }
 
   get hasEnded(): boolean {
-    return this.#ended;
+    return this.#hasEnded;
   }
 }
 

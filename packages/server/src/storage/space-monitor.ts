@@ -124,12 +124,12 @@ export class SpaceMonitor {
   #report(): void {
     const { onFull, usedBytes, quotaBytes } = this.#options;
     // A full disk is reported through `onDisk` instead.
-    const why = this.#isDiskLow ? this.#reportedReason : this.fullReason;
-    if (why === this.#reportedReason) return;
+    const reason = this.#isDiskLow ? this.#reportedReason : this.fullReason;
+    if (reason === this.#reportedReason) return;
     const wasQuota = this.#reportedReason === quotaReachedReason(quotaBytes);
-    if (why === null && wasQuota && usedBytes() >= quotaBytes * QUOTA_RESUME_FRACTION) return;
-    this.#reportedReason = why;
-    onFull?.(why);
+    if (reason === null && wasQuota && usedBytes() >= quotaBytes * QUOTA_RESUME_FRACTION) return;
+    this.#reportedReason = reason;
+    onFull?.(reason);
   }
 
   #reportRepair(): void {
@@ -169,10 +169,10 @@ export class SpaceMonitor {
     if (space === null) return;
     this.#reserveBytes = Math.min(RESERVE_BYTES, space.totalBytes / 20);
     this.#freeBytes = space.freeBytes - unwrittenBytes();
-    const isShort = this.#freeBytes < (this.#isDiskLow ? 2 : 1) * this.#reserveBytes;
-    if (isShort === this.#isDiskLow) return;
-    this.#isDiskLow = isShort;
-    onDisk?.(isShort);
+    const isLow = this.#freeBytes < (this.#isDiskLow ? 2 : 1) * this.#reserveBytes;
+    if (isLow === this.#isDiskLow) return;
+    this.#isDiskLow = isLow;
+    onDisk?.(isLow);
   }
 
   stop(): void {

@@ -102,17 +102,17 @@ function createFillableStorage(): { createStorage: (options: LmdbStorageOptions)
       usage: () => inner.usage(),
       engine: (name) => {
         const engine = inner.engine(name);
-        let failed = false;
+        let hasFailed = false;
         return {
           tree: (tree) => engine.tree(tree),
           record: engine.record,
           sizeBytes: engine.sizeBytes,
           settle: (outcome) => {
-            if (!failed) engine.settle(outcome);
+            if (!hasFailed) engine.settle(outcome);
           },
           commit: (token, transaction) => {
-            failed = state.full;
-            if (!failed) return engine.commit(token, transaction);
+            hasFailed = state.full;
+            if (!hasFailed) return engine.commit(token, transaction);
             const result = { type: 'error', code: 'ENOSPC', message: 'injected failure' } as const;
             setImmediate(() => options.deliver(token, result));
           },
@@ -146,15 +146,15 @@ describe('a member without space', () => {
   });
 
   it('rejects puts when its disk is nearly full, and accepts them when there is space (T8)', async () => {
-    let free = RESERVE_BYTES - 1;
-    await start({}, { space: { spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }), everyMs: 10 } });
+    let freeBytes = RESERVE_BYTES - 1;
+    await start({}, { space: { spaceOf: async () => ({ freeBytes, totalBytes: 2 ** 40 }), everyMs: 10 } });
     await expect(put('from the start')).rejects.toMatchObject(NO_SPACE);
-    free = 10 * RESERVE_BYTES;
+    freeBytes = 10 * RESERVE_BYTES;
     await putUntilAccepted('before');
-    free = RESERVE_BYTES - 1;
+    freeBytes = RESERVE_BYTES - 1;
     await putUntilRejected('full');
     expect(await countKeys()).toBeGreaterThan(0);
-    free = 10 * RESERVE_BYTES;
+    freeBytes = 10 * RESERVE_BYTES;
     await putUntilAccepted('after');
   });
 
@@ -179,7 +179,7 @@ describe('an exhausted quota', () => {
   it('an exhausted quota is reported only once while usage hovers around the limit (T8)', () => {
     let used = 99;
     const reports: (string | null)[] = [];
-    const space = new SpaceMonitor({
+    const monitor = new SpaceMonitor({
       directory: null,
       usedBytes: () => used,
       quotaBytes: 100,
@@ -188,24 +188,24 @@ describe('an exhausted quota', () => {
       everyMs: 1_000_000,
     });
     const put: KvRequest = { type: 'put', key: utf8('k') };
-    expect(space.admits(put)).toBe(true);
-    for (used of [100, 99, 100, 101]) space.admits(put);
+    expect(monitor.admits(put)).toBe(true);
+    for (used of [100, 99, 100, 101]) monitor.admits(put);
     expect(reports).toEqual([expect.stringMatching(/quota of 100 bytes; compact/)]);
-    space.stop();
+    monitor.stop();
   });
 });
 
 describe('free disk space', () => {
   it('space counts as low below the reserve, and as sufficient again only at twice the reserve (T8)', async () => {
-    let free = RESERVE_BYTES;
+    let freeBytes = RESERVE_BYTES;
     const reports: boolean[] = [];
-    const space = new SpaceMonitor({
+    const monitor = new SpaceMonitor({
       directory,
       usedBytes: () => 0,
       quotaBytes: 1,
       storeIsFull: () => false,
       onDisk: (isShort) => reports.push(isShort),
-      spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }),
+      spaceOf: async () => ({ freeBytes, totalBytes: 2 ** 40 }),
     });
     for (const [bytes, isFull] of [
       [RESERVE_BYTES, false],
@@ -214,12 +214,12 @@ describe('free disk space', () => {
       [2 * RESERVE_BYTES, false],
       [RESERVE_BYTES, false],
     ] as const) {
-      free = bytes;
-      await space.check();
-      expect(space.isFull, `${bytes} bytes free`).toBe(isFull);
+      freeBytes = bytes;
+      await monitor.check();
+      expect(monitor.isFull, `${bytes} bytes free`).toBe(isFull);
     }
     expect(reports).toEqual([true, false]);
-    space.stop();
+    monitor.stop();
   });
 
   it('writes are rejected once admitted requests may have filled the disk, even if a check hangs (T8)', async () => {
@@ -247,7 +247,7 @@ describe('free disk space', () => {
   it('free space is rechecked after many admitted bytes, with at most one check in flight (T8)', async () => {
     let checks = 0;
     let resolveSpace: (space: DiskSpace) => void = () => {};
-    const space = new SpaceMonitor({
+    const monitor = new SpaceMonitor({
       directory,
       usedBytes: () => 0,
       quotaBytes: 1,
@@ -261,17 +261,17 @@ describe('free disk space', () => {
       },
     });
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 16) };
-    expect([space.admits(put), checks]).toEqual([true, 0]);
-    expect([space.admits(put), checks]).toEqual([true, 1]);
-    for (let i = 0; i < 3; i++) space.admits(put);
+    expect([monitor.admits(put), checks]).toEqual([true, 0]);
+    expect([monitor.admits(put), checks]).toEqual([true, 1]);
+    for (let i = 0; i < 3; i++) monitor.admits(put);
     expect(checks).toBe(1);
-    const pendingCheck = space.check();
+    const pendingCheck = monitor.check();
     resolveSpace({ freeBytes: RESERVE_BYTES - 1, totalBytes: 2 ** 40 });
     await pendingCheck;
-    expect(space.admits(put)).toBe(false);
-    expect(space.admits({ type: 'txn', compare: [], success: [], failure: [put] })).toBe(false);
-    expect(space.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
-    space.stop();
+    expect(monitor.admits(put)).toBe(false);
+    expect(monitor.admits({ type: 'txn', compare: [], success: [], failure: [put] })).toBe(false);
+    expect(monitor.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
+    monitor.stop();
   });
 });
 

@@ -91,19 +91,19 @@ export class StoreCopy {
   /** Copies about `maxBytes` of a table, and returns the unused part of that budget. */
   *#append(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
     const target: Table = this.file.table(name);
-    let last = this.#cursors.get(name) ?? null;
+    let lastKey = this.#cursors.get(name) ?? null;
     let remainingBytes = maxBytes;
-    const range = { start: last ?? FIRST_KEY, exclusiveStart: last !== null, ...view.options };
+    const range = { start: lastKey ?? FIRST_KEY, exclusiveStart: lastKey !== null, ...view.options };
     for (const { key, value } of view.file.table(name).getRange(range)) {
       // The copy would move a corrupt key to a different position, hiding the corruption from later reads.
-      if (last !== null && compareBytes(last, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
-      last = key;
+      if (lastKey !== null && compareBytes(lastKey, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
+      lastKey = key;
       // LMDB fills its pages completely when keys arrive in ascending order.
       yield void target.put(key, value);
       remainingBytes -= ENTRY_BYTES + key.length + value.length;
       if (remainingBytes <= 0) break;
     }
-    this.#cursors.set(name, remainingBytes <= 0 ? last : null);
+    this.#cursors.set(name, remainingBytes <= 0 ? lastKey : null);
     return remainingBytes;
   }
 }

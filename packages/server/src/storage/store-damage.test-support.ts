@@ -11,10 +11,10 @@ const PAGE_BYTES = 4_096;
 const [directory = '', firstSeed = '0', seeds = '0'] = process.argv.slice(2);
 const path = join(directory, 'store-0-0');
 
-function damage(original: Buffer, random: (below: number) => number): Buffer {
+function damage(original: Buffer, random: (bound: number) => number): Buffer {
   const bytes = Buffer.from(original);
   const page = random(bytes.length / PAGE_BYTES) * PAGE_BYTES;
-  const flip = (at: number): Buffer => bytes.fill(bytes.readUInt8(at) ^ (1 << random(8)), at, at + 1);
+  const flip = (offset: number): Buffer => bytes.fill(bytes.readUInt8(offset) ^ (1 << random(8)), offset, offset + 1);
   const kind = random(12);
   if (kind === 0) return bytes.subarray(0, 1 + random(bytes.length - 1));
   if (kind === 1) return bytes.fill(0, page, page + PAGE_BYTES);
@@ -52,7 +52,7 @@ for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seeds); see
   for (const file of [path, `${path}-lock`]) rmSync(file, { force: true });
   writeFileSync(path, damage(original, createRandom(seed)));
   const outcome = await exerciseStore().then(
-    (found) => (found === expected ? 'intact' : 'wrong data'),
+    (digests) => (digests === expected ? 'intact' : 'wrong data'),
     (error: unknown) => (error instanceof PolderError && error.code === 'CorruptStore' ? error.code : String(error)),
   );
   writeSync(1, `${outcome}\n`);

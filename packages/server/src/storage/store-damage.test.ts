@@ -21,8 +21,9 @@ function flipBitInEachMatch(path: string, text: string, offset: number, bit = 1)
   const bytes = readFileSync(path);
   expect(bytes.includes(text)).toBe(true);
   const offsets: number[] = [];
-  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + text.length)) offsets.push(at + offset);
-  for (const at of offsets) bytes.writeUInt8(bytes.readUInt8(at) ^ bit, at);
+  for (let position = bytes.indexOf(text); position >= 0; position = bytes.indexOf(text, position + text.length))
+    offsets.push(position + offset);
+  for (const position of offsets) bytes.writeUInt8(bytes.readUInt8(position) ^ bit, position);
   writeFileSync(path, bytes);
 }
 

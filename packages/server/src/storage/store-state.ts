@@ -32,19 +32,19 @@ export function encodeOwner(owner: string): Uint8Array {
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
     throw corruptStore(path, 'its owner record is invalid');
-  let found: string | null = null;
+  let storedOwner: string | null = null;
   try {
     const reader = new ByteReader(bytes ?? utf8(''));
     if (reader.string() === MAGIC) {
       const format = reader.varint();
       if (format !== FORMAT) throw unknownFormatError(path, format, FORMAT);
-      found = reader.string();
+      storedOwner = reader.string();
     }
   } catch (error) {
     if (!(error instanceof PolderError) || error.code !== 'MalformedBytes') throw error;
   }
-  if (found === owner) return;
-  const problem = found === null ? 'is not one of Polder’s stores' : `belongs to ${found}, not to ${owner}`;
+  if (storedOwner === owner) return;
+  const problem = storedOwner === null ? 'is not one of Polder’s stores' : `belongs to ${storedOwner}, not to ${owner}`;
   throw new PolderError('ForeignStore', `${path} ${problem}. ${FOREIGN_STORE_ADVICE}`);
 }
 

@@ -1,6 +1,6 @@
 /** A store in LMDB without a log, whose checkpoints a test controls. */
 import { createHash } from 'node:crypto';
-import { type DiskResult, encodeRaise, PolderError, utf8 } from '@polder/core';
+import { type DiskResult, encodeVersionUpgrade, PolderError, utf8 } from '@polder/core';
 import {
   CHECKSUM_RULES,
   encodeKvRequest,
@@ -83,9 +83,9 @@ export class TestStore {
 }
 
 /** Returns a generator of integers below a bound. */
-export function createRandom(seed: number): (below: number) => number {
+export function createRandom(seed: number): (bound: number) => number {
   let count = 0;
-  return (below) => createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32LE() % below;
+  return (bound) => createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32LE() % bound;
 }
 
 /** Returns the nth test key. Some keys are long keys that share their first link (see long-keys.ts). */
@@ -97,7 +97,7 @@ function makeKey(n: number): Uint8Array {
 /** Writes random changes to all trees, with a checkpoint after each round. */
 export async function fillStore(store: TestStore, seed: number, rounds: number): Promise<void> {
   const random = createRandom(seed);
-  store.apply(encodeRaise(CHECKSUM_RULES));
+  store.apply(encodeVersionUpgrade(CHECKSUM_RULES));
   store.apply({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   for (let round = 0; round < rounds; round++) {
     for (let i = 0; i < 100; i++) {

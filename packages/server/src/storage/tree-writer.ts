@@ -17,7 +17,7 @@ export class TreeWriter {
   readonly #tables: readonly [string, string];
   readonly #view: ReadView;
   readonly #write: WriteEntry;
-  readonly #links = new Map<string, { readonly level: Uint8Array; readonly piece: Uint8Array; more: number }>();
+  readonly #links = new Map<string, { readonly level: Uint8Array; readonly piece: Uint8Array; delta: number }>();
   #keys: number;
   #longKeys: number;
 
@@ -32,11 +32,11 @@ export class TreeWriter {
   write({ key, bytes, existed }: Change): void {
     const { level, piece, links } = locateKey(key);
     this.#write(this.#table(level), withLevel(level, piece), bytes);
-    const more = bytes === null ? (existed ? -1 : 0) : existed ? 0 : 1;
-    this.#keys += more;
-    if (links.length === 0 || more === 0) return;
-    this.#longKeys += more;
-    for (const link of links) this.#adjustLinkCount(link.level, link.piece, more);
+    const delta = bytes === null ? (existed ? -1 : 0) : existed ? 0 : 1;
+    this.#keys += delta;
+    if (links.length === 0 || delta === 0) return;
+    this.#longKeys += delta;
+    for (const link of links) this.#adjustLinkCount(link.level, link.piece, delta);
   }
 
   get size(): TreeSize {
@@ -46,13 +46,14 @@ export class TreeWriter {
   /** Updates the key counts of the affected links. Call it after all changes. Throws `CorruptStore`. */
   *writeLinks(): Generator<void> {
     const view = this.#view;
-    for (const { level, piece, more } of this.#links.values()) {
+    for (const { level, piece, delta } of this.#links.values()) {
       const [table, key] = [this.#table(level), withLevel(level, piece)];
-      const old = view.file.table(table).get(key, view.options);
-      const count = (old === undefined ? 0 : decodeCount(old)) + more;
+      const storedCount = view.file.table(table).get(key, view.options);
+      const count = (storedCount === undefined ? 0 : decodeCount(storedCount)) + delta;
       if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
       // A count that is too low would remove the link while keys below it still exist.
-      if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], hashChildLevel(level, piece), old);
+      if (count === 0 && storedCount !== undefined)
+        verifyLink(view, this.#tables[1], hashChildLevel(level, piece), storedCount);
       this.#write(table, key, count === 0 ? null : encodeCount(count));
       yield;
     }
@@ -62,10 +63,10 @@ export class TreeWriter {
     return this.#tables[level === TOP_LEVEL ? 0 : 1];
   }
 
-  #adjustLinkCount(level: Uint8Array, piece: Uint8Array, more: number): void {
+  #adjustLinkCount(level: Uint8Array, piece: Uint8Array, delta: number): void {
     const name = Buffer.from(withLevel(level, piece)).toString('latin1');
     const link = this.#links.get(name);
-    if (link === undefined) this.#links.set(name, { level, piece, more });
-    else link.more += more;
+    if (link === undefined) this.#links.set(name, { level, piece, delta });
+    else link.delta += delta;
   }
 }

@@ -5,13 +5,13 @@ const COPY_ADVICE =
   'Revisions restart there.';
 
 /** Returns the error that explains how to migrate data of another format at `path`. */
-export function unknownFormatError(path: string, found: number, current: number): PolderError {
-  const advice = found < current ? `Start it ${COPY_ADVICE}` : 'A later version wrote it: use that one.';
-  const what = `${path} has format ${found}, but this version of Polder reads ${current}.`;
-  return new PolderError('UnknownFormat', `${what} ${advice}`);
+export function unknownFormatError(path: string, storedFormat: number, currentFormat: number): PolderError {
+  const advice = storedFormat < currentFormat ? `Start it ${COPY_ADVICE}` : 'A later version wrote it: use that one.';
+  const problem = `${path} has format ${storedFormat}, but this version of Polder reads ${currentFormat}.`;
+  return new PolderError('UnknownFormat', `${problem} ${advice}`);
 }
 
 export function olderBackupError(): PolderError {
-  const what = 'This backup is complete, but in the format of an earlier version of Polder.';
-  return new PolderError('UnknownFormat', `${what} Restore it ${COPY_ADVICE}`);
+  const problem = 'This backup is complete, but in the format of an earlier version of Polder.';
+  return new PolderError('UnknownFormat', `${problem} Restore it ${COPY_ADVICE}`);
 }

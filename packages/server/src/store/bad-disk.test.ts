@@ -36,13 +36,13 @@ function readValue(member: Member, key: string): Promise<string> {
 describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus) => {
   async function start() {
     const directory = temporaryDirectory();
-    const opened = vi.spyOn(DurableKvStateMachine.prototype, 'open');
-    const starts = new Map<string, { options: MemberOptions; machine: DurableKvStateMachine }>();
+    const openSpy = vi.spyOn(DurableKvStateMachine.prototype, 'open');
+    const startedMembers = new Map<string, { options: MemberOptions; machine: DurableKvStateMachine }>();
     let previous: Promise<unknown> = Promise.resolve();
     const startInSequence = (options: MemberOptions & { name: string }): Promise<Member> => {
       const member = previous.then(async () => {
         const started = await startMember(options, { sizes });
-        starts.set(options.name, { options, machine: opened.mock.contexts.at(-1) as DurableKvStateMachine });
+        startedMembers.set(options.name, { options, machine: openSpy.mock.contexts.at(-1) as DurableKvStateMachine });
         return started;
       });
       previous = member;
@@ -62,16 +62,16 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
         (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
       );
     }
-    return { ...cluster, starts, directory };
+    return { ...cluster, starts: startedMembers, directory };
   }
 
   it('a running leader replaces its damaged store, and its watches and leases continue', async () => {
-    const { leader, followers, starts, directory } = await start();
+    const { leader, followers, starts: startedMembers, directory } = await start();
     const lease = await leader.grantLease({ ttlSeconds: 60 });
     const watch = leader.watch({ prefix: 'watched/' });
     for (const round of [1, 2]) {
       const next = watch.next();
-      starts.get(leader.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+      startedMembers.get(leader.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
       await expect(leader.get('key/1', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
       await followers[0].put(`watched/${round}`, '');
       expect(await readValue(leader, 'key/29')).toBe('29');
@@ -83,7 +83,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   });
 
   it('a leader that finds damage while sending a snapshot does not propagate it', async () => {
-    const { members, followers, starts } = await start();
+    const { members, followers, starts: startedMembers } = await start();
     const damage = new PolderError('CorruptStore', 'A checksum has failed.');
     const read = (): never => {
       throw damage;
@@ -93,7 +93,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     ) {
       return Object.assign(this.openSnapshot(), { read });
     });
-    starts.get(followers[0].name)?.machine.reportDamage(damage);
+    startedMembers.get(followers[0].name)?.machine.reportDamage(damage);
     await waitFor('two repairs', async () => {
       const pages = await Promise.all(members.map((member) => get(member, '/metrics')));
       return pages.filter(({ body }) => body.includes('polder_store_repairs_total 1')).length === 2;
@@ -104,7 +104,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   it('a repair does not disable authentication, and tokens stay valid', async () => {
     const {
       followers: [member],
-      starts,
+      starts: startedMembers,
     } = await start();
     const post = (path: string, body: object, authorization = '') =>
       fetch(`${member.clientUrl}/v3/${path}`, {
@@ -120,7 +120,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       token: string;
     };
     const range = { key: btoa('key/1'), serializable: true };
-    starts.get(member.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+    startedMembers.get(member.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
     await waitFor('a read with the token', async () => {
       const [anonymous, root] = await Promise.all([post('kv/range', range), post('kv/range', range, token)]);
       expect(anonymous.ok).toBe(false);
@@ -130,20 +130,22 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
   });
 
   it('a store whose file is missing at startup is replaced, and nothing is served until then', async () => {
-    const { leader, followers, starts, directory } = await start();
-    const [lost, other] = followers;
-    const store = join(directory, lost.name, 'store-0-0');
+    const { leader, followers, starts: startedMembers, directory } = await start();
+    const [victim, other] = followers;
+    const store = join(directory, victim.name, 'store-0-0');
     // The log refers to the store only after a checkpoint.
-    await waitFor('a checkpoint', () => (starts.get(lost.name)?.machine.durable.index ?? 0) > 20);
-    await lost.put('last', '');
-    for (const member of [lost, other, leader]) await member.close({ handOver: false });
+    await waitFor('a checkpoint', () => (startedMembers.get(victim.name)?.machine.durable.index ?? 0) > 20);
+    await victim.put('last', '');
+    for (const member of [victim, other, leader]) await member.close({ handOver: false });
     for (const file of readdirSync(join(store, '..'))) if (file.startsWith('store-')) rmSync(join(store, '..', file));
 
-    const restarted = await track(startMember(starts.get(lost.name)?.options, { sizes }));
+    const restarted = await track(startMember(startedMembers.get(victim.name)?.options, { sizes }));
     expect(await get(restarted, '/health')).toMatchObject({ status: 503, body: expect.stringContaining('repairing') });
     expect((await get(restarted, '/livez')).status).toBe(200);
     await expect(restarted.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
-    await Promise.all([leader, other].map(({ name }) => track(startMember(starts.get(name)?.options, { sizes }))));
+    await Promise.all(
+      [leader, other].map(({ name }) => track(startMember(startedMembers.get(name)?.options, { sizes }))),
+    );
     expect(await readValue(restarted, 'key/29')).toBe('29');
   });
 });
@@ -198,17 +200,17 @@ it.each(['raft', 'paxos'] as const)(
 );
 
 it('a leader transfers leadership even if only its store hangs', async () => {
-  const hang = { name: '', held: [] as (() => void)[] };
+  const hang = { name: '', delayedResults: [] as (() => void)[] };
   const { leader, followers } = await startClusterOf(
     (placement) =>
       startMember(placement, {
         sizes,
-        createStorage: (location) => {
-          const deliver: typeof location.deliver = (...outcome) => {
-            if (hang.name === placement.name) hang.held.push(() => location.deliver(...outcome));
-            else location.deliver(...outcome);
+        createStorage: (storageOptions) => {
+          const deliver: typeof storageOptions.deliver = (...outcome) => {
+            if (hang.name === placement.name) hang.delayedResults.push(() => storageOptions.deliver(...outcome));
+            else storageOptions.deliver(...outcome);
           };
-          return new LmdbStorage({ ...location, deliver });
+          return new LmdbStorage({ ...storageOptions, deliver });
         },
       }),
     (member) => member.put('ready', '', { timeoutMs: 60_000 }),
@@ -219,6 +221,6 @@ it('a leader transfers leadership even if only its store hangs', async () => {
   await waitFor('another leader', () => followers.some((member) => member.status().role === 'leader'));
   await waitFor('/livez to fail', async () => (await get(leader, '/livez')).status === 503);
   hang.name = '';
-  for (const deliver of hang.held) deliver();
+  for (const deliver of hang.delayedResults) deliver();
   await waitFor('/livez to pass', async () => (await get(leader, '/livez')).status === 200);
 });

@@ -22,15 +22,21 @@ function compact(steps: number): KvRequest & { readonly type: 'compact' } {
  */
 async function stepsProposedBefore(
   request: KvRequest,
-  { compacted = 0, here = NEWEST_REVISION, newest = NEWEST_REVISION, result = COMPACTED_RESULT, isClient = false } = {},
+  {
+    compacted = 0,
+    here: localRevision = NEWEST_REVISION,
+    newest: newestRevision = NEWEST_REVISION,
+    result = COMPACTED_RESULT,
+    isClient = false,
+  } = {},
 ): Promise<KvRequest[]> {
   const proposed: KvRequest[] = [];
-  let currentRevision = here;
+  let currentRevision = localRevision;
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => currentRevision, compactRevision: () => compacted },
     whenCurrent: async () => {
-      currentRevision = newest;
+      currentRevision = newestRevision;
     },
     propose: async (command: Uint8Array) => {
       proposed.push(decodeKvRequest(command));
@@ -74,6 +80,9 @@ it('a physical compaction has an unknown outcome if the leader is lost after it 
     whenCurrent: () => Promise.reject(noQuorumError()),
     propose: async () => ({ value: COMPACTED_RESULT }),
   };
-  const compacted = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({ ...compact(1), physical: true });
-  await expect(compacted).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
+  const compaction = new MemberStore(host as unknown as KvHost, DEPENDENCIES).propose({
+    ...compact(1),
+    physical: true,
+  });
+  await expect(compaction).rejects.toMatchObject({ code: 'Unknown', outcome: 'unknown' });
 });

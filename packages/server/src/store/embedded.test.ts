@@ -135,22 +135,22 @@ describe('members in one process', () => {
 
   it('members report the leader and leadership changes', () =>
     withElections(1, startCluster, async ({ leader, followers }) => {
-      const [one] = followers;
-      const emitted = once(leader.events, 'role');
-      expect((await leader.transferLeadership(one.name)).name).toBe(one.name);
-      expect(await emitted).toMatchObject([{ role: 'follower' }]);
-      expect(one.status().role).toBe('leader');
+      const [follower] = followers;
+      const roleEvent = once(leader.events, 'role');
+      expect((await leader.transferLeadership(follower.name)).name).toBe(follower.name);
+      expect(await roleEvent).toMatchObject([{ role: 'follower' }]);
+      expect(follower.status().role).toBe('leader');
       await leader.put('key', 'value');
-      expect(leader.leader()?.name).toBe(one.name);
+      expect(leader.leader()?.name).toBe(follower.name);
       await expect(leader.transferLeadership()).rejects.toBeInstanceOf(NotLeaderError);
-      await expect(one.transferLeadership('nobody')).rejects.toMatchObject({ code: 'UnknownMember' });
+      await expect(follower.transferLeadership('nobody')).rejects.toMatchObject({ code: 'UnknownMember' });
     }));
 
   it('members emit `applied` and `stopped` events', async () => {
     const { leader, followers } = await startCluster();
-    const emitted = on(followers[0].events, 'applied');
+    const appliedEvents = on(followers[0].events, 'applied');
     const { revision } = await leader.put('key', 'value');
-    for await (const [applied] of emitted) if (applied.revision === revision) break;
+    for await (const [applied] of appliedEvents) if (applied.revision === revision) break;
     const stopped = once(leader.events, 'stopped');
     await leader.close();
     expect(await stopped).toEqual([{ error: null }]);
@@ -282,8 +282,8 @@ describe('a session', () => {
     const session = await leader.session();
     const { token } = session;
     await session.put('key', '1');
-    const elsewhere = (await followers[0].session(token)).put('other', '2');
-    await expect(elsewhere).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'notApplied' });
+    const conflictingPut = (await followers[0].session(token)).put('other', '2');
+    await expect(conflictingPut).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'notApplied' });
     expect(await leader.get('other')).toBeNull();
   });
 
@@ -292,8 +292,8 @@ describe('a session', () => {
     const session = await leader.session();
     network.cut(leader.name);
     await expect(session.put('key', '1', { timeoutMs: 10 })).rejects.toMatchObject({ outcome: 'unknown' });
-    const second = { retry: true, signal: AbortSignal.abort() };
-    await expect(session.put('key', '1', second)).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+    const retryOptions = { retry: true, signal: AbortSignal.abort() };
+    await expect(session.put('key', '1', retryOptions)).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
     await leader.close();
     await expect(session.put('key', '1', { retry: true })).rejects.toMatchObject({ outcome: 'unknown' });
   });

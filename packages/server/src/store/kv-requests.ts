@@ -124,11 +124,11 @@ function normalize<T extends Compare | KvRequest>(loose: Loose<T>): T {
 
 /** Returns the lowest key above all keys with this prefix. */
 function prefixEnd(prefix: Uint8Array): Uint8Array {
-  for (let at = prefix.length - 1; at >= 0; at--) {
-    const byte = prefix[at] as number;
+  for (let index = prefix.length - 1; index >= 0; index--) {
+    const byte = prefix[index] as number;
     if (byte === 0xff) continue;
-    const end = prefix.slice(0, at + 1);
-    end[at] = byte + 1;
+    const end = prefix.slice(0, index + 1);
+    end[index] = byte + 1;
     return end;
   }
   return ZERO_BYTE;

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 
 /** An election may take this long, so shorter leaderless periods are not reported. */
-const ELECTION_MS = 3_000;
+const ELECTION_GRACE_MS = 3_000;
 
 /** Notifies the reader of a watch when no events can arrive because the member knows no leader. */
 export class LeaderlessNotifier {
@@ -12,7 +12,7 @@ export class LeaderlessNotifier {
   #leaderlessSinceMs: number | null = null;
   #isReported = false;
 
-  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_MS) {
+  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_GRACE_MS) {
     this.#reportAfterMs = afterMs;
     this.#hasLeader = hasLeader;
     this.#onWaiting = onWaiting;

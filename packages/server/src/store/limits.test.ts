@@ -6,7 +6,7 @@ let member: Member | null = null;
 afterEach(() => member?.close());
 
 const puts = (count: number) =>
-  Array.from({ length: count }, (_, each) => ({ type: 'put', key: `k${each}`, value: 'v' }) as const);
+  Array.from({ length: count }, (_, index) => ({ type: 'put', key: `k${index}`, value: 'v' }) as const);
 
 test('a member enforces the limits in its options', async () => {
   member = await startMember({ maxTxnOps: 3, maxRequestBytes: 1_000 });
@@ -40,7 +40,7 @@ test('invalid limit and retention options are rejected before startup, naming th
 
 test('the leader compacts the history automatically', async () => {
   member = await startMember({ autoCompactionRetention: '100ms' });
-  for (let each = 0; each < 5; each++) await member.put('k', `${each}`);
+  for (let i = 0; i < 5; i++) await member.put('k', `${i}`);
   await expect
     .poll(() => member?.get('k', { revision: 2 }).catch((error: Error) => error.message))
     .toMatch(/compacted/);

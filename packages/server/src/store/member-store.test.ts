@@ -1,5 +1,5 @@
 import type { KvErrorCode, OwnRequest } from '@polder/core/kv';
-import { FOR_ROOT, KvStateMachine, NOBODY } from '@polder/core/kv';
+import { KvStateMachine, NOBODY, ROOT_PROBE } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { type KvHost, MemberStore, PERMISSIONS, type StoreDependencies } from './member-store.ts';
 import type { Store } from './store.ts';
@@ -11,20 +11,20 @@ const host = {
   snapshot: () => 'a snapshot',
 };
 const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped: false } } as StoreDependencies);
-const methodsRequiring = (need: string): (keyof Store)[] =>
-  (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((part) => PERMISSIONS[part] === need);
+const methodsRequiring = (permission: string): (keyof Store)[] =>
+  (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((method) => PERMISSIONS[method] === permission);
 
 test('each root-only method rejects other clients, and serves root and this process', async () => {
   const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
-    request === FOR_ROOT ? 'permissionDenied' : null;
+    request === ROOT_PROBE ? 'permissionDenied' : null;
   const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];
-  const parts = methodsRequiring('root') as ('snapshot' | 'versions' | 'defragment')[];
+  const rootMethods = methodsRequiring('root') as ('snapshot' | 'versions' | 'defragment')[];
   const { signal } = new AbortController();
-  const use = async (client: Store, part: (typeof parts)[number]) => client[part](signal);
-  expect(parts.length).toBeGreaterThan(0);
-  for (const part of parts) {
-    await expect(use(ann, part), part).rejects.toThrow('permission denied');
-    await use(root, part);
-    await use(store, part);
+  const invoke = async (client: Store, method: (typeof rootMethods)[number]) => client[method](signal);
+  expect(rootMethods.length).toBeGreaterThan(0);
+  for (const method of rootMethods) {
+    await expect(invoke(ann, method), method).rejects.toThrow('permission denied');
+    await invoke(root, method);
+    await invoke(store, method);
   }
 });

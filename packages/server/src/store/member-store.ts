@@ -8,7 +8,6 @@ import {
   type Caller,
   type DurableKvStateMachine,
   encodeKvRequest,
-  FOR_ROOT,
   type KvErrorCode,
   type KvRequest,
   type KvResult,
@@ -16,6 +15,7 @@ import {
   type OwnRequest,
   type RequestLimits,
   ROOT,
+  ROOT_PROBE,
   type VersionsView,
 } from '@polder/core/kv';
 import { noSpaceError, OperationError, stoppingError } from '../base/errors.ts';
@@ -92,9 +92,9 @@ export class MemberStore implements Store {
   /** The client that this view is for, or null for this process itself, which has all permissions. */
   readonly #client: Client | null;
 
-  constructor(host: KvHost, parts: StoreDependencies, client: Client | null = null) {
+  constructor(host: KvHost, dependencies: StoreDependencies, client: Client | null = null) {
     this.#host = host;
-    this.#dependencies = parts;
+    this.#dependencies = dependencies;
     this.#clusterId = hashTo64Bits(host.options.cluster);
     this.#client = client;
   }
@@ -181,10 +181,10 @@ export class MemberStore implements Store {
 
   read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
     const started = this.begin(request, options);
-    const readToEnd = (reading: StartedRead): StoreResponse | Promise<StoreResponse> => {
-      const { result } = reading;
-      if (result.type !== 'long') return { ...reading, result };
-      return readWholeRange(result, options).then((range) => ({ ...reading, result: range }));
+    const readToEnd = (startedRead: StartedRead): StoreResponse | Promise<StoreResponse> => {
+      const { result } = startedRead;
+      if (result.type !== 'long') return { ...startedRead, result };
+      return readWholeRange(result, options).then((range) => ({ ...startedRead, result: range }));
     };
     return started instanceof Promise ? started.then(readToEnd) : readToEnd(started);
   }
@@ -197,7 +197,7 @@ export class MemberStore implements Store {
     const outgoing = this.#withCaller(request);
     const host = this.#host;
     host.checkState();
-    const toReading = ({
+    const toStartedRead = ({
       term,
       index,
       value,
@@ -205,8 +205,8 @@ export class MemberStore implements Store {
       if (value.type !== 'steps') return { term, index, result: value };
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
-    if (options.serializable === true) return toReading(host.withPosition(host.machine.read(outgoing)));
-    return host.whenCurrent(() => host.machine.read(outgoing), options).then(toReading);
+    if (options.serializable === true) return toStartedRead(host.withPosition(host.machine.read(outgoing)));
+    return host.whenCurrent(() => host.machine.read(outgoing), options).then(toStartedRead);
   }
 
   /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
@@ -300,8 +300,8 @@ export class MemberStore implements Store {
   }
 
   /** Throws a `KvError` if the client may not use this method of the store. */
-  #requirePermission(part: keyof Store): void {
-    const refusal = PERMISSIONS[part] === 'root' ? this.refusal(FOR_ROOT) : null;
+  #requirePermission(method: keyof Store): void {
+    const refusal = PERMISSIONS[method] === 'root' ? this.refusal(ROOT_PROBE) : null;
     if (refusal !== null) throw new KvError(refusal);
   }
 

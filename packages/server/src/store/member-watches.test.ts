@@ -7,7 +7,7 @@ import { UniqueQueue } from './unique-queue.ts';
 test('up-to-date readers are served before lagging ones, which still advance', async () => {
   const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
   const order: string[] = [];
-  const ended = new Promise<void>((resolve) => {
+  const allReadsDone = new Promise<void>((resolve) => {
     let remaining = 3;
     // Each read uses up the time budget of a whole tick.
     const slowRead = (name: string) => (): void => {
@@ -19,7 +19,7 @@ test('up-to-date readers are served before lagging ones, which still advance', a
     for (let i = 0; i < 4; i++) watches.scheduleRead(slowRead(`behind ${i}`), true);
     watches.scheduleRead(slowRead('current 0'));
   });
-  await ended;
+  await allReadsDone;
   expect(order).toEqual(['current 0', 'behind 0', 'current 0', 'behind 1', 'current 0', 'behind 2', 'behind 3']);
 });
 

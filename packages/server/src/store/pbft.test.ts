@@ -60,9 +60,9 @@ it('refuses to start with missing or mismatched keys', async () => {
     code: 'InvalidKey',
     message: expect.stringContaining('does not belong to the public key of a'),
   });
-  const { d: _, ...few } = publicKeys;
+  const { d: _, ...incompleteKeys } = publicKeys;
   await expect(
-    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: few } }),
+    startMember({ ...rest, network, signing: { ...privateKeyOption('a'), publicKeys: incompleteKeys } }),
   ).rejects.toMatchObject({
     message: expect.stringContaining('publicKeys has no key for d'),
   });

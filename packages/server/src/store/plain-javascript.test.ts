@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 /** The member's methods without their types. */
-type UntypedMember = Record<string, (...given: unknown[]) => Promise<unknown>>;
+type UntypedMember = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
 it('wrong types are rejected, and the member continues (K17)', async () => {
   await member.put('a', 'b');
@@ -35,18 +35,18 @@ it('wrong types are rejected, and the member continues (K17)', async () => {
     ['compact', 'x'],
     ['grantLease', { ttlSeconds: 'x' }],
   ];
-  for (const [name, ...given] of calls) {
-    const attempt = async (): Promise<unknown> => untypedMember[name]?.call(member, ...given);
-    await expect(attempt(), `${name} ${String(given)}`).rejects.toThrow();
+  for (const [name, ...args] of calls) {
+    const attempt = async (): Promise<unknown> => untypedMember[name]?.call(member, ...args);
+    await expect(attempt(), `${name} ${String(args)}`).rejects.toThrow();
   }
   expect(text((await member.get('a'))?.value ?? new Uint8Array())).toBe('b');
 });
 
 it('keys are copied, so the caller may modify the buffer during a read or a watch', async () => {
   const key = new Uint8Array([0x61]);
-  const found = member.get(key);
+  const pendingRead = member.get(key);
   key[0] = 0x62;
-  expect(text((await found)?.value ?? new Uint8Array())).toBe('b');
+  expect(text((await pendingRead)?.value ?? new Uint8Array())).toBe('b');
   key[0] = 0x61;
   const watch = member.watch(key, { signal: AbortSignal.timeout(20_000) });
   key[0] = 0x62;

@@ -42,16 +42,16 @@ function poison(key: string): void {
  * Expects only two members to stop: the third may never learn that the entry is committed, and remains without a
  * majority.
  */
-async function expectMajorityStopped(stopped: unknown[] = []): Promise<void> {
+async function expectMajorityStopped(stopErrors: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {
-    if (stopped.length >= 2) resolve();
+    if (stopErrors.length >= 2) resolve();
     for (const member of running) {
       void member.stopped.then((error) => {
-        if (stopped.push(error) === 2) resolve();
+        if (stopErrors.push(error) === 2) resolve();
       });
     }
   });
-  expect(stopped.slice(0, 2)).toEqual([expect.any(AssertionError), expect.any(AssertionError)]);
+  expect(stopErrors.slice(0, 2)).toEqual([expect.any(AssertionError), expect.any(AssertionError)]);
   await stopAll();
 }
 

@@ -24,7 +24,7 @@ describe('an argument', () => {
     const session = await member.session();
     const { revision } = member.status();
     // Each expected message, and an untyped call with its arguments.
-    const calls: readonly [string, (...given: never[]) => Promise<unknown>, ...unknown[]][] = [
+    const calls: readonly [string, (...args: never[]) => Promise<unknown>, ...unknown[]][] = [
       ['value must be a string or a Uint8Array, and is missing', (k: string, v: string) => member.put(k, v), 'key'],
       ['key must be a string', (k: string) => member.get(k), 5],
       ['key must be a string without lone surrogates', (k: string) => member.put(k, 'v'), 'half \ud800'],
@@ -50,8 +50,8 @@ describe('an argument', () => {
       ['value must be a string', (v: never) => registers.write('k', v), 5],
       ['options has no field "consistency"', (o: never) => registers.read('k', o), { consistency: 'strong' }],
     ];
-    for (const [message, call, ...given] of calls) {
-      const error: unknown = await call(...(given as never[])).catch((failure: unknown) => failure);
+    for (const [message, call, ...args] of calls) {
+      const error: unknown = await call(...(args as never[])).catch((failure: unknown) => failure);
       expect(error).toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
       expect((error as Error).message).toContain(message);
     }

@@ -31,8 +31,8 @@ import {
   type AcceptedDuplicates,
   overtakenError,
   retryUntilSettled,
-  Sequence,
   type SessionOptions,
+  SessionSequencer,
   type SessionToken,
   sequenceReusedError,
   tokenValidator,
@@ -72,15 +72,15 @@ export async function openStoreSession(
 async function createSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
   const name = randomUUID();
   const key = sessionKey(name);
-  const absent: Compare = { key, target: 'version', result: 'equal', version: 0 };
-  const open: TxnRequest = {
+  const keyIsAbsent: Compare = { key, target: 'version', result: 'equal', version: 0 };
+  const openRequest: TxnRequest = {
     type: 'txn',
-    compare: [absent],
+    compare: [keyIsAbsent],
     success: [putRecord(key, { sequence: 0, succeeded: true, checksum: 0, holder: 0 })],
     failure: [{ type: 'range', key }],
   };
   return retryUntilSettled(async (attemptOptions) => {
-    const { header, responses } = unwrapResponse(await store.propose(open, attemptOptions), 'txn');
+    const { header, responses } = unwrapResponse(await store.propose(openRequest, attemptOptions), 'txn');
     const [firstResponse] = responses;
     const createRevision = firstResponse?.type === 'range' ? firstResponse.kvs[0]?.createRevision : header.revision;
     assert(createRevision !== undefined, 'a session cannot be closed before its token is returned');
@@ -94,7 +94,7 @@ async function createSession(store: StoreClient, options: CallOptions): Promise<
  */
 export class StoreSession implements AsyncDisposable {
   readonly #store: StoreClient;
-  readonly #sequence: Sequence;
+  readonly #sequence: SessionSequencer;
   readonly #key: Uint8Array;
   readonly #createRevision: number;
   readonly #holder = randomInt(1, 2 ** 32);
@@ -103,7 +103,7 @@ export class StoreSession implements AsyncDisposable {
   constructor(store: StoreClient, token: SessionToken, isNew: boolean) {
     const [name = '', createRevision = ''] = token.id.split('@');
     this.#store = store;
-    this.#sequence = new Sequence(token, isNew);
+    this.#sequence = new SessionSequencer(token, isNew);
     this.#key = sessionKey(name);
     this.#createRevision = Number(createRevision);
   }
@@ -117,8 +117,8 @@ export class StoreSession implements AsyncDisposable {
     return this.#executeOnce({ type: 'txn', compare: [], success: [putRequest(key, value)], failure: [] }, options);
   }
 
-  async delete(which: Bytes | Span, options?: SessionOptions): Promise<OnceResult> {
-    return this.#executeOnce({ type: 'txn', compare: [], success: [deleteRequest(which)], failure: [] }, options);
+  async delete(keyOrSpan: Bytes | Span, options?: SessionOptions): Promise<OnceResult> {
+    return this.#executeOnce({ type: 'txn', compare: [], success: [deleteRequest(keyOrSpan)], failure: [] }, options);
   }
 
   async txn(input: TxnInput, options?: SessionOptions): Promise<OnceResult> {
@@ -132,10 +132,15 @@ export class StoreSession implements AsyncDisposable {
    */
   async close(options: CallOptions = {}): Promise<void> {
     checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
-    return this.#sequence.end((next) => {
+    return this.#sequence.end((nextSequence) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
-      const close: TxnRequest = { type: 'txn', compare: this.#preconditions(next), success, failure: [] };
-      return retryUntilSettled((attemptOptions) => this.#store.propose(close, attemptOptions), options);
+      const closeRequest: TxnRequest = {
+        type: 'txn',
+        compare: this.#preconditions(nextSequence),
+        success,
+        failure: [],
+      };
+      return retryUntilSettled((attemptOptions) => this.#store.propose(closeRequest, attemptOptions), options);
     });
   }
 
@@ -158,13 +163,13 @@ export class StoreSession implements AsyncDisposable {
     // Copy the request now, because the caller may modify its buffers while the request is queued.
     const copy = deepClone(request);
     return this.#sequence.run(
-      (sequence, attemptOptions, accepted) => this.#attempt({ sequence, claim: accepted }, copy, attemptOptions),
+      (sequence, attemptOptions, accepted) => this.#attempt({ sequence, accepted }, copy, attemptOptions),
       options,
     );
   }
 
   async #attempt(
-    { sequence, claim: accepted }: { readonly sequence: number; readonly claim: AcceptedDuplicates },
+    { sequence, accepted }: { readonly sequence: number; readonly accepted: AcceptedDuplicates },
     request: TxnRequest,
     options: CallOptions,
   ): Promise<OnceResult> {
@@ -177,13 +182,13 @@ export class StoreSession implements AsyncDisposable {
       failure: [...failure, putRecord(this.#key, { ...record, succeeded: false })],
     };
     const readRecord: RangeRequest = { type: 'range', key: this.#key };
-    const guarded: TxnRequest = {
+    const guardedTxn: TxnRequest = {
       type: 'txn',
       compare: this.#preconditions(sequence),
       success: [operation],
       failure: [readRecord],
     };
-    const response = unwrapResponse(await this.#store.propose(guarded, options), 'txn');
+    const response = unwrapResponse(await this.#store.propose(guardedTxn, options), 'txn');
     const [inner] = response.responses;
     if (inner?.type === 'txn') {
       const { revision } = response.header;
@@ -237,15 +242,15 @@ function sessionKey(name: string): Uint8Array {
 function readEarlierOutcome(
   { sequence, checksum }: Pick<SessionRecord, 'sequence' | 'checksum'>,
   createRevision: number,
-  found: KeyValue | undefined,
+  storedRecord: KeyValue | undefined,
 ): OnceResult & { readonly holder: number } {
-  if (found?.createRevision !== createRevision) {
+  if (storedRecord?.createRevision !== createRevision) {
     const message = 'The session was closed. It is unknown whether this operation was executed before.';
     throw new OperationError('SessionEnded', 'unknown', message);
   }
-  const view = new DataView(found.value.buffer, found.value.byteOffset, found.value.byteLength);
+  const view = new DataView(storedRecord.value.buffer, storedRecord.value.byteOffset, storedRecord.value.byteLength);
   if (Number(view.getBigUint64(0)) !== sequence) throw overtakenError();
   if (view.getUint32(9) !== checksum) throw sequenceReusedError();
   const holder = view.byteLength > 13 ? view.getUint32(13) : 0;
-  return { revision: found.modRevision, succeeded: view.getUint8(8) === 1, responses: null, holder };
+  return { revision: storedRecord.modRevision, succeeded: view.getUint8(8) === 1, responses: null, holder };
 }

@@ -48,24 +48,24 @@ test('a member with unusable certificates names the file and what to do, and ope
   writeFileSync(garbage, 'no certificate');
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const members = [{ name: 'm1', id: 1, peerPort, clientPort }];
-  const wrong = [
+  const invalidCases = [
     [{ ...files, keyFile: join(directory, 'nowhere') }, /private key .*nowhere \(ENOENT\): name a file/],
     [{ ...files, keyFile: other.keyFile }, /other\.key does not belong to the certificate .*member\.crt/],
     [{ ...files, certFile: garbage }, /garbage does not hold a certificate in PEM/],
     [{ ...files, trustedCaFile: garbage }, /garbage does not hold a certificate in PEM/],
   ] as const;
-  for (const [tls, message] of wrong) {
+  for (const [tls, message] of invalidCases) {
     const peerTls = { trustedCaFile: authority.caFile, ...tls };
-    const rejected = { code: 'InvalidCertificate', message: expect.stringMatching(message) };
-    await expect(startMember({ name: 'm1', members, clientTls: tls })).rejects.toMatchObject(rejected);
-    await expect(startMember({ name: 'm1', members, peerTls })).rejects.toMatchObject(rejected);
+    const expectedError = { code: 'InvalidCertificate', message: expect.stringMatching(message) };
+    await expect(startMember({ name: 'm1', members, clientTls: tls })).rejects.toMatchObject(expectedError);
+    await expect(startMember({ name: 'm1', members, peerTls })).rejects.toMatchObject(expectedError);
     const stateMachine = () => ({
       apply: (by: number) => by,
       snapshot: () => 0,
       restore: () => undefined,
       view: () => 0,
     });
-    await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(rejected);
+    await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(expectedError);
   }
   // Without a CA, no client would be asked for a certificate.
   const clientTls = { ...files, clientCertAuth: true };

@@ -3,17 +3,17 @@ import type { Compare, RequestOp } from '@polder/core/kv';
 import {
   ANYTHING,
   COUNT,
+  createValidator,
+  type FieldValidators,
   FLAG,
   FUNCTION,
   fields,
   INTEGER,
-  type Kind,
-  type KindsOf,
-  kind,
   listOf,
   oneOf,
   PROPOSAL_FIELDS,
   TEXT,
+  type Validator,
   WAIT_OPTIONS,
 } from '../base/arguments.ts';
 import { isUint8Array } from '../base/deep-clone.ts';
@@ -21,23 +21,26 @@ import type { CallOptions } from '../host/calls.ts';
 import type { RangeInput, Span, TxnInput } from './kv-requests.ts';
 import type { GrantOptions, PutOptions, ReadOptions, WatchInput, WriteOptions } from './store-client.ts';
 
-const TEXT_OR_BYTES = kind((value) => typeof value === 'string' || isUint8Array(value), 'a string or a Uint8Array');
-export const BYTES: Kind = (value, name) => (typeof value === 'string' ? TEXT : TEXT_OR_BYTES)(value, name);
-const LEASE = kind(
+const STRING_OR_BYTES = createValidator(
+  (value) => typeof value === 'string' || isUint8Array(value),
+  'a string or a Uint8Array',
+);
+export const BYTES: Validator = (value, name) => (typeof value === 'string' ? TEXT : STRING_OR_BYTES)(value, name);
+const LEASE = createValidator(
   (value) => typeof value === 'bigint' || typeof (value as { id?: unknown } | null)?.id === 'bigint',
   'a lease, or the id of one',
 );
 
 const PREFIX_SPAN = fields<Extract<Span, { prefix: unknown }>>({ prefix: BYTES }, 'prefix');
 const FROM_TO_SPAN = fields<Extract<Span, { from: unknown }>>({ from: BYTES, to: BYTES }, 'from');
-export const SPAN: Kind = (value, name) =>
+export const SPAN: Validator = (value, name) =>
   typeof value === 'object' && value !== null && 'prefix' in value
     ? PREFIX_SPAN(value, name)
     : FROM_TO_SPAN(value, name);
-export const KEY_OR_SPAN: Kind = (value, name) =>
+export const KEY_OR_SPAN: Validator = (value, name) =>
   typeof value === 'object' && !isUint8Array(value) ? SPAN(value, name) : BYTES(value, name);
 
-const RANGE: KindsOf<RangeInput> = {
+const RANGE: FieldValidators<RangeInput> = {
   limit: COUNT,
   revision: INTEGER,
   order: oneOf('none', 'ascend', 'descend'),
@@ -64,18 +67,18 @@ export const WATCH_OPTIONS = fields<WatchInput>({
   onWaiting: FUNCTION,
 });
 export const GRANT = fields<GrantOptions>(
-  { ttlSeconds: kind((value) => Number.isFinite(value) && Number(value) >= 0, 'a number of seconds') },
+  { ttlSeconds: createValidator((value) => Number.isFinite(value) && Number(value) >= 0, 'a number of seconds') },
   'ttlSeconds',
 );
 
-type OperationValidators<Type extends RequestOp['type']> = KindsOf<Extract<RequestOp, { type: Type }>>;
+type OperationValidators<Type extends RequestOp['type']> = FieldValidators<Extract<RequestOp, { type: Type }>>;
 
 const BRANCH = listOf((value, name) => validateOperation(value, name));
 const COMPARISONS = listOf((value, name) => validateComparison(value, name));
-const TXN: KindsOf<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure: BRANCH };
+const TXN: FieldValidators<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure: BRANCH };
 export const TRANSACTION = fields<TxnInput>(TXN);
 
-const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
+const OPERATIONS: { readonly [Type in RequestOp['type']]: Validator } = {
   range: fields<OperationValidators<'range'>>(
     {
       type: ANYTHING,
@@ -106,7 +109,7 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
   txn: fields<OperationValidators<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
 };
 
-const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [string, Kind] } = {
+const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [string, Validator] } = {
   version: ['version', INTEGER],
   create: ['createRevision', INTEGER],
   mod: ['modRevision', INTEGER],
@@ -124,7 +127,7 @@ function validateComparison(value: unknown, name: string): string | null {
   const { target } = (value ?? {}) as { target?: unknown };
   const found = Object.entries(COMPARE_TARGETS).find(([each]) => each === target);
   if (found === undefined) return oneOf(...Object.keys(COMPARE_TARGETS))(target, `${name}.target`);
-  const [, [field, fieldKind]] = found;
+  const [, [field, fieldValidator]] = found;
   const common = { target: ANYTHING, key: BYTES, rangeEnd: BYTES, result: ANYTHING };
-  return fields<Record<string, unknown>>({ ...common, [field]: fieldKind }, 'key', 'result', field)(value, name);
+  return fields<Record<string, unknown>>({ ...common, [field]: fieldValidator }, 'key', 'result', field)(value, name);
 }

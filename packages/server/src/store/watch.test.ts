@@ -51,9 +51,9 @@ describe('a watch', () => {
     const events = member.watch({ prefix: '' });
     await member.txn({ success: ['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: '' })) });
     await member.put('d', '');
-    const last: boolean[] = [];
-    for await (const { isLast } of events) if (last.push(isLast) === 4) break;
-    expect(last).toEqual([false, false, true, true]);
+    const isLastFlags: boolean[] = [];
+    for await (const { isLast } of events) if (isLastFlags.push(isLast) === 4) break;
+    expect(isLastFlags).toEqual([false, false, true, true]);
   });
 
   it('a watch waits for future changes', async () => {
@@ -98,14 +98,19 @@ describe('a watch', () => {
     const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
     const keys = { from: utf8('a'), to: utf8('b') };
     const reports: boolean[] = [];
-    const ended = new AbortController();
+    const controller = new AbortController();
     const onWaiting = (isWaiting: boolean): void => {
       reports.push(isWaiting);
-      if (!isWaiting) ended.abort();
+      if (!isWaiting) controller.abort();
     };
     // Simulate a leader that comes back as soon as its absence has been reported.
     const notifier = new LeaderlessNotifier(() => reports.length > 0, onWaiting, 10);
-    const events = new WatchedEvents(watches, { keys, fromRevision: 0, withPrevious: false }, ended.signal, notifier);
+    const events = new WatchedEvents(
+      watches,
+      { keys, fromRevision: 0, withPrevious: false },
+      controller.signal,
+      notifier,
+    );
     await expect(take(events, 1)).rejects.toMatchObject({ code: 'Aborted' });
     expect(reports).toEqual([true, false]);
   });
@@ -118,9 +123,9 @@ describe('a watch', () => {
   it('watches on all members see the same events', async () => {
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const all = await Promise.all(members.map(({ name }) => startTestMember({ name, members, network })));
-    const watches = all.map((member) => member.watch({ prefix: '' }, { fromRevision: 2 }));
-    for (let i = 0; i < 20; i++) await all[i % 3]?.put(`key ${i}`, `${i}`);
+    const startedMembers = await Promise.all(members.map(({ name }) => startTestMember({ name, members, network })));
+    const watches = startedMembers.map((member) => member.watch({ prefix: '' }, { fromRevision: 2 }));
+    for (let i = 0; i < 20; i++) await startedMembers[i % 3]?.put(`key ${i}`, `${i}`);
     const expected = Array.from({ length: 20 }, (_, i) => `${i + 2} key ${i}=${i}`);
     expect(await Promise.all(watches.map((watch) => take(watch, 20)))).toEqual([expected, expected, expected]);
   });

@@ -111,7 +111,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     if (batch.type === 'compacted') throw new CompactedError(batch.from);
     if (batch.more) this.#isReadable = true;
     // A batch never ends within a revision.
-    return batch.events.map((event, at, { [at + 1]: next }) => {
+    return batch.events.map((event, index, { [index + 1]: next }) => {
       return { ...deepClone(event), isLast: next?.revision !== event.revision };
     });
   }

@@ -16,9 +16,9 @@ const EMPTY_BYTES = new Uint8Array(0);
 type Probe = <Request extends object>(
   user: string,
   path: string,
-  requests: rpc.MessageFns<Request>,
+  requestCodec: rpc.MessageFns<Request>,
   fields?: object,
-  show?: (response: Uint8Array) => unknown,
+  formatResponse?: (response: Uint8Array) => unknown,
 ) => Promise<void>;
 
 export async function collectAuthFacts(host: string, port: number): Promise<string[]> {
@@ -28,16 +28,16 @@ export async function collectAuthFacts(host: string, port: number): Promise<stri
   const call = async <Request extends object>(
     user: string,
     path: string,
-    requests: rpc.MessageFns<Request>,
+    requestCodec: rpc.MessageFns<Request>,
     fields = {},
   ) => {
     const token = tokens.get(user);
-    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
+    const message = requestCodec.encode({ ...requestCodec.decode(EMPTY_BYTES), ...fields }).finish();
     const metadata = token === undefined ? {} : { token };
     return client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata });
   };
-  const probe: Probe = async (user, path, requests, fields, show = () => 'done') => {
-    const response = call(user, path, requests, fields).then(show, (error: unknown) => {
+  const probe: Probe = async (user, path, requestCodec, fields, formatResponse = () => 'done') => {
+    const response = call(user, path, requestCodec, fields).then(formatResponse, (error: unknown) => {
       if (error instanceof GrpcError) return `${error.code} ${error.message}`;
       throw error;
     });
@@ -113,10 +113,11 @@ async function probeKeys(probe: Probe, user: string): Promise<void> {
 }
 
 async function probeUsers(probe: Probe, user: string): Promise<void> {
-  const names = (response: Uint8Array): string => rpc.AuthUserListResponse.decode(response).users.join();
-  await probe(user, 'Auth/UserList', rpc.AuthUserListRequest, {}, names);
-  await probe(user, 'Auth/RoleList', rpc.AuthRoleListRequest, {}, names);
-  for (const name of ['ann', 'root', 'nix']) await probe(user, 'Auth/UserGet', rpc.AuthUserGetRequest, { name }, names);
+  const formatNames = (response: Uint8Array): string => rpc.AuthUserListResponse.decode(response).users.join();
+  await probe(user, 'Auth/UserList', rpc.AuthUserListRequest, {}, formatNames);
+  await probe(user, 'Auth/RoleList', rpc.AuthRoleListRequest, {}, formatNames);
+  for (const name of ['ann', 'root', 'nix'])
+    await probe(user, 'Auth/UserGet', rpc.AuthUserGetRequest, { name }, formatNames);
   for (const role of ['some', 'nix']) await probe(user, 'Auth/RoleGet', rpc.AuthRoleGetRequest, { role });
   await probe(user, 'Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'nix', password: 'x' });
   await probe(user, 'Auth/UserDelete', rpc.AuthUserDeleteRequest, { name: 'root' });

@@ -30,10 +30,10 @@ export class Client {
   /** Makes a unary call. Fields that are omitted get their default values. */
   async call<Request extends object>(
     path: string,
-    requests: rpc.MessageFns<Request>,
+    requestCodec: rpc.MessageFns<Request>,
     fields: object = {},
   ): Promise<Uint8Array> {
-    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
+    const message = requestCodec.encode({ ...requestCodec.decode(EMPTY_BYTES), ...fields }).finish();
     return this.#client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: this.#metadata });
   }
 

@@ -7,37 +7,37 @@ import { startMember } from '../embed/member/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
 import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from '../storage/lmdb-storage.ts';
 
-const [config = '', point = '', passes = '0'] = process.argv.slice(2);
-let left = Number(passes);
+const [config = '', crashPoint = '', hitsToSkip = '0'] = process.argv.slice(2);
+let remainingSkips = Number(hitsToSkip);
 /** Whether a new store holds a peer's snapshot. The next log sync may then record the switch to that store. */
-let filled = false;
+let hasReceivedSnapshot = false;
 
-function pass(name: string): void {
-  if (name === point && left-- === 0) process.kill(process.pid, 'SIGKILL');
+function hitCrashPoint(name: string): void {
+  if (name === crashPoint && remainingSkips-- === 0) process.kill(process.pid, 'SIGKILL');
 }
 
 /** Creates storage with crash points before and after the operations on a store. */
-function storageOf(options: LmdbStorageOptions): MemberStorage {
+function createCrashingStorage(options: LmdbStorageOptions): MemberStorage {
   const steps = new Map<number, string>();
   const inner = new LmdbStorage({
     ...options,
     deliver: (token, result) => {
       const step = steps.get(token);
-      pass(`${step} done`);
-      if (step === 'fill') filled = true;
+      hitCrashPoint(`${step} done`);
+      if (step === 'fill') hasReceivedSnapshot = true;
       options.deliver(token, result);
     },
   });
-  let mounted = '';
+  let activeStoreName = '';
   return {
     usage: () => inner.usage(),
     open: (token, name) => {
-      mounted = name;
+      activeStoreName = name;
       steps.set(token, 'open');
       inner.open(token, name);
     },
     create: (token, name) => {
-      pass('create');
+      hitCrashPoint('create');
       steps.set(token, 'create');
       inner.create(token, name);
     },
@@ -49,19 +49,19 @@ function storageOf(options: LmdbStorageOptions): MemberStorage {
         sizeBytes: engine.sizeBytes,
         settle: (outcome) => engine.settle(outcome),
         commit: (token, transaction) => {
-          const step = name === mounted ? 'checkpoint' : 'fill';
+          const step = name === activeStoreName ? 'checkpoint' : 'fill';
           steps.set(token, step);
           engine.commit(token, transaction);
-          pass(step);
+          hitCrashPoint(step);
         },
       };
     },
     keepOnly: (name) => {
-      pass('remove stores');
-      mounted = name;
-      filled = false;
+      hitCrashPoint('remove stores');
+      activeStoreName = name;
+      hasReceivedSnapshot = false;
       inner.keepOnly(name);
-      setTimeout(() => pass('remove stores soon'), 1);
+      setTimeout(() => hitCrashPoint('remove stores soon'), 1);
     },
     close: () => inner.close(),
   };
@@ -72,16 +72,16 @@ const fileSystem: FileSystem = {
   ...realFileSystem,
   open: async (path, mode) => {
     const file = await realFileSystem.open(path, mode);
-    if (mode === 'append' && path.includes('log-')) pass('open segment');
+    if (mode === 'append' && path.includes('log-')) hitCrashPoint('open segment');
     return {
       write: (...write) => file.write(...write),
       read: (...read) => file.read(...read),
       datasync: async () => {
-        pass('sync');
-        if (filled) pass('name');
+        hitCrashPoint('sync');
+        if (hasReceivedSnapshot) hitCrashPoint('name');
         await file.datasync();
-        pass('sync done');
-        if (filled) pass('name done');
+        hitCrashPoint('sync done');
+        if (hasReceivedSnapshot) hitCrashPoint('name done');
       },
       sync: () => file.sync(),
       stat: () => file.stat(),
@@ -90,15 +90,15 @@ const fileSystem: FileSystem = {
     };
   },
   unlink: async (path) => {
-    if (path.includes('log-')) pass('remove segment');
+    if (path.includes('log-')) hitCrashPoint('remove segment');
     await realFileSystem.unlink(path);
-    if (path.includes('log-')) pass('remove segment done');
+    if (path.includes('log-')) hitCrashPoint('remove segment done');
   },
 };
 
 const member = await startMember(JSON.parse(config), {
   fileSystem,
-  createStorage: storageOf,
+  createStorage: createCrashingStorage,
   sizes: {
     snapshotEntries: 20,
     trailingEntries: 5,

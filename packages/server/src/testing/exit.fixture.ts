@@ -7,14 +7,14 @@ const filesBefore = openFiles();
 
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, peerPort: 0, clientPort: 0 }));
 // The peers are not running, so the member keeps trying to connect.
-const lonely = await startMember({ name: 'm1', members, dataDirectory });
-const lost = lonely.put('key', 'value', { timeoutMs: 60_000, signal: new AbortController().signal });
-const outcome = lost.catch((error: { readonly outcome?: string }) => error.outcome);
-await lonely.close();
+const memberWithoutQuorum = await startMember({ name: 'm1', members, dataDirectory });
+const pendingPut = memberWithoutQuorum.put('key', 'value', { timeoutMs: 60_000, signal: new AbortController().signal });
+const outcome = pendingPut.catch((error: { readonly outcome?: string }) => error.outcome);
+await memberWithoutQuorum.close();
 
-const alone = await startMember({ members: [{ name: 'alone', id: 1, clientPort: 0 }], name: 'alone' });
-await (await alone.session()).put('key', 'value');
-await alone.close();
+const singleMember = await startMember({ members: [{ name: 'alone', id: 1, clientPort: 0 }], name: 'alone' });
+await (await singleMember.session()).put('key', 'value');
+await singleMember.close();
 
 // Closed handles disappear only in the next iteration of the event loop.
 await new Promise((resolve) => setImmediate(resolve));
@@ -26,9 +26,9 @@ console.log(
 /** Lists the open file descriptors and their paths (Linux only). */
 function openFiles(): string[] {
   if (process.platform !== 'linux') return [];
-  return readdirSync('/proc/self/fd').flatMap((number) => {
+  return readdirSync('/proc/self/fd').flatMap((fd) => {
     try {
-      return `${number}: ${readlinkSync(`/proc/self/fd/${number}`)}`;
+      return `${fd}: ${readlinkSync(`/proc/self/fd/${fd}`)}`;
     } catch {
       return []; // The descriptor that `readdirSync` used, now closed.
     }

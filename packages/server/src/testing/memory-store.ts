@@ -88,7 +88,7 @@ export class MemoryStore implements Store {
       this.snapshotsOpen--;
       source.close();
     };
-    const read = (sizeMax: number): Uint8Array => source.read(sizeMax);
+    const read = (maxBytes: number): Uint8Array => source.read(maxBytes);
     return new SnapshotEncoder(
       { index: this.#index, term: 7 },
       { index: source.index, read, rest: () => source.rest(), close },

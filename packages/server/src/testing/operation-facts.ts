@@ -16,26 +16,26 @@ const MAX_TTL = 9_000_000_000n;
 
 /** Sends a request and records its response under `label`. */
 type Probe = <Request extends object>(
-  what: string,
+  label: string,
   path: string,
-  requests: rpc.MessageFns<Request>,
+  requestCodec: rpc.MessageFns<Request>,
   fields?: object,
-  show?: (response: Uint8Array) => unknown,
+  formatResponse?: (response: Uint8Array) => unknown,
 ) => Promise<Uint8Array>;
 
 /** Sends all requests, and returns the recorded lines. The server must be the only member of a new cluster. */
 export async function collectOperationFacts(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
   const facts: string[] = [];
-  const probe: Probe = async (what, path, requests, fields = {}, show = () => 'done') => {
-    const message = requests.encode({ ...requests.decode(EMPTY_BYTES), ...fields }).finish();
+  const probe: Probe = async (label, path, requestCodec, fields = {}, formatResponse = () => 'done') => {
+    const message = requestCodec.encode({ ...requestCodec.decode(EMPTY_BYTES), ...fields }).finish();
     try {
       const response = await client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: {} });
-      facts.push(`${what}: ${String(show(response))}`);
+      facts.push(`${label}: ${String(formatResponse(response))}`);
       return response;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      facts.push(`${what}: ${error.code} ${error.message}`);
+      facts.push(`${label}: ${error.code} ${error.message}`);
       return EMPTY_BYTES;
     }
   };
@@ -50,8 +50,8 @@ export async function collectOperationFacts(host: string, port: number): Promise
 }
 
 async function probeLeases(probe: Probe): Promise<void> {
-  const grant = (what: string, fields: object): Promise<Uint8Array> =>
-    probe(what, 'Lease/LeaseGrant', rpc.LeaseGrantRequest, fields);
+  const grant = (label: string, fields: object): Promise<Uint8Array> =>
+    probe(label, 'Lease/LeaseGrant', rpc.LeaseGrantRequest, fields);
   await grant('a lease without a time', { ID: 1n });
   await grant('a lease with a negative time', { ID: 2n, TTL: -5n });
   await grant('a lease with the longest time', { ID: 3n, TTL: MAX_TTL });
@@ -59,26 +59,26 @@ async function probeLeases(probe: Probe): Promise<void> {
   await grant('a lease with a negative id', { ID: -1n, TTL: 60n });
   await grant('a lease', { ID: LEASE_ID, TTL: 60n });
   await grant('the same lease again', { ID: LEASE_ID, TTL: 60n });
-  for (const [what, ID] of [
+  for (const [label, ID] of [
     ['an unknown lease', UNKNOWN_ID],
     ['lease 0', 0n],
   ]) {
-    await probe(`revoke ${what}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
+    await probe(`revoke ${label}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
     await probe(
-      `time of ${what}`,
+      `time of ${label}`,
       'Lease/LeaseTimeToLive',
       rpc.LeaseTimeToLiveRequest,
       { ID, keys: true },
       (response) => rpc.LeaseTimeToLiveResponse.decode(response).TTL,
     );
     await probe(
-      `renew ${what}`,
+      `renew ${label}`,
       'Lease/LeaseKeepAlive',
       rpc.LeaseKeepAliveRequest,
       { ID },
       (response) => rpc.LeaseKeepAliveResponse.decode(response).TTL,
     );
-    await probe(`put with ${what}`, 'KV/Put', rpc.PutRequest, { key: utf8('k'), lease: ID });
+    await probe(`put with ${label}`, 'KV/Put', rpc.PutRequest, { key: utf8('k'), lease: ID });
   }
 }
 
@@ -96,8 +96,8 @@ async function probeMaintenance(probe: Probe): Promise<void> {
   await probe('compact again', 'KV/Compact', rpc.CompactionRequest, { revision: 4n });
   await probe('compact to the future', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
   for (const revision of [-1n, 0n, 3n, 4n, 5n, 99n]) await hash(revision);
-  const alarm = (what: string, fields: object): Promise<Uint8Array> =>
-    probe(what, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (response) => {
+  const alarm = (label: string, fields: object): Promise<Uint8Array> =>
+    probe(label, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (response) => {
       const { alarms } = rpc.AlarmResponse.decode(response);
       return `${alarms.length} alarms`;
     });
@@ -115,13 +115,13 @@ async function probeMembers(probe: Probe): Promise<void> {
   );
   const ownId = list.members[0]?.ID ?? 0n;
   const usedUrls = list.members.flatMap(({ peerURLs }) => peerURLs);
-  const moveLeaderTo = (what: string, targetID: bigint): Promise<Uint8Array> =>
-    probe(`make ${what} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
+  const moveLeaderTo = (label: string, targetID: bigint): Promise<Uint8Array> =>
+    probe(`make ${label} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
   await moveLeaderTo('the leader', ownId);
   await moveLeaderTo('an unknown member', UNKNOWN_ID);
   await moveLeaderTo('nobody', 0n);
   const unusedUrl = `http://127.0.0.1:${await freePort()}`;
-  for (const [what, peerURLs] of [
+  for (const [label, peerURLs] of [
     ['no URL', []],
     ['a word as URL', ['word']],
     ['a URL without a port', ['http://127.0.0.1']],
@@ -129,16 +129,16 @@ async function probeMembers(probe: Probe): Promise<void> {
     ['another scheme', ['ftp://127.0.0.1:1']],
     ['the URL of another member', usedUrls],
   ] as const) {
-    await probe(`add a member with ${what}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
+    await probe(`add a member with ${label}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
   }
   await probe('move an unknown member', 'Cluster/MemberUpdate', rpc.MemberUpdateRequest, {
     ID: UNKNOWN_ID,
     peerURLs: [unusedUrl],
   });
-  const promote = (what: string, ID: bigint): Promise<Uint8Array> =>
-    probe(`promote ${what}`, 'Cluster/MemberPromote', rpc.MemberPromoteRequest, { ID });
-  const remove = (what: string, ID: bigint): Promise<Uint8Array> =>
-    probe(`remove ${what}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
+  const promote = (label: string, ID: bigint): Promise<Uint8Array> =>
+    probe(`promote ${label}`, 'Cluster/MemberPromote', rpc.MemberPromoteRequest, { ID });
+  const remove = (label: string, ID: bigint): Promise<Uint8Array> =>
+    probe(`remove ${label}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
   await promote('a voter', ownId);
   await promote('an unknown member', UNKNOWN_ID);
   await remove('an unknown member', UNKNOWN_ID);

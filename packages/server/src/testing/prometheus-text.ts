@@ -45,6 +45,6 @@ function parseLabels(text: string): Record<string, string> {
 
 /** Returns the sum over all label sets. For a histogram it is the number of observations. */
 export function total(metric: Metric, name: string): number {
-  const counted = metric.type === 'histogram' ? `${name}_count` : name;
-  return metric.samples.filter((sample) => sample.name === counted).reduce((sum, { value }) => sum + value, 0);
+  const sampleName = metric.type === 'histogram' ? `${name}_count` : name;
+  return metric.samples.filter((sample) => sample.name === sampleName).reduce((sum, { value }) => sum + value, 0);
 }

@@ -47,7 +47,7 @@ export function createWatchClient(address: string): WatchClient {
   };
   const limits = { 'grpc.max_receive_message_length': -1 };
   const { KV, Watch } = loaded.etcdserverpb;
-  const kv = new KV(address, credentials.createInsecure(), limits) as Record<string, (...given: unknown[]) => void>;
+  const kv = new KV(address, credentials.createInsecure(), limits) as Record<string, (...args: unknown[]) => void>;
   const watch = new Watch(address, credentials.createInsecure(), limits) as {
     watch(metadata: Metadata): ClientDuplexStream<object, WatchResponse>;
     close(): void;
@@ -62,9 +62,9 @@ export function createWatchClient(address: string): WatchClient {
       });
   return {
     kv: { put: call('put'), deleteRange: call('deleteRange'), txn: call('txn'), compact: call('compact') },
-    open: (given = {}) => {
+    open: (headers = {}) => {
       const metadata = new Metadata();
-      for (const [name, value] of Object.entries(given)) metadata.set(name, value);
+      for (const [name, value] of Object.entries(headers)) metadata.set(name, value);
       return new WatchStream(watch.watch(metadata));
     },
     close: () => {
@@ -81,8 +81,8 @@ export class WatchStream {
 
   constructor(stream: ClientDuplexStream<object, WatchResponse>) {
     this.#stream = stream;
-    const receive = (what: WatchResponse | ServiceError | null): void => {
-      this.#received.push(what);
+    const receive = (item: WatchResponse | ServiceError | null): void => {
+      this.#received.push(item);
       this.#onReceived();
     };
     stream.on('data', receive);

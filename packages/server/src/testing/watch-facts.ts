@@ -5,8 +5,8 @@
 import { createWatchClient, type WatchClient, type WatchStream } from './watch-client.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const ALL = bytes('\0');
-const LARGE = 'x'.repeat(700_000);
+const UNBOUNDED_END = bytes('\0');
+const LARGE_VALUE = 'x'.repeat(700_000);
 
 /** One step of a scenario. It either triggers one server response, or returns the responses that it has read itself. */
 type Step = (stream: WatchStream, store: Writer) => unknown;
@@ -51,7 +51,7 @@ const remove =
     store.delete(key, end);
 const noop: Step = () => {};
 
-const IDS: readonly Step[] = [
+const WATCH_ID_STEPS: readonly Step[] = [
   create('a'),
   create('a', { watch_id: 1 }),
   create('a'),
@@ -71,7 +71,7 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
   'a negative start revision': [create('a', { start_revision: -5 }), noop],
   'changes of one key': [create('a'), put('a', '1'), put('a', '2'), remove('a')],
   'previous values': [create('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
-  ids: IDS,
+  ids: WATCH_ID_STEPS,
   'a half-closed stream': [
     create('a'),
     (stream, store) => {
@@ -85,7 +85,7 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
     remove('a', 'z'),
   ],
   'a past start revision': [
-    create('a', { range_end: ALL, start_revision: 2, prev_kv: true }),
+    create('a', { range_end: UNBOUNDED_END, start_revision: 2, prev_kv: true }),
     // The server may split the events over any number of responses.
     (stream) => stream.events(15),
   ],
@@ -98,7 +98,7 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
   filters: [create('f', { filters: ['NOPUT'] }), create('f', { filters: ['NODELETE'] }), put('f', '1'), remove('f')],
   'empty key, unbounded range, empty range': [
     create(''),
-    create('', { range_end: ALL }),
+    create('', { range_end: UNBOUNDED_END }),
     put('g', '1'),
     create('b', { range_end: bytes('a') }),
     create('b', { range_end: bytes('b') }),
@@ -112,17 +112,17 @@ const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
       stream.create({ key: bytes('h'), start_revision: 3 });
     },
     noop,
-    create('h', { start_revision: 18, range_end: ALL, prev_kv: true }),
+    create('h', { start_revision: 18, range_end: UNBOUNDED_END, prev_kv: true }),
     noop,
     create('h', { start_revision: -1 }),
     noop,
   ],
   fragments: [
     async (stream, store) => {
-      await store.putAll(['x', 'y'], LARGE);
-      stream.create({ key: bytes('x'), range_end: ALL, prev_kv: true, fragment: true });
+      await store.putAll(['x', 'y'], LARGE_VALUE);
+      stream.create({ key: bytes('x'), range_end: UNBOUNDED_END, prev_kv: true, fragment: true });
     },
-    (_, store) => store.putAll(['x', 'y'], LARGE),
+    (_, store) => store.putAll(['x', 'y'], LARGE_VALUE),
     noop,
   ],
 };

@@ -28,14 +28,14 @@ export class WindowsCalls {
       const isLocked = (flags & UV_FS_O_EXLOCK) !== 0;
       const others = this.#handlesAt(path);
       if (others.some((each) => each.isLocked || isLocked)) throw this.#recordRejection('EBUSY', 'open', path);
-      const writes = (flags & (O_RDWR | O_WRONLY)) !== 0;
-      if (writes && this.readOnlyDirectories.has(resolve(path))) throw this.#recordRejection('EPERM', 'open', path);
+      const isWritable = (flags & (O_RDWR | O_WRONLY)) !== 0;
+      if (isWritable && this.readOnlyDirectories.has(resolve(path))) throw this.#recordRejection('EPERM', 'open', path);
       const isDirectory = await fs.stat(path).then(
         (stats) => stats.isDirectory(),
         () => false,
       );
       const handle = await fs.open(path, isDirectory ? constants.O_RDONLY : flags & ~UV_FS_O_EXLOCK, mode);
-      return this.#wrapHandle(handle, { path: resolve(path), isLocked }, writes, (flags & O_APPEND) !== 0);
+      return this.#wrapHandle(handle, { path: resolve(path), isLocked }, isWritable, (flags & O_APPEND) !== 0);
     }) as typeof fs.open,
     rename: (async (from: string, to: string) => {
       if (this.#handlesAt(to).length > 0) throw this.#recordRejection('EPERM', 'rename', to);
@@ -52,13 +52,14 @@ export class WindowsCalls {
     }) as typeof fs.unlink,
   };
 
-  #wrapHandle(handle: fs.FileHandle, opened: OpenEntry, writes: boolean, appends: boolean): fs.FileHandle {
-    this.openFiles.add(opened);
+  #wrapHandle(handle: fs.FileHandle, entry: OpenEntry, isWritable: boolean, isAppendMode: boolean): fs.FileHandle {
+    this.openFiles.add(entry);
     const close = handle.close.bind(handle);
     const requireWriteAccess =
       <Args extends unknown[], Result>(name: string, call: (...args: Args) => Promise<Result>) =>
       async (...args: Args): Promise<Result> => {
-        if (!writes || (appends && name === 'ftruncate')) throw this.#recordRejection('EPERM', name, opened.path);
+        if (!isWritable || (isAppendMode && name === 'ftruncate'))
+          throw this.#recordRejection('EPERM', name, entry.path);
         return call.apply(handle, args);
       };
     return Object.assign(handle, {
@@ -66,7 +67,7 @@ export class WindowsCalls {
       datasync: requireWriteAccess('fdatasync', handle.datasync),
       truncate: requireWriteAccess('ftruncate', handle.truncate),
       close: async () => {
-        this.openFiles.delete(opened);
+        this.openFiles.delete(entry);
         await close();
       },
     });

@@ -8,8 +8,8 @@ import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { TransportCounters } from './counters.ts';
 import { encodeHello, encodeRejection, type RejectionCode } from './handshake.ts';
 
-const ABOUT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
-const IDENTITY = { cluster: 'test', directory: 9, about: ABOUT, joins: false };
+const MEMBER_CONTEXT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
+const IDENTITY = { cluster: 'test', directory: 9, about: MEMBER_CONTEXT, joins: false };
 const HELLO = encodeHello({ ...IDENTITY, member: 2, to: 1 });
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
@@ -22,10 +22,10 @@ function createConnection(side: 'dialled' | 'accepted') {
   const frames: number[][] = [];
   const connection = new Connection({
     socket: socket as unknown as Socket,
-    dialled: side === 'dialled',
+    isOutbound: side === 'dialled',
     to: side === 'dialled' ? 2 : 0,
-    ours: { ...IDENTITY, member: 1 },
-    expect: { cluster: 'test', member: 1, checkPeer: () => null },
+    localHello: { ...IDENTITY, member: 1 },
+    expectation: { cluster: 'test', member: 1, checkPeer: () => null },
     counters: counters as TransportCounters,
     logger: { debug() {}, info() {}, warn() {} },
     onOpen() {},

@@ -34,11 +34,11 @@ export interface ConnectionOptions {
    * Whether this side opened the connection. The dialling side sends its hello first, and then frames; the accepting
    * side only receives frames.
    */
-  readonly dialled: boolean;
-  readonly ours: Omit<Hello, 'to'>;
+  readonly isOutbound: boolean;
+  readonly localHello: Omit<Hello, 'to'>;
   /** The greeting: a frame of admission data that is sent right after this side's hello frame. */
   readonly greeting?: Uint8Array;
-  readonly expect: HandshakeExpectation;
+  readonly expectation: HandshakeExpectation;
   /** The member that was dialled, or `ANYONE`; 0 on the listening side. */
   readonly to: number;
   readonly counters: TransportCounters;
@@ -48,7 +48,7 @@ export interface ConnectionOptions {
   /** Called when the other side rejects the handshake. */
   readonly onRejected?: (rejection: HandshakeRejection) => void;
   /** Called once, whatever ended the connection. `wasOpen` says whether the handshake had succeeded. */
-  readonly onClose: (opened: boolean) => void;
+  readonly onClose: (wasOpen: boolean) => void;
 }
 
 export class Connection {
@@ -65,14 +65,14 @@ export class Connection {
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { socket } = options;
-    const reason = options.dialled && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
+    const reason = options.isOutbound && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
     this.#timer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk));
     // 'close' follows every error.
     socket.on('error', (error) => this.#onError(error));
     socket.on('close', () => this.#onClose());
-    if (options.dialled) this.#sendHello(options.to, true);
+    if (options.isOutbound) this.#sendHello(options.to, true);
   }
 
   get isOpen(): boolean {
@@ -114,8 +114,8 @@ export class Connection {
   }
 
   #sendHello(to: number, shouldGreet: boolean): void {
-    const { socket, ours, greeting = null } = this.#options;
-    socket.write(encodeHelloAndGreeting({ ...ours, to }, shouldGreet ? greeting : null));
+    const { socket, localHello, greeting = null } = this.#options;
+    socket.write(encodeHelloAndGreeting({ ...localHello, to }, shouldGreet ? greeting : null));
   }
 
   #onError(error: Error): void {
@@ -130,15 +130,17 @@ export class Connection {
     this.#options.counters.bytesReceived += chunk.length;
     let rest = chunk;
     if (this.#preambleFilled < PREAMBLE_BYTES) {
-      const take = Math.min(PREAMBLE_BYTES - this.#preambleFilled, chunk.length);
-      this.#preamble.set(chunk.subarray(0, take), this.#preambleFilled);
-      this.#preambleFilled += take;
-      rest = chunk.subarray(take);
+      const bytesToCopy = Math.min(PREAMBLE_BYTES - this.#preambleFilled, chunk.length);
+      this.#preamble.set(chunk.subarray(0, bytesToCopy), this.#preambleFilled);
+      this.#preambleFilled += bytesToCopy;
+      rest = chunk.subarray(bytesToCopy);
       if (this.#preambleFilled < PREAMBLE_BYTES) return;
       const version = preambleVersion(this.#preamble);
       if (version === null) {
         const speaksTls = this.#preamble[0] === TLS_HANDSHAKE;
-        const hint = speaksTls ? '; it uses TLS and this member does not, but all members must have the same TLS setting' : '';
+        const hint = speaksTls
+          ? '; it uses TLS and this member does not, but all members must have the same TLS setting'
+          : '';
         return this.#abort('garbage', `the other side does not speak the peer protocol${hint}`);
       }
       const rejection = checkVersion(version);
@@ -162,15 +164,15 @@ export class Connection {
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
     const isControlFrame = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // Frames flow in only one direction, except for the greeting in response to a probe.
-    const mayReceive = !this.#options.dialled || this.#options.to === ANYONE;
+    const mayReceive = !this.#options.isOutbound || this.#options.to === ANYONE;
     if (!mayReceive || isControlFrame) return this.#abort('garbage', 'unexpected frame');
     this.#options.onFrame(this.#hello, result.channel, result.payload);
   }
 
   #onHandshake(channel: number, payload: Uint8Array): void {
-    const { dialled, counters, logger, to } = this.#options;
+    const { isOutbound, counters, logger, to } = this.#options;
     try {
-      if (dialled && channel === CHANNELS.rejection) {
+      if (isOutbound && channel === CHANNELS.rejection) {
         const rejection = decodeRejection(payload);
         counters.refusedByPeer++;
         logger.warn({ peer: to, code: rejection.code }, `rejected by member ${to}: ${rejection.message}`);
@@ -179,7 +181,7 @@ export class Connection {
       }
       if (channel !== CHANNELS.hello) return this.#abort('garbage', 'the first frame is not a hello');
       const hello = decodeHello(payload);
-      if (dialled) this.#checkHello(hello, null);
+      if (isOutbound) this.#checkHello(hello, null);
       else this.#pendingHello = hello;
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'MalformedBytes')) throw error;
@@ -194,24 +196,24 @@ export class Connection {
   }
 
   #checkHello(hello: Hello, greeting: Uint8Array | null): void {
-    const { dialled, expect, onOpen } = this.#options;
-    const rejection = checkHello(hello, expect, greeting);
+    const { isOutbound, expectation, onOpen } = this.#options;
+    const rejection = checkHello(hello, expectation, greeting);
     if (rejection !== null) return this.#reject(rejection);
     clearTimeout(this.#timer);
     this.#hello = hello;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
-    if (!dialled) this.#sendHello(hello.member, hello.to === ANYONE);
+    if (!isOutbound) this.#sendHello(hello.member, hello.to === ANYONE);
     onOpen(hello);
   }
 
   /** Rejects the handshake and closes the connection. On an inbound connection, the peer is first sent the reason. */
   #reject(rejection: HandshakeRejection): void {
-    const { counters, logger, dialled, socket } = this.#options;
+    const { counters, logger, isOutbound, socket } = this.#options;
     counters[rejection.code]++;
     const level = rejection.isExpected === true ? 'debug' : 'warn';
     logger[level]({ code: rejection.code, remote: remoteAddress(socket) }, `peer rejected: ${rejection.message}`);
     this.#closed = true;
-    if (dialled) socket.destroy();
+    if (isOutbound) socket.destroy();
     else socket.end(encodeRejection(rejection), () => socket.destroy());
   }
 

@@ -73,8 +73,8 @@ it('members of the first release interoperate with those of later releases', asy
 
 it('the response to a probe includes the admission frame, unless the peer runs the first release', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
-  const found = await older.transport.ask(peerAddress(2, newer), 5_000);
-  expect([found.member, text(found.greeting ?? utf8(''))]).toEqual([2, 'yes']);
+  const probeResult = await older.transport.ask(peerAddress(2, newer), 5_000);
+  expect([probeResult.member, text(probeResult.greeting ?? utf8(''))]).toEqual([2, 'yes']);
   expect(await newer.transport.ask(peerAddress(1, older), 5_000)).not.toHaveProperty('greeting');
   expect(newer.received).not.toContain(`${CHANNELS.greetings}: yes`);
 });

@@ -140,25 +140,26 @@ export function checkVersion(version: number): HandshakeRejection | null {
 
 export function checkHello(
   hello: Hello,
-  expect: HandshakeExpectation,
+  expectation: HandshakeExpectation,
   greeting: Uint8Array | null,
 ): HandshakeRejection | null {
-  if (hello.cluster !== expect.cluster) {
+  if (hello.cluster !== expectation.cluster) {
     return {
       code: 'WrongCluster',
-      message: `Member ${hello.member} belongs to cluster ${quoteClusterName(hello.cluster)}, and this one to ${quoteClusterName(expect.cluster)}. Check the peer addresses.`,
+      message: `Member ${hello.member} belongs to cluster ${quoteClusterName(hello.cluster)}, and this one to ${quoteClusterName(expectation.cluster)}. Check the peer addresses.`,
     };
   }
-  if (hello.to !== expect.member && hello.to !== ANYONE) {
-    const what = `Member ${hello.member} wanted to reach member ${hello.to} but found ${expect.member}`;
+  if (hello.to !== expectation.member && hello.to !== ANYONE) {
+    const problem = `Member ${hello.member} wanted to reach member ${hello.to} but found ${expectation.member}`;
     return (
-      expect.renumbering?.() ?? wrongMember(`${what}. Unless that member is being replaced, check the peer addresses.`)
+      expectation.renumbering?.() ??
+      wrongMemberRejection(`${problem}. Unless that member is being replaced, check the peer addresses.`)
     );
   }
-  return expect.checkPeer(hello, greeting);
+  return expectation.checkPeer(hello, greeting);
 }
 
-export function wrongMember(message: string): HandshakeRejection {
+export function wrongMemberRejection(message: string): HandshakeRejection {
   return { code: 'WrongMember', message };
 }
 
@@ -167,14 +168,16 @@ export function wrongMember(message: string): HandshakeRejection {
  * peer has moved.
  */
 export function wrongHostRejection(member: number, hosts: readonly string[]): HandshakeRejection {
-  const known = `Member ${member} has the address ${hosts.join(' and ')}, but its certificate is for another host`;
-  return wrongMember(`${known}. Give it the right certificate, or, if it has moved, run "polder member update" first.`);
+  const problem = `Member ${member} has the address ${hosts.join(' and ')}, but its certificate is for another host`;
+  return wrongMemberRejection(
+    `${problem}. Give it the right certificate, or, if it has moved, run "polder member update" first.`,
+  );
 }
 
 /** Creates the rejection for a process that has a member's id but not that member's data directory (zoo rule R26). */
-export function wrongDirectoryRejection({ member, directory }: Hello, known: number): HandshakeRejection {
+export function wrongDirectoryRejection({ member, directory }: Hello, knownDirectory: number): HandshakeRejection {
   const message =
-    `Member ${member} has data directory ${directory}, but the one with ${known} is already connected. ` +
+    `Member ${member} has data directory ${directory}, but the one with ${knownDirectory} is already connected. ` +
     'Two processes have the same number. Give this one another number.';
   return { code: 'DirectoryMismatch', message };
 }

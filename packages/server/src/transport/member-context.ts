@@ -14,7 +14,7 @@ export interface MemberContext {
 }
 
 /** Limit for the name and for each host. */
-const TEXT_BYTES_MAX = 255;
+const MAX_STRING_BYTES = 255;
 
 export function encodeMemberContext(context: MemberContext): Uint8Array {
   const writer = new ByteWriter();
@@ -50,5 +50,5 @@ export function readMemberContext(reader: ByteReader): MemberContext {
 }
 
 function isWithinLimit(text: string): boolean {
-  return Buffer.byteLength(text) <= TEXT_BYTES_MAX;
+  return Buffer.byteLength(text) <= MAX_STRING_BYTES;
 }

@@ -32,11 +32,11 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
     createServer: (onConnection) =>
       createTlsServer({ certificates, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS }, onConnection),
     connect: ({ host, port }) => {
-      const name = isIP(host) === 0 ? { servername: host } : {};
+      const sniOption = isIP(host) === 0 ? { servername: host } : {};
       return connectTls({
         ...certificates.current(),
         ...certificates.ciphers,
-        ...name,
+        ...sniOption,
         host,
         port,
         minVersion: 'TLSv1.2',

@@ -190,8 +190,8 @@ test('invalid data closes the connection and is counted', async () => {
   expect(await sendRaw(one.transport.port, utf8('GET / HTTP/1.1\r\nHost: x\r\n\r\n'))).toHaveLength(0);
   expect(one.transport.counters.garbage).toBe(1);
   // The right magic, followed by a frame that is not a hello.
-  const validPreamble = Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
-  await sendRaw(one.transport.port, validPreamble);
+  const frameBeforeHello = Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
+  await sendRaw(one.transport.port, frameBeforeHello);
   expect(one.transport.counters.garbage).toBe(2);
   // A hello with invalid content.
   await sendRaw(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0xff, utf8('\xff\xff'))]));
@@ -318,14 +318,14 @@ test('a silent member is disconnected, unless it never sent keep-alives', async 
   const one = new TestPeer(1, [], { keepAliveMs: 5 });
   await one.transport.listen();
   const { port } = one.transport;
-  let isOldDisconnected = false;
+  let isLegacyPeerDisconnected = false;
   void sendRaw(port, Buffer.concat([hello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
-    isOldDisconnected = true;
+    isLegacyPeerDisconnected = true;
   });
   await one.waitUntil(() => one.received.length === 1);
   await sendRaw(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
   expect(one.warnings.join()).toContain('member 2 is silent');
-  expect(isOldDisconnected).toBe(false);
+  expect(isLegacyPeerDisconnected).toBe(false);
 });
 
 test('a member that falls silent right after it has connected is disconnected', async () => {

@@ -13,7 +13,7 @@ import {
   MAX_CLUSTER_BYTES,
   wrongDirectoryRejection,
   wrongHostRejection,
-  wrongMember,
+  wrongMemberRejection,
 } from './handshake.ts';
 import {} from './keep-alive.ts';
 import type { LinkDirection, LinkFault } from './link-faults.ts';
@@ -185,15 +185,15 @@ export class PeerTransport implements Network {
         failureReason = whyNotTrusted(error) ?? failureReason;
       });
       const timer = setTimeout(() => socket.destroy(), timeoutMs);
-      let found: Hello | null = null;
+      let peerHello: Hello | null = null;
       const connection = new Connection({
         ...this.#connectionOptions(socket, () => null),
         // Rate-limit the warnings, because the leader probes an absent member every second.
         ...(customGreeting === undefined ? {} : { greeting: customGreeting, logger: this.#warnings }),
-        dialled: true,
+        isOutbound: true,
         to: ANYONE,
         onOpen: (hello) => {
-          found = hello;
+          peerHello = hello;
         },
         onFrame: (hello, _, greeting) => {
           resolve({ ...hello, greeting });
@@ -203,17 +203,19 @@ export class PeerTransport implements Network {
         onClose: () => {
           clearTimeout(timer);
           // A member that runs Polder's first release closes the connection without sending a greeting.
-          if (found !== null) resolve(found);
+          if (peerHello !== null) resolve(peerHello);
           else fail('NotReachable', failureReason);
         },
       });
     });
   }
 
-  #addPeer(id: number, known: boolean): Peer {
+  #addPeer(id: number, isConfigured: boolean): Peer {
     const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLink, keepAliveMs } = this.#options;
     const checkResponder = ({ member }: Hello): HandshakeRejection | null =>
-      member === id ? null : wrongMember(`Expected member ${id} but found ${member}. Check the peer addresses.`);
+      member === id
+        ? null
+        : wrongMemberRejection(`Expected member ${id} but found ${member}. Check the peer addresses.`);
     const peer = new Peer(
       {
         id,
@@ -224,12 +226,12 @@ export class PeerTransport implements Network {
         connect: (address) => this.#sockets.connect(address),
         handshake: (socket, handlers, warnings) => {
           const common = { ...this.#connectionOptions(socket, checkResponder), logger: warnings };
-          return new Connection({ ...common, dialled: true, to: id, ...handlers });
+          return new Connection({ ...common, isOutbound: true, to: id, ...handlers });
         },
         onLink: (up) => onLink?.(id, up),
         ...(keepAliveMs === undefined ? {} : { keepAliveMs }),
       },
-      known,
+      isConfigured,
     );
     this.#peers.set(id, peer);
     return peer;
@@ -257,8 +259,8 @@ export class PeerTransport implements Network {
       this.#counters.droppedDisconnected++;
       return;
     }
-    const passed = peer.outbound.forward(frame.length, () => peer.transmit(frame, channel));
-    if (!passed) this.#counters.droppedByFault++;
+    const wasForwarded = peer.outbound.forward(frame.length, () => peer.transmit(frame, channel));
+    if (!wasForwarded) this.#counters.droppedByFault++;
   }
 
   /** Sends all frames that were queued in this tick now, without waiting for the tick to end. */
@@ -349,17 +351,17 @@ export class PeerTransport implements Network {
         if (hello.to === ANYONE) return connection.flushAndClose();
         peer = this.#admit(hello, connection);
       },
-      onClose: (opened) => {
-        if (!opened) this.#pendingHandshakes--;
+      onClose: (wasOpen) => {
+        if (!wasOpen) this.#pendingHandshakes--;
         if (peer?.incoming !== connection) return;
         peer.incoming = null;
         if (!peer.isConfigured) this.#demoteOrRemove(peer);
       },
     };
-    const refusal = (hello: Hello, greeting: Uint8Array | null) =>
+    const checkAdmission = (hello: Hello, greeting: Uint8Array | null) =>
       this.#checkPeer(hello, socket) ?? this.#options.admission?.refusal(hello, greeting) ?? null;
-    const options = { ...this.#connectionOptions(socket, refusal), logger: this.#warnings };
-    const connection: Connection = new Connection({ ...options, dialled: false, to: 0, ...handlers });
+    const options = { ...this.#connectionOptions(socket, checkAdmission), logger: this.#warnings };
+    const connection: Connection = new Connection({ ...options, isOutbound: false, to: 0, ...handlers });
   }
 
   #warnAboutLimit(maximum: number): void {
@@ -369,7 +371,7 @@ export class PeerTransport implements Network {
   #checkPeer(hello: Hello, socket: Socket): HandshakeRejection | null {
     const { member, about } = hello;
     if (member === this.#options.member) {
-      return wrongMember(`This member also has the number ${member}. Give each process its own number.`);
+      return wrongMemberRejection(`This member also has the number ${member}. Give each process its own number.`);
     }
     const peer = this.#peers.get(member);
     // Compare the host in the sender's certificate with the member's configured host, so that no member can impersonate
@@ -377,14 +379,14 @@ export class PeerTransport implements Network {
     const hosts = peer?.isConfigured === true ? peer.hosts : [about.peerHost];
     if (!hosts.some((host) => this.#sockets.isCertifiedFor(socket, host))) return wrongHostRejection(member, hosts);
     if (peer === undefined) {
-      const guests = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
-      return guests < MAX_GUESTS ? null : wrongMember('Too many unknown members are connected.');
+      const guestCount = [...this.#peers.values()].filter(({ isConfigured }) => !isConfigured).length;
+      return guestCount < MAX_GUESTS ? null : wrongMemberRejection('Too many unknown members are connected.');
     }
     // Accept a member with the wrong data directory, so that the replica can report the mismatch to it. But such a
     // member must not displace the connection from the process with the right directory.
     const directory = this.#options.directoryOf?.(member) ?? 0;
-    const displaces = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
-    return displaces ? wrongDirectoryRejection(hello, directory) : null;
+    const wouldDisplace = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
+    return wouldDisplace ? wrongDirectoryRejection(hello, directory) : null;
   }
 
   #admit({ member, about }: Hello, connection: Connection): Peer {
@@ -403,7 +405,7 @@ export class PeerTransport implements Network {
     const peerPort = port === 0 && this.#state === 'listening' ? this.port : port;
     return {
       socket,
-      ours: {
+      localHello: {
         cluster,
         member,
         directory,
@@ -411,7 +413,7 @@ export class PeerTransport implements Network {
         about: { ...about, peerHost: host, peerPort },
       },
       ...(admission === undefined ? {} : { greeting: admission.greeting() }),
-      expect: { cluster, member, checkPeer, renumbering: () => admission?.renumbering?.() ?? null },
+      expectation: { cluster, member, checkPeer, renumbering: () => admission?.renumbering?.() ?? null },
       counters: this.#counters,
       logger,
       onFrame: (hello: Hello, channel: number, payload: Uint8Array) => this.#onFrame(hello, channel, payload),
@@ -422,13 +424,13 @@ export class PeerTransport implements Network {
     const peer = this.#peers.get(hello.member);
     if (peer === undefined || hello.to === ANYONE) return;
     if (channel === CHANNELS.keepAlive) return peer.onKeepAlive();
-    const passed = peer.inbound.forward(payload.length, () => {
+    const wasForwarded = peer.inbound.forward(payload.length, () => {
       if (this.#state === 'closed') return;
       this.#counters.framesReceived++;
       peer.bytesReceived += payload.length;
       this.#options.onFrame(hello.member, hello.directory, payload, channel);
     });
-    if (!passed) this.#counters.droppedByFault++;
+    if (!wasForwarded) this.#counters.droppedByFault++;
   }
 }
 

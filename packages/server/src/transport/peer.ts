@@ -22,7 +22,7 @@ export interface Address {
 
 export interface ConnectionHandlers {
   readonly onOpen: (hello: Hello) => void;
-  readonly onClose: (opened: boolean) => void;
+  readonly onClose: (wasOpen: boolean) => void;
 }
 
 export interface PeerOptions {
@@ -64,7 +64,7 @@ export class Peer {
   #addresses: readonly Address[] = [];
   #announcedAddress: Address | null = null;
   #dialledAddress: Address | undefined;
-  #dialledMs = 0;
+  #lastDialAtMs = 0;
   #isDialling = false;
   #failures = 0;
   #retryTimer: NodeJS.Timeout | null = null;
@@ -73,9 +73,9 @@ export class Peer {
   /** Rate-limits the warnings that each connection attempt would repeat. */
   readonly #warnings: RateLimitedLogger;
 
-  constructor(options: PeerOptions, known: boolean) {
+  constructor(options: PeerOptions, isConfigured: boolean) {
     this.id = options.id;
-    this.isConfigured = known;
+    this.isConfigured = isConfigured;
     this.#options = options;
     this.inbound = new FaultyLink(options.random);
     this.outbound = new FaultyLink(options.random);
@@ -105,9 +105,13 @@ export class Peer {
 
   /** Sets the addresses. Reconnects immediately if the first address has changed and is not the one in use. */
   setAddresses(addresses: readonly Address[]): void {
-    const [before, now] = [this.#addresses[0], addresses[0]];
+    const [oldAddress, newAddress] = [this.#addresses[0], addresses[0]];
     this.#addresses = addresses;
-    if (isSameAddress(before, now) || (this.#outgoing !== null && isSameAddress(this.#dialledAddress, now))) return;
+    if (
+      isSameAddress(oldAddress, newAddress) ||
+      (this.#outgoing !== null && isSameAddress(this.#dialledAddress, newAddress))
+    )
+      return;
     this.#failures = 0;
     if (this.#outgoing !== null) this.#outgoing.close();
     else if (this.#isDialling) this.#dial();
@@ -203,9 +207,9 @@ export class Peer {
       this.#outgoing?.write(KEEP_ALIVE_FRAME);
       onLink(true);
     };
-    const handlers = { onOpen, onClose: (opened: boolean) => this.#onClosed(opened) };
+    const handlers = { onOpen, onClose: (wasOpen: boolean) => this.#onClosed(wasOpen) };
     const socket = connect(address);
-    this.#dialledMs = performance.now();
+    this.#lastDialAtMs = performance.now();
     this.#outgoing = handshake(socket, handlers, this.#warnings);
     // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
@@ -223,10 +227,10 @@ export class Peer {
     return addresses[this.#failures % Math.max(1, addresses.length)];
   }
 
-  #onClosed(opened: boolean): void {
+  #onClosed(wasOpen: boolean): void {
     this.#outgoing = null;
     const { counters, logger, onLink, random, id } = this.#options;
-    if (opened) {
+    if (wasOpen) {
       counters.connectionsLost++;
       logger.info({ peer: id }, 'peer connection lost');
       onLink(false);
@@ -236,7 +240,7 @@ export class Peer {
     this.#failures++;
     // Exponential backoff with jitter, so that members do not reconnect in lockstep. The delay is measured from the
     // start of the last attempt.
-    const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#dialledMs);
+    const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#lastDialAtMs);
     this.#retryTimer = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
   }
 }

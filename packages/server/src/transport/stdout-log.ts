@@ -20,7 +20,7 @@ export class BoundedLog {
   readonly #queue: Uint8Array[] = [];
   #queuedBytes = 0;
   #droppedLines = 0;
-  #retry: NodeJS.Timeout | null = null;
+  #retryTimer: NodeJS.Timeout | null = null;
 
   /** `writeSome` must not block. It returns how many bytes it has written, or throws `EAGAIN`. */
   constructor(writeSome: (bytes: Uint8Array) => number, maxQueuedBytes = MAX_QUEUED_BYTES) {
@@ -31,7 +31,7 @@ export class BoundedLog {
   write(line: string): void {
     if (this.#droppedLines > 0 || this.#queuedBytes >= this.#maxQueuedBytes) this.#droppedLines++;
     else this.#enqueue(line);
-    if (this.#retry === null) this.#drain();
+    if (this.#retryTimer === null) this.#drain();
   }
 
   /** Blocks until everything is written, but no longer than `timeoutMs`. */
@@ -48,7 +48,7 @@ export class BoundedLog {
   }
 
   #drain(): void {
-    this.#retry = this.#writeQueued() ? null : setTimeout(() => this.#drain(), RETRY_MS).unref();
+    this.#retryTimer = this.#writeQueued() ? null : setTimeout(() => this.#drain(), RETRY_MS).unref();
   }
 
   /** Writes as much of the queue as possible. Returns false if the pipe is full. */

@@ -80,7 +80,7 @@ test('members with certificates from their CA are connected', async () => {
 
 test('a process without a certificate from the CA is ignored, whatever it sends', async () => {
   const one = await startTransport(1, await authority.issue('m1'));
-  const stranger = await (await TestAuthority.create(directory, 'stranger')).issue('alien');
+  const untrustedFiles = await (await TestAuthority.create(directory, 'stranger')).issue('alien');
   const about = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '', clientPort: 0 };
   const hello = encodeHello({ cluster: 'test', member: 2, directory: 2, to: 1, about, joins: false });
   const getResponse = (tls: ConnectionOptions | null): Promise<string> =>
@@ -96,7 +96,7 @@ test('a process without a certificate from the CA is ignored, whatever it sends'
       socket.write(hello);
     });
   const ca = readFileSync(authority.caFile);
-  const untrusted = { ca, cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
+  const untrusted = { ca, cert: readFileSync(untrustedFiles.certFile), key: readFileSync(untrustedFiles.keyFile) };
   expect(await Promise.all([null, { ca }, untrusted].map(getResponse))).toEqual(['', '', '']);
   expect(one.counters.bytesReceived).toBe(0);
 });
@@ -130,12 +130,12 @@ test('a member with a revoked certificate can neither connect nor be connected t
 });
 
 test('a member whose certificate lacks the allowed name can neither connect nor be connected to', async () => {
-  const one = await authority.issue('m1', { hosts: ['127.0.0.1', 'db.example'] });
+  const allowedFiles = await authority.issue('m1', { hosts: ['127.0.0.1', 'db.example'] });
   const other = await startTransport(2, await authority.issue('m2'));
   for (const rule of [{ allowedCn: 'm1' }, { allowedHostname: 'db.example' }]) {
     warnings = [];
-    const strict = await startTransport(1, { ...one, ...rule });
-    const sameName = await startTransport(3, { ...one, ...rule });
+    const strict = await startTransport(1, { ...allowedFiles, ...rule });
+    const sameName = await startTransport(3, { ...allowedFiles, ...rule });
     strict.setPeers([peerAddress(2, other), peerAddress(3, sameName)]);
     sameName.setPeers([peerAddress(1, strict)]);
     const reason = 'its certificate does not have the allowed name';
@@ -151,10 +151,10 @@ test('the log explains a TLS mismatch between members, and an untrusted certific
   const plain = await startTransport(2, null);
   one.setPeers([peerAddress(2, plain)]);
   await expect.poll(() => warnings.join('\n')).toContain('it uses TLS and this member does not');
-  const old = await startTransport(3, await authority.issue('old', { expired: true }));
-  one.setPeers([peerAddress(3, old)]);
+  const expiredPeer = await startTransport(3, await authority.issue('old', { expired: true }));
+  one.setPeers([peerAddress(3, expiredPeer)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 3: its certificate has expired');
-  const refused = one.ask({ host: '127.0.0.1', port: old.port }, 5_000);
-  await expect(refused).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
-  expect(old.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
+  const probe = one.ask({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
+  await expect(probe).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
+  expect(expiredPeer.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
 });

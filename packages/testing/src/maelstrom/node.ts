@@ -46,9 +46,9 @@ export type NodeProgram = (node: Node) => unknown;
 export interface NodePlatform extends Pick<Node, 'nowMs' | 'wallMs' | 'draw' | 'save' | 'stored' | 'expose'> {
   send(src: string, dest: string, body: Body): void;
   /** Calls `onExpired` after `afterMs`. Returns a function that cancels the timer. */
-  setTimer(afterMs: number, expired: () => void): () => void;
+  setTimer(afterMs: number, onExpired: () => void): () => void;
   /** Called when a handler throws something other than an `RpcError`. */
-  failed(type: string, error: unknown): void;
+  onHandlerError(type: string, error: unknown): void;
 }
 
 const TIMEOUT_MS = 1_000;
@@ -131,7 +131,7 @@ export class MessageNode implements Node {
       reply = { ...(await handler(body, src)), type: `${type}_ok` };
     } catch (error) {
       const code = getErrorCode(error);
-      if (code === null) this.#platform.failed(type, error);
+      if (code === null) this.#platform.onHandlerError(type, error);
       const text = error instanceof Error ? error.message : String(error);
       reply = { type: 'error', code: code ?? ErrorCode.crash, text, ...getRedirect(error) };
     }
@@ -149,8 +149,8 @@ function getErrorCode(error: unknown): number | null {
 }
 
 function getRedirect(error: unknown): { readonly ask?: unknown } {
-  const hasAsk = typeof error === 'object' && error !== null && 'ask' in error && error.ask !== null;
-  return hasAsk ? { ask: error.ask } : {};
+  const hasRedirect = typeof error === 'object' && error !== null && 'ask' in error && error.ask !== null;
+  return hasRedirect ? { ask: error.ask } : {};
 }
 
 function notSupported(body: Body): never {

@@ -17,7 +17,8 @@ export function serve(program: NodeProgram, { main, filename }: ImportMeta): voi
       const timer = setTimeout(onExpired, afterMs);
       return () => clearTimeout(timer);
     },
-    failed: (type, error) => process.stderr.write(`${type}: ${error instanceof Error ? error.stack : String(error)}\n`),
+    onHandlerError: (type, error) =>
+      process.stderr.write(`${type}: ${error instanceof Error ? error.stack : String(error)}\n`),
     save: async () => {},
     nowMs: () => performance.now(),
     wallMs: () => Date.now(),

@@ -14,7 +14,7 @@ export class Clock {
   readonly timeOrigin: number;
   readonly #host: Host;
   readonly #startUs: number;
-  readonly #registry: TimerRegistry = { last: 0, timers: new Map() };
+  readonly #registry: TimerRegistry = { lastId: 0, timers: new Map() };
   #promises: Record<string, unknown> | undefined;
 
   constructor(host: Host) {
@@ -74,7 +74,8 @@ export class Clock {
   /** The timer functions of the global scope and of `node:timers`. */
   globals(): Record<string, unknown> {
     const { setTimeout: wait, setImmediate: yieldNow } = this.promises();
-    const withPromisified = (act: Callback, promise: unknown) => Object.assign(act, { [promisify.custom]: promise });
+    const withPromisified = (timerFunction: Callback, promise: unknown) =>
+      Object.assign(timerFunction, { [promisify.custom]: promise });
     const clear = (timer: unknown): void => this.clearTimeout(timer);
     return {
       setTimeout: withPromisified(this.setTimeout.bind(this), wait),
@@ -172,7 +173,7 @@ interface TimerOptions {
 
 /** Timers whose numeric ID the program has requested, until it clears them. */
 interface TimerRegistry {
-  last: number;
+  lastId: number;
   readonly timers: Map<number, Timeout>;
 }
 
@@ -253,7 +254,7 @@ class Timer {
     if (repeats) this.#start();
     this.#report('expire');
     try {
-      this.#context.runInAsyncScope(callback as (...given: unknown[]) => void, this, ...args);
+      this.#context.runInAsyncScope(callback as (...callbackArgs: unknown[]) => void, this, ...args);
     } finally {
       this._destroyed = this.#cancel === null;
     }
@@ -282,7 +283,7 @@ class Timeout extends Timer {
   }
 
   [Symbol.toPrimitive](): number {
-    this.#id ||= ++this.#registry.last;
+    this.#id ||= ++this.#registry.lastId;
     this.#registry.timers.set(this.#id, this);
     return this.#id;
   }

@@ -12,10 +12,10 @@ export async function hashOf(file: string, seed: number): Promise<string> {
       return [Date.now(), process.hrtime()[1], crypto.randomUUID(), await response.text()];
     },
   });
-  const busy = scenario({ replicas, faultPhaseUs: seconds(2) })
+  const faultyScenario = scenario({ replicas, faultPhaseUs: seconds(2) })
     .workload(direct('calls', 'none', () => ({ f: 'call', key: '', value: null })))
     .faults(partition(), network.any(), crash());
-  const { hash, history, violation } = await record(busy, seed);
+  const { hash, history, violation } = await record(faultyScenario, seed);
   return JSON.stringify({ hash, violation, answers: history.map(({ value }) => value) });
 }
 

@@ -12,7 +12,7 @@ export class NotSimulated extends Error {
     remedy = 'Replace it, or leave it out in the simulator',
   ) {
     super(`${apiName} is not simulated: ${reason}. ${remedy}.`);
-    currentRealm()?.onRejected(apiName);
+    currentRealm()?.onUnsupportedCall(apiName);
   }
 }
 

@@ -146,15 +146,15 @@ function createUserTiming(
 }
 
 function createTimerify(clock: Clock, timeline: Timeline) {
-  return (timed: (...args: unknown[]) => unknown, options?: { readonly histogram?: real.RecordableHistogram }) => {
-    if (typeof timed !== 'function') throw invalidTypeError('fn', 'of type function', timed);
+  return (fn: (...args: unknown[]) => unknown, options?: { readonly histogram?: real.RecordableHistogram }) => {
+    if (typeof fn !== 'function') throw invalidTypeError('fn', 'of type function', fn);
     return function timerified(this: unknown, ...args: unknown[]): unknown {
       const start = clock.now();
       const finish = (): void => {
         options?.histogram?.record(Math.max(1, Math.ceil(1e6 * (clock.now() - start))));
-        publish(timeline, new PerformanceEntry(timed.name, 'function', start, clock.now() - start, args));
+        publish(timeline, new PerformanceEntry(fn.name, 'function', start, clock.now() - start, args));
       };
-      const result = new.target === undefined ? timed.apply(this, args) : Reflect.construct(timed, args);
+      const result = new.target === undefined ? fn.apply(this, args) : Reflect.construct(fn, args);
       if (result instanceof Promise) return result.finally(finish);
       finish();
       return result;

@@ -5,7 +5,7 @@ import util from 'node:util';
 import type { Clock } from './clock.ts';
 import { parseMode, parsePath } from './files/arguments.ts';
 import type { Files } from './files/files.ts';
-import type { ProgramFiles } from './files/own-files.ts';
+import type { ProgramFiles } from './files/program-files.ts';
 import { type Exports, NotSimulated, notSimulated, stubMethods } from './not-simulated.ts';
 import type { Simulator } from './simulator-global.ts';
 import { createProcessReport, createUsageFunctions } from './statistics.ts';
@@ -14,7 +14,7 @@ import { createProcessReport, createUsageFunctions } from './statistics.ts';
 export interface StartOptions {
   readonly file: string;
   /** The real files that the process can see. Default: nothing. */
-  readonly own?: ProgramFiles;
+  readonly programFiles?: ProgramFiles;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   /** What the program finds in `globalThis.polder`. */
@@ -67,7 +67,7 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
       return previousMask;
     },
     loadEnvFile: (path: unknown = '.env') => {
-      const variables = util.parseEnv(files.now('readFile', path, 'utf8') as string);
+      const variables = util.parseEnv(files.callSync('readFile', path, 'utf8') as string);
       for (const [name, value] of Object.entries(variables)) simulatedProcess.env[name] ??= String(value);
     },
     emitWarning: (...warningArgs: unknown[]) => {

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 /** Tests of additional hosts, host names and client statistics. */
 import type * as net from 'node:net';
-import { crash, doubts, restartAll, seconds } from '@polder/core/simulation';
+import { crash, restartAll, seconds, vacuityWarnings } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
 import { runProgram } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
@@ -108,7 +108,7 @@ it('names the listening ports if clients connect to a different port', async () 
 it('warns if the program catches a NotSimulated error', async () => {
   const { report } = await runProgram(`try { require('fs').symlinkSync('a', 'b'); } catch {}`);
   expect(report.violation).toBeNull();
-  expect(doubts({ counts: report.counts } as never)).toEqual([
+  expect(vacuityWarnings({ counts: report.counts } as never)).toEqual([
     expect.stringMatching(/caught NotSimulated.*symlinkSync/),
   ]);
 });

@@ -124,16 +124,16 @@ export async function programWithHarness<State>(
   options: ProgramOptions<State>,
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const { members, hosts = {} } = options;
-  const numbers = Array.from({ length: members }, (_, at) => at + 1);
-  const names = new HostNames([...numbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
+  const memberNumbers = Array.from({ length: members }, (_, index) => index + 1);
+  const names = new HostNames([...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
   const application = await loadApplication(file, options, harness);
   const roles: Role[] = [
-    ...numbers.map((member) => ({
+    ...memberNumbers.map((member) => ({
       application,
       args: () => options.args?.(member),
       env: () => options.env?.(member),
     })),
-    ...(await Promise.all(Object.entries(hosts).map((host, at) => loadRole(host, members + 1 + at)))),
+    ...(await Promise.all(Object.entries(hosts).map((host, index) => loadRole(host, members + 1 + index)))),
   ];
   const applications = [...new Set(roles.map((role) => role.application))];
   return programs<Intent, State>({
@@ -142,9 +142,10 @@ export async function programWithHarness<State>(
     members: roles.length,
     stopsGracefully: true,
     askedMembers: members,
-    reliable: roles.flatMap(({ reliable }, at) => (reliable === true ? [at + 1] : [])),
+    reliable: roles.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
-    whereOf: (error) => applications.reduce<string | null>((found, { whereOf }) => found ?? whereOf(error), null),
+    whereOf: (error) =>
+      applications.reduce<string | null>((found, { locateError }) => found ?? locateError(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: getFirstLine,
     start: (host) => start(host, roles[host.member - 1] as Role, names, options),
@@ -152,31 +153,34 @@ export async function programWithHarness<State>(
 }
 
 async function loadRole(
-  [name, given]: readonly [string, string | URL | HostFile | HostService],
+  [name, hostSpec]: readonly [string, string | URL | HostFile | HostService],
   member: number,
 ): Promise<Role> {
-  const host = typeof given === 'string' || given instanceof URL ? ({ file: given } as HostFile) : given;
+  const host = typeof hostSpec === 'string' || hostSpec instanceof URL ? ({ file: hostSpec } as HostFile) : hostSpec;
   const { reliable = false } = host;
   if ('start' in host) {
     await host.prepare?.(member);
     const code: Code = {
       file: name,
-      run: ({ load, process }, own) =>
-        host.start({ host: own, load, onControl: (listener) => void process.on(CONTROL, listener) }),
+      run: ({ load, process }, processHost) =>
+        host.start({ host: processHost, load, onControl: (listener) => void process.on(CONTROL, listener) }),
     };
     const getCode = (file: string): never => {
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
     };
-    return { application: { main: code, getCode, whereOf: () => null }, reliable, args: () => [], env: () => ({}) };
+    return { application: { main: code, getCode, locateError: () => null }, reliable, args: () => [], env: () => ({}) };
   }
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
 
-function start<State>(given: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
-  const { member } = given;
+function start<State>(simulatorHost: Host, role: Role, names: HostNames, options: ProgramOptions<State>): Program {
+  const { member } = simulatorHost;
   // The simulator fires timers inside a microtask. Defer them, so that as in Node a callback's `nextTick` runs before
   // its promises.
-  const host: Host = { ...given, setTimer: (afterUs, expired) => given.setTimer(afterUs, () => nextTick(expired)) };
+  const host: Host = {
+    ...simulatorHost,
+    setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
+  };
   const network = new Network(host, names);
   const { polder, state } = createSimulatorGlobal(host);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...role.env() };
@@ -211,13 +215,13 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
       network.abandon(send);
     },
     end: () => {
-      machine.released.push(...handles);
+      machine.releasedHandles.push(...handles);
       handles.clear();
       machine.end();
     },
     onTerminate: (graceMs) => machine.terminate(graceMs),
     onControl: (command) => {
-      for (const { process } of machine.running) process.emit(CONTROL, command);
+      for (const { process } of machine.processes) process.emit(CONTROL, command);
     },
     isReady: () => machine.isReady,
     turns: () => (network.hasHttp2 ? HTTP2_TICKS : 1),
@@ -226,7 +230,7 @@ function start<State>(given: Host, role: Role, names: HostNames, options: Progra
       enter();
       withClientGlobals(() => {
         const client = { member, fetch, fail, ports: () => network.listeningPorts() };
-        void perform(operation, client, options).then((answer) => host.answer(id, answer));
+        void perform(operation, client, options).then((result) => host.answer(id, result));
       });
     },
   };

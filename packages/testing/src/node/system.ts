@@ -10,8 +10,8 @@ import { createCryptoModule, createWebCrypto } from './crypto/module.ts';
 import { createFsPromises } from './files/file-handle.ts';
 import { Files } from './files/files.ts';
 import { createFsModule } from './files/module.ts';
-import { ProgramFiles } from './files/own-files.ts';
 import { createPathModule, createUrlModule } from './files/paths.ts';
+import { ProgramFiles } from './files/program-files.ts';
 import type { Context } from './network/context.ts';
 import { createOsNetworkFunctions } from './network/dns.ts';
 import { createFetch } from './network/fetch.ts';
@@ -64,7 +64,7 @@ const BLOCKING = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('
 /** The modules whose classes are watched for changes. */
 const watchedModules = new Set<string>();
 /** Whether the real process's built-ins have been patched, which is done once. */
-let isPrepared = false;
+let areBuiltinsPatched = false;
 
 export interface System {
   /** The values of the names in `GLOBALS`, in the same order. Read it just before the top level of a module runs. */
@@ -124,7 +124,7 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
   const { host } = context;
   const clock = new Clock(host);
   const realm = createRealm(context, clock);
-  const files = new Files(host, start.own ?? new ProgramFiles('/app', []), (bytes) => process.stdout.write(bytes));
+  const files = new Files(host, start.programFiles ?? noProgramFiles(), (bytes) => process.stdout.write(bytes));
   const process = createProcess(clock, files, start);
   const pool = new ThreadPool(host);
   const crypto = createWebCrypto(host, pool);
@@ -192,14 +192,14 @@ export function createSystem(context: Context, start: StartOptions, machineApis:
 }
 
 function createRealm({ handles, host }: Context, clock: Clock): Realm {
-  if (!isPrepared) {
-    isPrepared = true;
+  if (!areBuiltinsPatched) {
+    areBuiltinsPatched = true;
     routeGlobals();
     interceptBuiltins();
     watchBuiltins();
     for (const shared of TIMER_CLASSES) watch(shared);
   }
-  const realm = new Realm(clock, (what) => host.countRejection(what));
+  const realm = new Realm(clock, (apiName) => host.countRejection(apiName));
   handles.add(realm);
   return realm;
 }
@@ -209,15 +209,15 @@ function createBuiltinLoader(simulated: Readonly<Record<string, () => unknown>>)
   return (name) => {
     const bareName = name.replace(/^node:/, '');
     if (loaded.has(bareName)) return loaded.get(bareName);
-    const real = (): object => getRealModule(`node:${bareName}`);
+    const loadReal = (): object => getRealModule(`node:${bareName}`);
     const exports = PURE_MODULES.has(bareName)
-      ? real()
+      ? loadReal()
       : (simulated[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
     loaded.set(bareName, exports);
     if (!watchedModules.has(bareName)) {
       watchedModules.add(bareName);
       if (PURE_MODULES.has(bareName)) watch(exports);
-      watchMembers(exports as object, real());
+      watchMembers(exports as object, loadReal());
     }
     return exports;
   };
@@ -232,4 +232,8 @@ function bindToRealm(realm: Realm, polder: Simulator): Simulator {
     ...polder,
     expose: (state) => polder.expose(typeof state === 'function' ? () => realm.inspect(state) : state),
   };
+}
+
+function noProgramFiles(): ProgramFiles {
+  return new ProgramFiles('/app', []);
 }

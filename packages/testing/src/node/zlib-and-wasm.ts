@@ -66,8 +66,8 @@ export function createZlibModule(pool: ThreadPool): Exports {
     overrides[`create${name}`] = (options: unknown) =>
       useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
     overrides[name] = new Proxy(value as AnyFunction, {
-      construct: (kind, args, target) => useSimulatedPool(pool, Reflect.construct(kind, args, target)),
-      apply: (kind, self, args) => useSimulatedPool(pool, Reflect.apply(kind, self, args) ?? self),
+      construct: (realClass, args, target) => useSimulatedPool(pool, Reflect.construct(realClass, args, target)),
+      apply: (realClass, self, args) => useSimulatedPool(pool, Reflect.apply(realClass, self, args) ?? self),
     });
   }
   // Old constants such as `Z_FINISH` are not enumerable.

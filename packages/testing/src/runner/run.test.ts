@@ -14,10 +14,10 @@ import { describe, expect, test } from 'vitest';
 import type { NodeProgram } from '../maelstrom/index.ts';
 import { nodes } from '../runtime/nodes.ts';
 import { play, record, replay, run, shrink } from './run.ts';
-import { seats, theatre } from './ticket-shop.test-support.ts';
+import { createBookingScenario, createTicketShop } from './ticket-shop.test-support.ts';
 
-const buggyShop = theatre(seats(true));
-const correctShop = theatre(seats(false));
+const buggyShop = createBookingScenario(createTicketShop(true));
+const correctShop = createBookingScenario(createTicketShop(false));
 
 describe('asynchronous members', () => {
   test('the invariant holds in many seeds, unless there is a check-then-act race across an await', async () => {
@@ -54,7 +54,7 @@ describe('asynchronous members', () => {
 
   test('nondeterminism is reported if runs share a variable', async () => {
     let sold = 0;
-    const sharedStateShop = theatre((node) => {
+    const sharedStateShop = createBookingScenario((node) => {
       node.on('book', async () => {
         await node.sleep(++sold % 7);
         return { value: sold };

@@ -3,6 +3,7 @@ import {
   type CampaignOptions,
   type CampaignReport,
   campaign,
+  createShrinkSearch,
   type Protocol,
   type ProtocolTypes,
   type ReplayOptions,
@@ -11,9 +12,8 @@ import {
   type RunReport,
   type Scenario,
   type ShrinkOptions,
-  type Shrunk,
+  type ShrinkResult,
   type Spec,
-  shrinking,
   type Trace,
 } from '@polder/core/simulator';
 import { drive } from '../runtime/drive.ts';
@@ -58,8 +58,8 @@ export async function shrink<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
   trace: Trace,
   options: ShrinkOptions = {},
-): Promise<Shrunk> {
-  const search = shrinking(trace, options);
+): Promise<ShrinkResult> {
+  const search = createShrinkSearch(trace, options);
   let step = search.next();
   while (step.done !== true) {
     let report: RunReport;

@@ -6,10 +6,10 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
 import { run } from './run.ts';
 import { simulate } from './simulate.ts';
-import { seats, theatre } from './ticket-shop.test-support.ts';
+import { createBookingScenario, createTicketShop } from './ticket-shop.test-support.ts';
 
-const buggyShop = theatre(seats(true));
-const correctShop = theatre(seats(false));
+const buggyShop = createBookingScenario(createTicketShop(true));
+const correctShop = createBookingScenario(createTicketShop(false));
 const VITEST_CONTEXT = { task: { name: "one's seat (1)", file: { filepath: resolve('seats.test.ts') } } };
 
 let out: string;
@@ -54,12 +54,12 @@ test('fails with the seed, the report and a rerun command, and prints the violat
 });
 
 test('POLDER_SEED reproduces the failure with and without its trace, and passes once the bug is fixed', async () => {
-  const failing = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
-  const first = await getFailureMessage(failing(VITEST_CONTEXT));
+  const failingTest = simulate({ scenario: buggyShop, out, shrinkForMs: Number.POSITIVE_INFINITY });
+  const first = await getFailureMessage(failingTest(VITEST_CONTEXT));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);
-  expect(await getFailureMessage(failing(VITEST_CONTEXT))).toBe(first);
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
   rmSync(out, { recursive: true });
-  expect(await getFailureMessage(failing(VITEST_CONTEXT))).toBe(first);
+  expect(await getFailureMessage(failingTest(VITEST_CONTEXT))).toBe(first);
   await simulate({ scenario: correctShop, out })(VITEST_CONTEXT);
 });
 
@@ -72,8 +72,8 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
       return true;
     },
   });
-  const failing = simulate({ scenario: observedShop, out });
-  const message = await getFailureMessage(failing(VITEST_CONTEXT));
+  const failingTest = simulate({ scenario: observedShop, out });
+  const message = await getFailureMessage(failingTest(VITEST_CONTEXT));
   const times = [...message.matchAll(/^ *([\d.]+) ms {2}(?:Member|Client)/gm)].map(([, ms]) => Number(ms));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(message)?.[1]);
   const stops: { stepMs: number; isBefore: boolean }[] = [];
@@ -87,9 +87,9 @@ test('a POLDER_SEED rerun pauses the debugger before the last reported step, or 
   });
   session.post('Debugger.enable');
   try {
-    await getFailureMessage(failing(VITEST_CONTEXT));
+    await getFailureMessage(failingTest(VITEST_CONTEXT));
     vi.stubEnv('POLDER_STOP', String(times.at(-2)));
-    await getFailureMessage(failing(VITEST_CONTEXT));
+    await getFailureMessage(failingTest(VITEST_CONTEXT));
   } finally {
     session.disconnect();
   }
@@ -120,14 +120,14 @@ test('rejects invalid options and names them', async () => {
 });
 
 test('`run` names an earlier violation if a later seed cannot run', async () => {
-  const failing = buggyShop.always({
+  const throwingScenario = buggyShop.always({
     name: 'Throws',
     holds: ({ simulation }) => {
       if (simulation.seed === 4) throw new Error('a bug in the scenario');
       return true;
     },
   });
-  await expect(run(failing, { seeds: 5 })).rejects.toThrow(
+  await expect(run(throwingScenario, { seeds: 5 })).rejects.toThrow(
     /scenario\nBefore that: Seed \d violates the invariant "Once": /,
   );
 });

@@ -5,7 +5,6 @@ import { PolderError } from '@polder/core/base';
 import {
   type CampaignReport,
   describeViolation,
-  doubts,
   type FoundViolation,
   formatStory,
   formatTrace,
@@ -13,11 +12,12 @@ import {
   type ProtocolTypes,
   parseTrace,
   type Run,
+  reproducibleViolations,
   type Scenario,
   type StoryStep,
   type Trace,
-  traceable,
-  unseen,
+  unreachedConditions,
+  vacuityWarnings,
 } from '@polder/core/simulator';
 import { type Finding, investigate, realTimeMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
@@ -87,7 +87,7 @@ const BODY_SEEDS = 100;
 const MIN_SEEDS_FOR_COVERAGE = 100;
 const WIDTH_COLUMNS = 120;
 /** Real time allowed after Vitest's timeout for finishing the current run and its story (the failure report). */
-const OVERTIME_MS = 120_000;
+const GRACE_PERIOD_MS = 120_000;
 
 /**
  * Returns a test function that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
@@ -110,7 +110,7 @@ export function simulate(first: object, second: SimulateBodyOptions = {}): TestF
   // parameter as a `done` callback.
   return ({ signal, task, name, fullName, filePath, onTestFailed } = {}) => {
     const outcome = start({ signal, task, name, fullName, filePath } as TestContext);
-    onTestFailed?.((failed) => reportLateError(failed, outcome), OVERTIME_MS);
+    onTestFailed?.((failedTest) => reportLateError(failedTest, outcome), GRACE_PERIOD_MS);
     return outcome;
   };
 }
@@ -157,12 +157,13 @@ async function reportLateError({ task: { result } }: FailedTest, outcome: Promis
 }
 
 function parseSettings(options: object, otherNames: readonly string[]): Required<SearchOptions> {
-  const given = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
-  const settings = { ...DEFAULTS, ...Object.fromEntries(given) } as Settings;
+  const definedOptions = Object.entries(options ?? {}).filter(([, value]) => value !== undefined);
+  const settings = { ...DEFAULTS, ...Object.fromEntries(definedOptions) } as Settings;
   const { seeds, from, shrinkForMs, out } = settings;
   const names = [...otherNames, ...Object.keys(DEFAULTS)];
-  const [unknown] = given.find(([name]) => !names.includes(name)) ?? [];
-  if (unknown !== undefined) throwInvalidOptions(`\`simulate\` has no option "${unknown}". It has ${names.join(', ')}`);
+  const [unknownOption] = definedOptions.find(([name]) => !names.includes(name)) ?? [];
+  if (unknownOption !== undefined)
+    throwInvalidOptions(`\`simulate\` has no option "${unknownOption}". It has ${names.join(', ')}`);
   if (!Number.isSafeInteger(seeds) || seeds < 1) throwInvalidOptions(`\`seeds\` is ${seeds}. Use a positive integer`);
   if (!Number.isSafeInteger(from) || from < 0) throwInvalidOptions(`\`from\` is ${from}. Use a non-negative integer`);
   if (typeof shrinkForMs !== 'number' || !(shrinkForMs >= 0))
@@ -210,7 +211,11 @@ function nodeFlags(): string {
 async function runTest(settings: Settings, test: Test): Promise<void> {
   const seed = numberFromEnv('POLDER_SEED', /^\d{1,15}$/, 'a seed number');
   if (seed === null) return search(settings, test);
-  const stopMs = numberFromEnv('POLDER_STOP', /^\d+(?:\.\d+)?$/, 'the time of a reported step in milliseconds, such as 2.5');
+  const stopMs = numberFromEnv(
+    'POLDER_STOP',
+    /^\d+(?:\.\d+)?$/,
+    'the time of a reported step in milliseconds, such as 2.5',
+  );
   const finding = await reproduceSeed(settings, test, seed);
   if (finding === null) return;
   const error = createFailureError(finding, settings, test);
@@ -226,7 +231,7 @@ async function search(settings: Settings, test: Test): Promise<void> {
     from,
     onSeed: ({ violation }) => violation === null && !test.signal.aborted && test.remainingMs() > 0,
   });
-  const [violation] = traceable(report);
+  const [violation] = reproducibleViolations(report);
   if (violation !== undefined) {
     // Print the violation now, because the runner may time out during shrinking and report only the timeout.
     console.error(`${test.name}: ${formatHeadline(violation)}`);
@@ -249,14 +254,16 @@ async function search(settings: Settings, test: Test): Promise<void> {
 /** Throws if the runs are all inconclusive or miss a required coverage point, and warns about other coverage gaps. */
 function checkCoverage(report: CampaignReport, { name }: Test): void {
   const { seeds, undecided, firstUndecided } = report;
-  const [missed, idle] = [unseen(report), idleFaults(report)];
+  const [unreachedPoints, unusedFaults] = [unreachedConditions(report), idleFaults(report)];
   const gaps = [
     ...(undecided === 0 ? [] : [`${undecided} of ${seeds} seeds are undecided. ${firstUndecided?.reason}.`]),
-    ...(missed.length === 0 ? [] : [`Never seen in ${seeds} seeds: ${missed.join('; ')}.`]),
-    ...(idle.length === 0 ? [] : [`These faults never happened in ${seeds} seeds: ${idle.join(', ')}.`]),
-    ...doubts(report),
+    ...(unreachedPoints.length === 0 ? [] : [`Never seen in ${seeds} seeds: ${unreachedPoints.join('; ')}.`]),
+    ...(unusedFaults.length === 0
+      ? []
+      : [`These faults never happened in ${seeds} seeds: ${unusedFaults.join(', ')}.`]),
+    ...vacuityWarnings(report),
   ];
-  if (undecided === seeds || (missed.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {
+  if (undecided === seeds || (unreachedPoints.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {
     throw new PolderError('NothingShown', `No invariant was violated, but coverage is insufficient. ${gaps.join(' ')}`);
   }
   for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
@@ -330,14 +337,14 @@ async function playForDebugger(
 ): Promise<void> {
   const steps = story.filter(({ member, event }) => member > 0 && event.type !== 'violation');
   // Stories round their times to a tenth of a millisecond.
-  const chosen = stopMs === null ? undefined : steps.find(({ atUs }) => atUs >= stopMs * 1_000 - 50);
-  const step = chosen ?? steps.at(-1);
-  let isDue = step !== undefined;
+  const requestedStep = stopMs === null ? undefined : steps.find(({ atUs }) => atUs >= stopMs * 1_000 - 50);
+  const step = requestedStep ?? steps.at(-1);
+  let isStopPending = step !== undefined;
   const onBegin = ({ simulation }: Run<ProtocolTypes>): void => {
     simulation.observe({
       onEvent: ({ timeUs }) => {
-        if (!isDue || step === undefined || timeUs < step.atUs) return;
-        isDue = false;
+        if (!isStopPending || step === undefined || timeUs < step.atUs) return;
+        isStopPending = false;
         stopBefore(step, storyText);
       },
       onSent: () => {},
@@ -363,16 +370,16 @@ function getTracePath({ out }: Settings, { file, name }: Test, seed: number): st
   return join(out, `${words.join('-').slice(0, 60)}-${seed}.trace.json`);
 }
 
-function numberFromEnv(variable: string, form: RegExp, meaning: string): number | null {
+function numberFromEnv(variable: string, pattern: RegExp, description: string): number | null {
   const text = process.env[variable] ?? '';
   if (text === '') return null;
-  return form.test(text) ? Number(text) : throwInvalidOptions(`${variable} is "${text}". Set it to ${meaning}`);
+  return pattern.test(text) ? Number(text) : throwInvalidOptions(`${variable} is "${text}". Set it to ${description}`);
 }
 
 function shellQuote(word: string): string {
   return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-function throwInvalidOptions(sentence: string): never {
-  throw new PolderError('InvalidOptions', `${sentence}.`);
+function throwInvalidOptions(message: string): never {
+  throw new PolderError('InvalidOptions', `${message}.`);
 }

@@ -17,7 +17,7 @@ import { nodes } from '../runtime/nodes.ts';
  * A ticket shop that sells each seat once. With `hasRace`, a seat can be sold again while its first sale is being
  * saved.
  */
-export function seats(hasRace: boolean): (node: Node) => void {
+export function createTicketShop(hasRace: boolean): (node: Node) => void {
   return (node) => {
     const owners = new Map(Object.entries(node.stored));
     node.on('book', async ({ key: seat, value: customer }) => {
@@ -40,7 +40,7 @@ const soldOnceCheck = check('Once', (history) => {
 });
 
 /** Returns a scenario in which clients book seats at this ticket shop, under random faults. */
-export function theatre(program: (node: Node) => void): Scenario<ProtocolTypes> {
+export function createBookingScenario(program: (node: Node) => void): Scenario<ProtocolTypes> {
   const booking = direct('seats', 'none', ({ fresh }) => {
     const customer = fresh();
     return { f: 'book', key: `seat ${customer >> 2}`, value: customer };

@@ -59,7 +59,7 @@ export function drive<Types extends ProtocolTypes>({ begin, events }: Plan<Types
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
 async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<boolean> {
   let hasUnhandledError = false;
-  const release = catchErrors(() => {
+  const restoreListeners = catchErrors(() => {
     hasUnhandledError = true;
   });
   try {
@@ -68,7 +68,7 @@ async function tryFastPath<Types extends ProtocolTypes>(run: Run<Types>, events?
     return !hasUnhandledError && getRunState(run).stray === null && run.report().violation?.rule !== 'Liveness';
   } finally {
     getRunState(run).tracer?.end();
-    release();
+    restoreListeners();
   }
 }
 
@@ -85,18 +85,18 @@ async function diagnose<Types extends ProtocolTypes>(run: Run<Types>, events?: n
     hook.disable();
   }
   if (awaitedResourceType === null || run.report().violation?.rule !== 'Liveness') return run;
-  const sentence = `The members wait for something real (${awaitedResourceType}), which takes no virtual time`;
-  throw new PolderError('NotSimulated', `${sentence}. ${ADVICE}`);
+  const message = `The members wait for something real (${awaitedResourceType}), which takes no virtual time`;
+  throw new PolderError('NotSimulated', `${message}. ${ADVICE}`);
 }
 
 async function play<Types extends ProtocolTypes>(run: Run<Types>, events?: number): Promise<Run<Types>> {
   const shared = getRunState(run);
-  const release = catchErrors((error, event) => shared.active?.fail(error, event));
+  const restoreListeners = catchErrors((error, event) => shared.active?.fail(error, event));
   try {
     await runSteps(run, settleEventLoop, events);
   } finally {
     shared.tracer?.end();
-    release();
+    restoreListeners();
   }
   if (shared.stray !== null) throw new PolderError('NotSimulated', `${shared.stray}. ${ADVICE}`);
   return run;

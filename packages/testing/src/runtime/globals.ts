@@ -13,9 +13,9 @@ import { CURRENT_SIMULATION } from './drive.ts';
 import type { Host } from './host.ts';
 
 type Functions = Readonly<Record<string, unknown>>;
-type Simulated = ReturnType<typeof createSimulatedGlobals> & { readonly fetch: unknown };
+type SimulatedGlobals = ReturnType<typeof createSimulatedGlobals> & { readonly fetch: unknown };
 
-const memberGlobals = new AsyncLocalStorage<Simulated | undefined>();
+const memberGlobals = new AsyncLocalStorage<SimulatedGlobals | undefined>();
 let isInstalled = false;
 
 /**
@@ -65,20 +65,21 @@ export function routeGlobals(): void {
   const promises = process.getBuiltinModule('node:timers/promises');
   const crypto = process.getBuiltinModule('node:crypto');
   for (const name of ['Timeout', 'Interval', 'Immediate'].flatMap((kind) => [`set${kind}`, `clear${kind}`])) {
-    for (const target of [globalThis, timers]) route(target, name, ({ timers: own }) => own[name]);
+    for (const target of [globalThis, timers]) route(target, name, ({ timers: virtualTimers }) => virtualTimers[name]);
   }
   for (const name of Object.keys(promises)) {
-    if (name !== 'scheduler') route(promises, name, ({ promises: own }) => own[name]);
+    if (name !== 'scheduler') route(promises, name, ({ promises: virtualTimers }) => virtualTimers[name]);
   }
   for (const name of ['wait', 'yield']) {
-    route(promises.scheduler, name, ({ promises: own }) => (own['scheduler'] as Functions)[name]);
+    route(promises.scheduler, name, ({ promises: virtualTimers }) => (virtualTimers['scheduler'] as Functions)[name]);
   }
-  for (const name of RANDOM_FUNCTIONS) route(crypto, name, ({ crypto: own }) => own()[name]);
+  for (const name of RANDOM_FUNCTIONS) route(crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
   for (const name of ['getRandomValues', 'randomUUID'])
-    route(globalThis.crypto, name, ({ crypto: own }) => own()[name]);
+    route(globalThis.crypto, name, ({ crypto: getCrypto }) => getCrypto()[name]);
   const { subtle } = globalThis.crypto;
   for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(subtle))) {
-    if (name !== 'constructor') route(subtle, name, ({ crypto: own }) => (own()['subtle'] as Functions)[name]);
+    if (name !== 'constructor')
+      route(subtle, name, ({ crypto: getCrypto }) => (getCrypto()['subtle'] as Functions)[name]);
   }
   route(AbortSignal, 'timeout', ({ abortAfter }) => abortAfter);
   route(process.hrtime, 'bigint', ({ hrtimeBigint }) => hrtimeBigint);
@@ -130,11 +131,11 @@ function rejectAsyncCalls(module: string): void {
 }
 
 /** Dispatches `target[name]` to the simulated function inside members, and to the real one elsewhere. */
-function route(target: object, name: string, own: (simulated: Simulated) => unknown): void {
+function route(target: object, name: string, selectSimulated: (simulated: SimulatedGlobals) => unknown): void {
   const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
   function routed(this: unknown, ...args: unknown[]): unknown {
     const simulated = memberGlobals.getStore();
-    return Reflect.apply(simulated === undefined ? real : (own(simulated) as typeof real), this, args);
+    return Reflect.apply(simulated === undefined ? real : (selectSimulated(simulated) as typeof real), this, args);
   }
   Object.defineProperties(routed, Object.getOwnPropertyDescriptors(real));
   Object.defineProperty(target, name, { value: routed, configurable: true, enumerable: true, writable: true });

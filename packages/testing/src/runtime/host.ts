@@ -31,7 +31,7 @@ export interface Host {
    * Calls `callback` once, after `afterUs` on the member's own clock. Returns a function that cancels the timer.
    * `keepsAlive` says whether the pending timer keeps a Node process alive. Default: true.
    */
-  setTimer(afterUs: number, expired: () => void, keepsAlive?: () => boolean): () => void;
+  setTimer(afterUs: number, callback: () => void, keepsAlive?: () => boolean): () => void;
   /**
    * Sends bytes to another member. They may be lost, delayed, duplicated or reordered, but never corrupted. `kind`
    * labels the frame in traces and diagrams; a run has at most 63 kinds. Default: `frame`.
@@ -46,7 +46,7 @@ export interface Host {
    * `onCrash` (which may report a final action) and `release` (which closes the process's handles), and then throws.
    * Peers notice the closed handles unless the crash is a power loss. Later calls have no effect.
    */
-  step(last: () => void, release?: () => void): void;
+  step(onCrash: () => void, release?: () => void): void;
   /** Responds to a client's operation. Only the first response counts. */
   answer(id: number, answer: Answer): void;
   /** Records an activity for reports, such as the start of a write. It does not affect the run. */
@@ -69,7 +69,7 @@ export interface Host {
    */
   mark(name: string): void;
   /** Counts a call to an unsupported API, for the campaign summary. */
-  countRejection(what: string): void;
+  countRejection(apiName: string): void;
   /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**

@@ -30,7 +30,7 @@ export interface ProgramStatus {
 interface Timer {
   readonly id: number;
   readonly atUs: number;
-  readonly expired: () => void;
+  readonly callback: () => void;
 }
 
 /** State shared by all incarnations in one run. */
@@ -79,11 +79,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   #hasEnded = false;
   #tasks: (() => void)[] = [];
   #timers = new Map<number, Timer>();
-  #lastTimer = 0;
+  #lastTimerId = 0;
   #lastToken = 0;
   /** The number of crash points (`Host.step` calls) passed in the current event. */
-  #steps = 0;
-  readonly #submitted = new Map<number, (result: DiskResult) => void>();
+  #crashPointCount = 0;
+  readonly #diskCallbacks = new Map<number, (result: DiskResult) => void>();
   #answers: { readonly id: number; readonly answer: Answer }[] = [];
   #failure: { readonly error: unknown; readonly rule: string } | null = null;
   #stopError: Error | null = null;
@@ -107,9 +107,9 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   start(): void {
     this.#tasks.push(() => {
-      const started = this.#options.start(this.#createHost());
-      if (!(started instanceof Promise)) this.#program = started;
-      else void started.then((program) => (this.#program = program));
+      const startResult = this.#options.start(this.#createHost());
+      if (!(startResult instanceof Promise)) this.#program = startResult;
+      else void startResult.then((program) => (this.#program = program));
     });
   }
 
@@ -128,8 +128,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   onDisk(token: number, result: DiskResult): void {
     this.#tasks.push(() => {
-      const done = this.#submitted.get(token);
-      this.#submitted.delete(token);
+      const done = this.#diskCallbacks.get(token);
+      this.#diskCallbacks.delete(token);
       done?.(result);
     });
   }
@@ -141,7 +141,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       this.#tasks.push(() => {
         const timer = this.#timers.get(id);
         this.#timers.delete(id);
-        timer?.expired();
+        timer?.callback();
       });
     }
   }
@@ -198,7 +198,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   next(): boolean {
     const task = this.#hasEnded ? undefined : this.#tasks.shift();
     if (task === undefined) return false;
-    this.#steps = 0;
+    this.#crashPointCount = 0;
     const { whereOf } = this.#options;
     if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#shared.tracer ??= new Tracer(whereOf);
     try {
@@ -213,10 +213,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
   /** Records an unhandled error. Errors after `stop` are ignored. */
   fail(error: unknown, event: UncaughtEvent = 'uncaughtException'): void {
     if (this.#stopError !== null || this.#program?.onError?.(error, event) === true) return;
-    this.#violate(error, 'No crash');
+    this.#recordViolation(error, 'No crash');
   }
 
-  #violate(error: unknown, rule: string): void {
+  #recordViolation(error: unknown, rule: string): void {
     if (this.#failure === null) this.#shared.tracer?.onThrown(error);
     this.#failure ??= { error, rule };
   }
@@ -228,11 +228,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#shared.tracer?.onEventOver();
     if (this.#failure !== null) {
       const { error, rule } = this.#failure;
-      const where = (error instanceof Error && this.#options.whereOf?.(error)) || null;
-      const what = error instanceof Error ? `${error.name}: ${error.message}`.trimEnd() : String(error);
+      const location = (error instanceof Error && this.#options.whereOf?.(error)) || null;
+      const description = error instanceof Error ? `${error.name}: ${error.message}`.trimEnd() : String(error);
       throw new Violation(
         rule,
-        `member ${member}: ${what}${where === null ? '' : ` (${where})`}`,
+        `member ${member}: ${description}${location === null ? '' : ` (${location})`}`,
         simulation.nowUs,
         error,
       );
@@ -240,7 +240,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#environment.onActivity?.(null);
     const answers = this.#answers;
     this.#answers = [];
-    for (const given of answers) answer(given.id, given.answer);
+    for (const response of answers) answer(response.id, response.answer);
     this.#scheduleWakeUp();
     if (this.#stopError === null) return;
     if (this.#interruption !== null) return run.interrupt(member, this.#interruption.power);
@@ -265,19 +265,19 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     this.#hasEnded = true;
     this.#tasks = [];
     this.#timers.clear();
-    this.#submitted.clear();
+    this.#diskCallbacks.clear();
     this.#program?.end?.();
   }
 
   /**
    * If a fault is injected at this crash point, calls `onCrash` and `release`, and ends the incarnation by throwing.
    */
-  #step(last: () => void, release?: () => void): void {
+  #passCrashPoint(onCrash: () => void, release?: () => void): void {
     const interruption = this.#mayAct('used its disk')
-      ? (this.#environment.files?.onStep(++this.#steps) ?? null)
+      ? (this.#environment.files?.onStep(++this.#crashPointCount) ?? null)
       : null;
     if (interruption === null) return;
-    last();
+    onCrash();
     if (!interruption.power) release?.();
     this.#interruption = interruption;
     this.#stopError = new Error('The process has ended.');
@@ -307,12 +307,12 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
    * Whether this incarnation may use its host now. Also detects code that was woken by something other than the
    * simulator.
    */
-  #mayAct(what: string): boolean {
+  #mayAct(action: string): boolean {
     if (this.#hasEnded || this.#stopError !== null) return false;
     this.#shared.hostCalls++;
     if (this.#shared.active === (this as Incarnation<never, never>)) return true;
-    const sentence = `Member ${this.#environment.member} ${what} while it had no event to handle`;
-    this.#shared.stray ??= `${sentence}, so it waits for something real or shares a promise with another member`;
+    const message = `Member ${this.#environment.member} ${action} while it had no event to handle`;
+    this.#shared.stray ??= `${message}, so it waits for something real or shares a promise with another member`;
     return false;
   }
 
@@ -332,10 +332,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       nowUs: () => clock.monotonicUs(),
       wallMs: () => clock.wallMs(),
       draw: (bound) => (this.#mayAct('drew a random number') ? random.below(RANDOM_STREAM, bound) : 0),
-      setTimer: (afterUs, expired) => {
+      setTimer: (afterUs, callback) => {
         assert(Number.isSafeInteger(afterUs) && afterUs >= 0, 'the timer delay must be a whole number of microseconds');
-        const id = ++this.#lastTimer;
-        if (this.#mayAct('set a timer')) this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, expired });
+        const id = ++this.#lastTimerId;
+        if (this.#mayAct('set a timer')) this.#timers.set(id, { id, atUs: clock.monotonicUs() + afterUs, callback });
         return () => this.#timers.delete(id);
       },
       send: (to, frame, kind) => {
@@ -348,7 +348,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
             this.#shared.tracer?.here()?.({ type: 'file', action: 'begin to sync', path: operation.file });
           }
           const token = ++this.#lastToken;
-          this.#submitted.set(token, done);
+          this.#diskCallbacks.set(token, done);
           world.disk.submit(token, operation);
         }),
       disk: () => {
@@ -356,7 +356,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
         if (files === undefined || !this.#mayAct('used its disk')) throw new Error('The member has no disk now.');
         return files;
       },
-      step: (last, release) => this.#step(last, release),
+      step: (onCrash, release) => this.#passCrashPoint(onCrash, release),
       answer: (id, answer) => {
         if (!this.#mayAct('answered a client')) return;
         // Copy the value, so that later mutations by the program do not change the history.
@@ -369,15 +369,15 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       mark: (name) => {
         if (!this.#hasEnded && this.#interruption === null) this.#mark(name);
       },
-      countRejection: (what) => {
-        const [{ marks }, name] = [this.#shared, REJECTED_CALL + what];
+      countRejection: (apiName) => {
+        const [{ marks }, name] = [this.#shared, REJECTED_CALL + apiName];
         // Half of the coverage points are reserved for the program.
         if (marks.has(name) || marks.size < MAX_MARKS / 2) marks.set(name, (marks.get(name) ?? 0) + 1);
       },
       countResponse: (route, status) => {
         this.#shared.responses = addResponses(this.#shared.responses ?? {}, { [route]: { [status]: 1 } });
       },
-      fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#violate(error, rule)),
+      fail: (error, rule) => (rule === undefined ? this.fail(error) : this.#recordViolation(error, rule)),
       stop: (error) => {
         if (this.#mayAct('stopped')) this.#stopError ??= error;
       },

@@ -28,9 +28,9 @@ import { record, run } from '../runner/run.ts';
 import { nodes } from './nodes.ts';
 
 /** A grow-only set workload that uses the message and field names of one of Maelstrom's workloads. */
-function createSetWorkload(request: string, element: string, elements: string): Workload<Body> {
+function createSetWorkload(addType: string, elementField: string, elementsField: string): Workload<Body> {
   return {
-    name: request,
+    name: addType,
     model: 'none',
     begin: ({ draw, fresh }) => {
       return draw(2) === 0 ? { f: 'read', key: '', value: null } : { f: 'add', key: '', value: fresh() };
@@ -40,7 +40,7 @@ function createSetWorkload(request: string, element: string, elements: string): 
         return {
           type: 'ask',
           changes: f === 'add',
-          request: f === 'add' ? { type: request, [element]: value } : { type: 'read' },
+          request: f === 'add' ? { type: addType, [elementField]: value } : { type: 'read' },
         };
       }
       return done(
@@ -48,7 +48,7 @@ function createSetWorkload(request: string, element: string, elements: string): 
           ? value
           : Array.isArray(response)
             ? response
-            : ((response as Record<string, Json>)[elements] as Json),
+            : ((response as Record<string, Json>)[elementsField] as Json),
       );
     },
   };
@@ -59,7 +59,9 @@ const containsOldElements = check('Known', (history) => {
   const added = history.filter(({ f, type }) => f === 'add' && type === 'ok');
   const reads = history.filter(({ f, type }) => f === 'read' && type === 'ok');
   for (const { time, value } of reads.slice(-20)) {
-    const missing = added.find((one) => one.time < time - seconds(3) && !(value as unknown[]).includes(one.value));
+    const missing = added.find(
+      (addition) => addition.time < time - seconds(3) && !(value as unknown[]).includes(addition.value),
+    );
     if (missing !== undefined) return { result: 'invalid', sentence: `${missing.value} is missing` };
   }
   return { result: 'valid', sentence: '' };
@@ -76,8 +78,8 @@ function threeNodes(
   workload: Workload<Intent | Body>,
   ...faults: FaultSource[]
 ): Scenario<ProtocolTypes> {
-  const three = scenario({ replicas: nodes({ name: 'three', members: 3, program }), faultPhaseUs: seconds(6) });
-  return three.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
+  const baseScenario = scenario({ replicas: nodes({ name: 'three', members: 3, program }), faultPhaseUs: seconds(6) });
+  return baseScenario.workload(workload).faults(...faults) as unknown as Scenario<ProtocolTypes>;
 }
 
 const askWorkload = direct('asking', 'none', () => ({ f: 'ask', key: 'k', value: 7 }));
@@ -162,7 +164,7 @@ describe('a simulated node', () => {
   });
 
   test('keeps only saved state across a crash, and its earlier incarnations never act again', async () => {
-    const acts: { readonly node: string; readonly start: number; readonly life: number }[] = [];
+    const actions: { readonly node: string; readonly start: number; readonly life: number }[] = [];
     let starts = 0;
     await runAskWorkload((node) => {
       const start = ++starts;
@@ -172,16 +174,18 @@ describe('a simulated node', () => {
         await node.save('life', life);
         for (;;) {
           await node.sleep(5);
-          acts.push({ node: node.id, start, life });
+          actions.push({ node: node.id, start, life });
         }
       })();
     }, crash());
     expect(starts).toBeGreaterThan(6);
     for (const id of ['n1', 'n2', 'n3']) {
-      const nodeActs = acts.filter(({ node }) => node === id);
-      expect(nodeActs.map(({ start }) => start)).toEqual(nodeActs.map(({ start }) => start).toSorted((a, b) => a - b));
+      const nodeActions = actions.filter(({ node }) => node === id);
+      expect(nodeActions.map(({ start }) => start)).toEqual(
+        nodeActions.map(({ start }) => start).toSorted((a, b) => a - b),
+      );
       // A node saves its incarnation number before it acts, so the number is higher after each restart.
-      const incarnations = [...new Map(nodeActs.map(({ start, life }) => [start, life])).values()];
+      const incarnations = [...new Map(nodeActions.map(({ start, life }) => [start, life])).values()];
       expect(incarnations.length).toBeGreaterThan(1);
       expect(incarnations).toEqual([...new Set(incarnations)].toSorted((a, b) => a - b));
     }
@@ -205,8 +209,8 @@ describe('a simulated node', () => {
         return new Promise(() => {});
       },
     ],
-  ])('violates "No crash" if %s', async (_what, fails) => {
-    const { violation, simulatedUs } = await runAskWorkload((node) => node.on('ask', () => fails(node)));
+  ])('violates "No crash" if %s', async (_what, failingHandler) => {
+    const { violation, simulatedUs } = await runAskWorkload((node) => node.on('ask', () => failingHandler(node)));
     expect(violation?.rule).toBe('No crash');
     expect(violation?.sentence).toMatch(/^member \d: TypeError: oops/);
     expect(simulatedUs).toBeLessThan(50_000);
@@ -220,8 +224,8 @@ describe('a simulated node', () => {
         await wait(1_000);
         await promisify(setTimeout)(500);
         await scheduler.wait(250);
-        await new Promise((aborted) => AbortSignal.timeout(250).addEventListener('abort', aborted));
-        const passed = [performance.now() - startMs, process.hrtime(earlier)[0]];
+        await new Promise((resolve) => AbortSignal.timeout(250).addEventListener('abort', resolve));
+        const elapsed = [performance.now() - startMs, process.hrtime(earlier)[0]];
         const [hash] = new Uint8Array(await crypto.subtle.digest('SHA-256', Buffer.from('a')));
         const random = [
           Math.random(),
@@ -229,17 +233,17 @@ describe('a simulated node', () => {
           await promisify(randomInt)(99),
           await promisify(randomFill)(Buffer.alloc(4)),
         ];
-        seen.push([start.getUTCFullYear(), ...passed, hash, Date.now(), process.uptime(), ...random]);
+        seen.push([start.getUTCFullYear(), ...elapsed, hash, Date.now(), process.uptime(), ...random]);
         return {};
       });
-    const started = Date.now();
+    const startedAtMs = Date.now();
     await runAskWorkload(program);
     const first = seen.splice(0);
     await runAskWorkload(program);
     expect(first.length).toBeGreaterThan(0);
     expect(seen).toEqual(first);
     expect((first[0] as unknown[]).slice(0, 4)).toEqual([2024, expect.closeTo(2_000, -1), 2, 0xca]);
-    expect(Date.now() - started).toBeLessThan(60_000);
+    expect(Date.now() - startedAtMs).toBeLessThan(60_000);
     expect([new Date() instanceof Date, new Date().constructor]).toEqual([true, Date]);
   });
 
@@ -268,12 +272,12 @@ describe('a simulated node', () => {
       node.expose(() => ({ count }));
       node.on('ask', () => ({ value: ++count }));
     };
-    const few = {
+    const countBelowNine = {
       name: 'Few',
       holds: (states: readonly ({ count: number } | null)[]) =>
         states.every((state) => (state?.count ?? 0) < 9) || 'nine',
     };
-    const replicas = nodes({ name: 'counting', members: 3, program, always: [few] });
+    const replicas = nodes({ name: 'counting', members: 3, program, always: [countBelowNine] });
     expect((await record(scenario({ replicas }).workload(askWorkload), 1)).violation).toMatchObject({
       rule: 'Few',
       sentence: 'nine',

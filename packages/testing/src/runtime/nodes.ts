@@ -48,7 +48,7 @@ async function start(host: Host, program: NodeProgram): Promise<Program<Request>
       else send(host, dest, body, receive);
     },
     setTimer: (afterMs, onExpired) => host.setTimer(Math.max(1, Math.round(afterMs * 1_000)), onExpired),
-    failed: (_type, error) => {
+    onHandlerError: (_type, error) => {
       if (error instanceof Error && PROGRAMMING_ERRORS.has(error.name)) host.fail(error);
     },
     nowMs: () => host.nowUs() / 1_000,
@@ -114,8 +114,8 @@ function respondToClient(
   const { value = Object.keys(fields).length === 0 ? (pendingValues.get(id) ?? null) : fields } = fields;
   pendingValues.delete(id);
   if (type !== 'error') return host.answer(id, { completion: 'ok', value });
-  const ask = host.members.find((member) => toNodeId(member) === fields['ask']) ?? 0;
-  host.answer(id, { completion: isDefinite(fields['code']) ? 'fail' : 'info', value: fields['text'], ask });
+  const redirectTo = host.members.find((member) => toNodeId(member) === fields['ask']) ?? 0;
+  host.answer(id, { completion: isDefinite(fields['code']) ? 'fail' : 'info', value: fields['text'], ask: redirectTo });
 }
 
 /** Reads the saved values from the disk. */

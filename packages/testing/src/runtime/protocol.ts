@@ -44,12 +44,12 @@ export function programs<Request = Intent, State = unknown>(
   checkProtocolOptions(options, 'start', "programs({ name: 'echo', members: 3, start: async (host) => … })");
   const { name, members, askedMembers = members, reliable = [] } = options;
   const throwAsynchronous = (): never => {
-    const sentence = `"${name}" runs asynchronous code, and this function cannot wait for promises`;
+    const problem = `"${name}" runs asynchronous code, and this function cannot wait for promises`;
     const advice =
       'use `run`, `record`, `replay` or `shrink` of @polder/testing, such as `await run(scenario, { seeds })`';
     throw new PolderError(
       'AsynchronousCode',
-      `${sentence}: ${advice}; only state machines have \`timeline\` and \`explore\``,
+      `${problem}: ${advice}; only state machines have \`timeline\` and \`explore\``,
     );
   };
   const protocol: Protocol<ProgramTypes<Request>> = {

@@ -13,7 +13,7 @@ interface Exchange {
   from: { readonly address: string | undefined; readonly port: number | undefined } | null;
   readonly callSite: CallSite;
   /** The request's method and path. */
-  readonly line: string;
+  readonly requestLine: string;
   readonly request: Message;
   response: Message | null;
 }
@@ -49,20 +49,20 @@ export function watchHttp(tracer: Tracer): () => void {
 }
 
 function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): Exchange {
-  const line = `${request.method} ${request.path}`;
+  const requestLine = `${request.method} ${request.path}`;
   const peer = String(request.getHeader('host') ?? request.host);
-  const asked = trackOutgoing(request, (data) =>
-    tracer.report(callSite, { type: 'request', action: 'send', peer, line, data }, { isFollowed: true }),
+  const outgoingRequest = trackOutgoing(request, (data) =>
+    tracer.report(callSite, { type: 'request', action: 'send', peer, line: requestLine, data }, { isFollowed: true }),
   );
-  const exchange: Exchange = { from: null, callSite, line, request: asked, response: null };
-  const received = { type: 'response', action: 'receive', peer, line } as const;
+  const exchange: Exchange = { from: null, callSite, requestLine, request: outgoingRequest, response: null };
+  const receiveAction = { type: 'response', action: 'receive', peer, line: requestLine } as const;
   let isFinished = false;
   const onError = ({ code, name }: { readonly code?: unknown; readonly name?: unknown }): void => {
     if (isFinished) return;
     isFinished = true;
-    asked.report();
+    outgoingRequest.report();
     tracer.report(callSite, {
-      ...received,
+      ...receiveAction,
       status: 0,
       data: '',
       error: String(typeof code === 'string' ? code : name),
@@ -70,7 +70,11 @@ function onSending(tracer: Tracer, callSite: CallSite, request: ClientRequest): 
   };
   const onResponse = ({ statusCode: status = 0 }: IncomingMessage, data: Uint8Array | string): void => {
     // If the server does not use Node's HTTP, only the response shows that the request arrived.
-    tracer.report(callSite, { ...received, status, data }, { sent: (exchange.response ?? asked).report() });
+    tracer.report(
+      callSite,
+      { ...receiveAction, status, data },
+      { sent: (exchange.response ?? outgoingRequest).report() },
+    );
   };
   // Intercept `destroy`, because the `error` event is emitted only after the program has continued.
   interceptMethod(request, 'destroy', (error) => error && onError(error));
@@ -98,10 +102,12 @@ function onReceived(
   exchange: Exchange | undefined,
 ): void {
   const line = `${request.method} ${request.url}`;
-  const from = exchange?.callSite;
+  const senderSite = exchange?.callSite;
   const peer =
-    from?.task.byClient === true ? 'the client' : (from?.incarnation.name ?? String(request.socket.remoteAddress));
-  const task = tracer.newTask(from?.task.operation);
+    senderSite?.task.byClient === true
+      ? 'the client'
+      : (senderSite?.incarnation.name ?? String(request.socket.remoteAddress));
+  const task = tracer.newTask(senderSite?.task.operation);
   onArrival(request, task, (body) => {
     const action = { type: 'request', action: 'receive', peer, line, data: exchange?.request.body() ?? body } as const;
     tracer.report({ incarnation, task, lines: [] }, action, { sent: exchange?.request.report() });
@@ -109,7 +115,7 @@ function onReceived(
   // Node calls the program's handler next, and the listeners for the body later.
   tracer.tasks.enterWith(task);
   interceptEvents(request, (_event, _value, emit) => tracer.tasks.run(task, emit));
-  const answer = trackOutgoing(response, (body) => {
+  const outgoingResponse = trackOutgoing(response, (body) => {
     // The program may respond from another task's context.
     const { lines = [] } = tracer.callSite() ?? {};
     const status = response.statusCode;
@@ -119,7 +125,7 @@ function onReceived(
       { isFollowed: exchange !== undefined },
     );
   });
-  if (exchange !== undefined) exchange.response = answer;
+  if (exchange !== undefined) exchange.response = outgoingResponse;
 }
 
 /** Removes and returns the in-flight request that matches an incoming one, by its source port. */
@@ -129,11 +135,11 @@ function takeMatchingRequest(
   { incarnation }: CallSite,
 ): Exchange | undefined {
   const isLocal = /^(?:::ffff:)?127\.|^::1$/.test(socket.remoteAddress ?? '');
-  const index = inFlight.findLastIndex(({ line, from, callSite }) => {
+  const index = inFlight.findLastIndex(({ requestLine, from, callSite }) => {
     const isSameSource = isLocal
       ? callSite.incarnation === incarnation
       : socket.remoteAddress?.endsWith(String(from?.address));
-    return line === `${method} ${url}` && from?.port === socket.remotePort && isSameSource === true;
+    return requestLine === `${method} ${url}` && from?.port === socket.remotePort && isSameSource === true;
   });
   return index < 0 ? undefined : inFlight.splice(index, 1)[0];
 }

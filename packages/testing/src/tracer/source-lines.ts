@@ -25,17 +25,17 @@ export interface StackInfo {
 type Frame = SourceLine | 'foreign' | 'simulator';
 
 export class SourceLines {
-  readonly #whereOf: (error: Error) => string | null;
+  readonly #locateError: (error: Error) => string | null;
   readonly #frames = new Map<string, Frame>();
   readonly #files = new Map<string, readonly string[]>();
 
   /** `locateError` returns `file:line` of the first frame of an error that belongs to the program or its packages. */
-  constructor(whereOf: (error: Error) => string | null) {
-    this.#whereOf = whereOf;
+  constructor(locateError: (error: Error) => string | null) {
+    this.#locateError = locateError;
   }
 
   /** Inspects the current stack, including async frames. `callers` are appended as the outermost frames. */
-  here(callers: readonly SourceLine[]): StackInfo {
+  captureStack(callers: readonly SourceLine[]): StackInfo {
     const { stackTraceLimit } = Error;
     const prepare = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
     // Override `prepareStackTrace`, which programs and test runners may have replaced.
@@ -46,9 +46,11 @@ export class SourceLines {
     if (prepare === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
     else Object.defineProperty(Error, 'prepareStackTrace', prepare);
     // V8 returns a string instead while it is preparing another error's stack.
-    const all: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
-    const positions = all.map((site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`);
-    return this.#analyze(positions, all.filter((site) => !site.isAsync()).length, callers);
+    const callSites: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
+    const positions = callSites.map(
+      (site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`,
+    );
+    return this.#analyze(positions, callSites.filter((site) => !site.isAsync()).length, callers);
   }
 
   /** Inspects the stack of an error. */
@@ -62,7 +64,7 @@ export class SourceLines {
    * a queued statement from whichever call releases a connection. So if exactly one call in the source contains the
    * statement's text, that call takes precedence.
    */
-  locateStatement(statement: string, sent: readonly SourceLine[]): readonly SourceLine[] {
+  locateStatement(statement: string, senderLines: readonly SourceLine[]): readonly SourceLine[] {
     const words = statement
       .replace(/ with \$1 = .*/s, '')
       .trim()
@@ -72,22 +74,26 @@ export class SourceLines {
     // In a tagged template, an expression stands for each parameter.
     const text = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');
     const call = new RegExp(`(?:\\(\\s*|\\w|text:\\s*)['"\`]\\s*${text}`, 'g');
-    if (sent.some(({ code }) => code.search(call) >= 0)) return sent;
+    if (senderLines.some(({ code }) => code.search(call) >= 0)) return senderLines;
     const [match, ...others] = [...this.#files].flatMap(([file, lines]) =>
       [...lines.join('\n').matchAll(call)].map(({ input, index }) =>
         this.#readLine(file, input.slice(0, index).split('\n').length),
       ),
     );
-    return match && others.length === 0 ? [match] : sent;
+    return match && others.length === 0 ? [match] : senderLines;
   }
 
-  #analyze(positions: readonly string[], running = positions.length, callers: readonly SourceLine[] = []): StackInfo {
+  #analyze(
+    positions: readonly string[],
+    syncFrameCount = positions.length,
+    callers: readonly SourceLine[] = [],
+  ): StackInfo {
     const frames = positions.map((position) => this.#frameAt(position));
     const programLines = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
     const lines = programLines.filter(
       ({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i,
     );
-    const isRunning = frames.slice(0, running).some((frame) => typeof frame === 'object');
+    const isRunning = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
     const isDirect = isRunning && typeof frames.find((frame) => frame !== 'simulator') === 'object';
     return { lines: lines.slice(0, MAX_LINES), isDirect, isRunning };
   }
@@ -95,8 +101,8 @@ export class SourceLines {
   #frameAt(position: string): Frame {
     let frame = this.#frames.get(position);
     if (frame !== undefined) return frame;
-    const where = this.#whereOf({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
-    const [, file, line] = /^(.+):(\d+)$/.exec(where ?? '') ?? [];
+    const location = this.#locateError({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
+    const [, file, line] = /^(.+):(\d+)$/.exec(location ?? '') ?? [];
     if (file === undefined) frame = position.startsWith('node:') ? 'foreign' : 'simulator';
     else frame = (PACKAGE.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
     this.#frames.set(position, frame);
@@ -113,14 +119,14 @@ export class SourceLines {
 
 /** Returns the lines up to the one that closes the first line's brackets, or only the first line if they stay open. */
 function extractCode(lines: readonly string[]): string {
-  let open = 0;
+  let bracketDepth = 0;
   const last = lines.findIndex((line) => {
-    open += line.split(/[([{]/).length - line.split(/[)\]}]/).length;
-    return open <= 0;
+    bracketDepth += line.split(/[([{]/).length - line.split(/[)\]}]/).length;
+    return bracketDepth <= 0;
   });
   const indent = new RegExp(`^\\s{0,${Math.max(0, lines[0]?.search(/\S/) ?? 0)}}`);
-  const kept = lines.slice(0, Math.max(0, last) + 1);
-  return kept.map((line) => line.replace(indent, '').trimEnd().slice(0, MAX_LINE_CHARACTERS)).join('\n');
+  const statementLines = lines.slice(0, Math.max(0, last) + 1);
+  return statementLines.map((line) => line.replace(indent, '').trimEnd().slice(0, MAX_LINE_CHARACTERS)).join('\n');
 }
 
 function readLines(file: string): readonly string[] {

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { check, direct, type Judgement, type StoryStep, scenario, seconds } from '@polder/core/simulation';
+import { type CheckResult, check, direct, type StoryStep, scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, it } from 'vitest';
 import { postgres } from '../databases/postgres/postgres.ts';
@@ -24,7 +24,7 @@ const SERVICE = `import { createServer } from 'node:http'; import { drizzle } fr
   }).listen(80);`;
 
 let getStory: (
-  operations?: (history: readonly { index: number; type: string }[]) => Judgement['operations'],
+  operations?: (history: readonly { index: number; type: string }[]) => CheckResult['operations'],
 ) => Promise<readonly StoryStep[]>;
 
 beforeAll(async () => {
@@ -86,5 +86,5 @@ it('shows only the operations that the check blames', async () => {
 });
 
 it('rejects a check whose `operations` are not history events', async () => {
-  await expect(getStory(() => [3] as never)).rejects.toThrow('`operations` that are a list of events');
+  await expect(getStory(() => [3] as never)).rejects.toThrow('`operations` as a list of history events');
 });

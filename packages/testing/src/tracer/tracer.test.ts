@@ -15,7 +15,7 @@ import {
   StoryRecorder,
   scenario,
   seconds,
-  unseen,
+  unreachedConditions,
 } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, vi } from 'vitest';
@@ -32,18 +32,20 @@ async function createScenario<State>(source: string, options: Partial<ProgramOpt
   const file = join(folder, `${++programCount}.mjs`);
   await writeFile(file, source);
   const replicas = await program<State>(file, { members: 1, operation: () => null, ...options });
-  const built = scenario({ replicas, clients: 1, faultPhaseUs: seconds(0.2), thinkUs: 30_000 });
+  const baseScenario = scenario({ replicas, clients: 1, faultPhaseUs: seconds(0.2), thinkUs: 30_000 });
   const askWorkload = direct('asking', 'none', ({ fresh }) => ({ f: 'ask', key: '', value: `needle-${fresh()}` }));
-  return (options.operation === undefined ? built : built.workload(askWorkload)) as unknown as Scenario<ProtocolTypes>;
+  return (options.operation === undefined
+    ? baseScenario
+    : baseScenario.workload(askWorkload)) as unknown as Scenario<ProtocolTypes>;
 }
 
 /**
  * Returns the story of the first seed that violates an invariant, with one line per step and the program's path
  * shortened to `p`.
  */
-async function findStory(broken: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
-  const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
-  const { story } = await tellRun(broken, found?.seed ?? 0);
+async function findStory(failingScenario: Scenario<ProtocolTypes>, widthColumns = 2_000): Promise<string> {
+  const [found] = (await run(failingScenario, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
+  const { story } = await tellRun(failingScenario, found?.seed ?? 0);
   return `seed ${found?.seed}\n${formatStory(story, { members: 2, widthColumns })}`.replace(/[^\s(]*\/\d+\.mjs/g, 'p');
 }
 
@@ -63,16 +65,16 @@ const TICKETS = `
     setTimeout(() => response.end(ticket), 5);
   }).listen(80);`;
 
-const tickets = (members: number) =>
+const createTicketScenario = (members: number) =>
   createScenario(TICKETS, { members, operation: async (_, { fetch }) => (await fetch('http://member-1/next')).text() });
 
 describe('the story of a program', () => {
   it('lists requests, files, timers, output and lost writes, each with its source line', async () => {
     const unique = check('Unique', (history) => {
-      const given = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
-      return { result: new Set(given).size < given.length ? 'invalid' : 'valid', sentence: 'twice' };
+      const issuedTickets = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
+      return { result: new Set(issuedTickets).size < issuedTickets.length ? 'invalid' : 'valid', sentence: 'twice' };
     });
-    const story = await findStory((await tickets(1)).faults(crash()).check(unique));
+    const story = await findStory((await createTicketScenario(1)).faults(crash()).check(unique));
     expect(story).toContain('Member 1 finds no file last (p:4).');
     expect(story).toMatch(/For p\d, member 1 receives GET \/next from the client/);
     expect(story).toContain('writes `1` to last (p:7)');
@@ -83,13 +85,13 @@ describe('the story of a program', () => {
   });
 
   it('recording a story does not change the run, and other runs capture no stack traces', async () => {
-    const faulty = (await tickets(2)).faults(crash(), network.any());
+    const scenarioWithFaults = (await createTicketScenario(2)).faults(crash(), network.any());
     const stackSpy = vi.spyOn(SourceLines.prototype, 'captureStack');
     for (const seed of [1, 2, 3]) {
       stackSpy.mockClear();
-      const plain = await play(faulty, seed);
+      const plain = await play(scenarioWithFaults, seed);
       expect(stackSpy, `seed ${seed}`).not.toHaveBeenCalled();
-      const traced = await play(faulty, seed, { onBegin: (begun) => new StoryRecorder(begun) });
+      const traced = await play(scenarioWithFaults, seed, { onBegin: (startedRun) => new StoryRecorder(startedRun) });
       expect(stackSpy, `seed ${seed}`).toHaveBeenCalled();
       expect(traced, `seed ${seed}`).toEqual(plain);
     }
@@ -101,11 +103,11 @@ describe('the story of a program', () => {
       import { createServer } from 'node:http';
       const filler = Array.from({ length: 900 }, (_, i) => 'x' + i);
       createServer(({ url }, response) => response.end(JSON.stringify([filler, url.slice(1), filler]))).listen(80);`;
-    const broken = await createScenario(source, {
+    const testScenario = await createScenario(source, {
       operation: async ({ value }, { fetch }) =>
         (await (await fetch(`http://localhost/${value as string}`)).text()).length,
     });
-    const story = (await findStory(broken.check(noSuccess), 60)).replace(/\s/g, '');
+    const story = (await findStory(testScenario.check(noSuccess), 60)).replace(/\s/g, '');
     expect(story).toMatch(/`\[\["x0",[^`]*…[^`]*"x899"\],"needle-\d+",\["x0"[^`]*…[^`]*"x899"\]\]`/);
     expect(story).not.toContain('x450');
   });
@@ -157,10 +159,10 @@ describe('the story of a program', () => {
         setTimeout(() => console.log('saved'), 60_000);
         response.end();
       }).listen(80);`;
-    const broken = await createScenario(source, {
+    const testScenario = await createScenario(source, {
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
-    const story = await findStory(broken.check(noSuccess));
+    const story = await findStory(testScenario.check(noSuccess));
     expect(story).toContain('from the client, sets a timer of 60 s (p:5) and answers with 200 (p:6).');
   });
 
@@ -169,16 +171,18 @@ describe('the story of a program', () => {
       import { createServer } from 'node:http';
       console.log('I am', process.env.MEMBER);
       createServer((_, response) => response.end()).listen(80);`;
-    const broken = await createScenario(source, {
+    const testScenario = await createScenario(source, {
       members: 1,
       hosts: { idle: join(folder, `${programCount + 1}.mjs`) },
       operation: async (_, { fetch }) => (await fetch('http://localhost/')).status,
     });
     let recorder: StoryRecorder<ProtocolTypes> | undefined;
-    await play(broken.check(noSuccess), 1, { onBegin: (begun) => (recorder = new StoryRecorder(begun)) });
+    await play(testScenario.check(noSuccess), 1, {
+      onBegin: (startedRun) => (recorder = new StoryRecorder(startedRun)),
+    });
     recorder?.observe();
-    const [all, story] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
-    expect(formatStory(all, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
+    const [allSteps, story] = [recorder?.steps ?? [], causalSlice(recorder?.steps ?? [])];
+    expect(formatStory(allSteps, { members: 2 })).toContain('Member 2 (idle) prints `I am 2`');
     expect(formatStory(story, { members: 2 }).match(/I am \d/g)).toEqual(['I am 1']);
   });
 });
@@ -197,7 +201,7 @@ describe('a program that exposes its state and marks coverage points', () => {
     }).listen(80);
     setTimeout(() => fetch('http://member-' + (3 - MEMBER) + '/' + MEMBER), 10);`;
 
-  const gossip = async (options: Partial<ProgramOptions<string[]>>) =>
+  const createGossipScenario = async (options: Partial<ProgramOptions<string[]>>) =>
     (
       await createScenario<string[]>(GOSSIP, {
         members: 2,
@@ -212,21 +216,25 @@ describe('a program that exposes its state and marks coverage points', () => {
       seen.push(states);
       return { result: 'valid', sentence: '' };
     });
-    expect((await play((await gossip({})).check(recordingCheck), 1)).violation).toBeNull();
+    expect((await play((await createGossipScenario({})).check(recordingCheck), 1)).violation).toBeNull();
     expect(JSON.stringify(seen.at(-1))).toBe('[["1","2"],["1","2"]]');
-    const { violation } = await play(await gossip({ env: () => ({ FORGETS: '2' }) }), 1);
+    const { violation } = await play(await createGossipScenario({ env: () => ({ FORGETS: '2' }) }), 1);
     expect(violation?.sentence).toContain('member 1 knows 1,2, and member 2 2');
   });
 
   it('violates an invariant at the step that changes the state', async () => {
     const always = [{ name: 'Alone', holds: ([a]: readonly (string[] | null)[]) => a?.length !== 2 || 'two' }];
-    expect(await findStory(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
+    expect(await findStory(await createGossipScenario({ always }))).toMatch(
+      /receives GET \/2 from member 2, adds "2" to its state/,
+    );
   });
 
   it('a campaign reports the coverage points that it never reached', async () => {
-    const withCoverage = (await gossip({})).sometimes('start', counted('a start')).sometimes('end', counted('an end'));
+    const withCoverage = (await createGossipScenario({}))
+      .sometimes('start', counted('a start'))
+      .sometimes('end', counted('an end'));
     const report = await run(withCoverage, { seeds: 2 });
-    expect([report.counts, unseen(report)]).toEqual([{ 'a start': 4 }, ['end']]);
+    expect([report.counts, unreachedConditions(report)]).toEqual([{ 'a start': 4 }, ['end']]);
   });
 
   it('fails if it marks too many distinct coverage points', async () => {

@@ -61,9 +61,9 @@ interface PromiseInfo {
 /** A write to a socket. */
 interface SocketWrite {
   /** The byte range of the write within its direction of the connection. */
-  readonly from: number;
-  readonly to: number;
-  readonly number: number;
+  readonly startOffset: number;
+  readonly endOffset: number;
+  readonly actionNumber: number;
   readonly operation: number;
   readonly lines: readonly SourceLine[];
   readonly isBorrowed: boolean;
@@ -198,28 +198,28 @@ export class Tracer {
   callSite(): (CallSite & StackInfo) | null {
     if (this.#incarnation === null) return null;
     const task = this.tasks.getStore() ?? this.#fallbackTask;
-    const found = this.#lines.here(this.#callers);
-    if (found.isRunning) task.lines = found.lines;
-    if (found.isRunning && this.#reactionLines !== null) this.#reactionLines = found.lines;
-    const lines = [this.#reactionLines ?? [], found.lines].find(({ length }) => length > 0) ?? task.lines;
-    return { ...found, incarnation: this.#incarnation, task, lines };
+    const stack = this.#lines.captureStack(this.#callers);
+    if (stack.isRunning) task.lines = stack.lines;
+    if (stack.isRunning && this.#reactionLines !== null) this.#reactionLines = stack.lines;
+    const lines = [this.#reactionLines ?? [], stack.lines].find(({ length }) => length > 0) ?? task.lines;
+    return { ...stack, incarnation: this.#incarnation, task, lines };
   }
 
   /** Returns a function that reports actions at the program's current call site, or null outside an event. */
   here(): ReportAction | null {
     const callSite = this.callSite();
     if (callSite === null) return null;
-    return (deed) => {
-      if (deed.type === 'timer') this.#onTimer(callSite, callSite.isDirect, deed);
-      else if (deed.type === 'socket') this.#onSocket(callSite, deed);
-      else if (deed.type !== 'command') this.report(callSite, deed);
-      else this.#onStatement(callSite, deed);
+    return (action) => {
+      if (action.type === 'timer') this.#onTimer(callSite, callSite.isDirect, action);
+      else if (action.type === 'socket') this.#onSocket(callSite, action);
+      else if (action.type !== 'command') this.report(callSite, action);
+      else this.#onStatement(callSite, action);
     };
   }
 
-  #onStatement(callSite: CallSite, deed: Extract<RawAction, { type: 'command' }>): void {
-    const statement = Buffer.from(deed.data).toString();
-    const number = this.report({ ...callSite, lines: this.#lines.locateStatement(statement, callSite.lines) }, deed);
+  #onStatement(callSite: CallSite, action: Extract<RawAction, { type: 'command' }>): void {
+    const statement = Buffer.from(action.data).toString();
+    const number = this.report({ ...callSite, lines: this.#lines.locateStatement(statement, callSite.lines) }, action);
     callSite.task.orphans?.push({ number, statement });
   }
 
@@ -232,7 +232,7 @@ export class Tracer {
   }
 
   /** Adds an action to the story and returns its number. Core's `ActionReport` explains the options. */
-  report({ incarnation, task, lines }: CallSite, deed: RawAction, { sent = -1, isFollowed = false } = {}): number {
+  report({ incarnation, task, lines }: CallSite, action: RawAction, { sent = -1, isFollowed = false } = {}): number {
     const reportTimer = this.#reportTimer;
     this.#reportTimer = null;
     reportTimer?.();
@@ -245,7 +245,7 @@ export class Tracer {
     incarnation.report({
       type: 'did',
       name: incarnation.name,
-      deed,
+      deed: action,
       lines,
       number: task.last,
       after,
@@ -257,50 +257,61 @@ export class Tracer {
     return task.last;
   }
 
-  #onTimer(callSite: CallSite, isDirect: boolean, deed: Extract<RawAction, { type: 'timer' }>): void {
-    if (deed.action === 'expire') {
+  #onTimer(callSite: CallSite, isDirect: boolean, timerAction: Extract<RawAction, { type: 'timer' }>): void {
+    if (timerAction.action === 'expire') {
       callSite.task.lines = callSite.lines;
       this.tasks.enterWith(callSite.task);
     }
-    if (isDirect && deed.isLimit !== true) this.report(callSite, deed);
-    else if (deed.action === 'expire' && callSite.lines.length > 0)
-      this.#reportTimer = () => this.report(callSite, deed);
+    if (isDirect && timerAction.isLimit !== true) this.report(callSite, timerAction);
+    else if (timerAction.action === 'expire' && callSite.lines.length > 0)
+      this.#reportTimer = () => this.report(callSite, timerAction);
   }
 
-  #onSocket(callSite: CallSite, deed: Extract<RawAction, { type: 'socket' }>): void {
-    const data = Buffer.from(deed.data ?? '');
-    const { action, route, offset = 0 } = deed;
+  #onSocket(callSite: CallSite, socketAction: Extract<RawAction, { type: 'socket' }>): void {
+    const data = Buffer.from(socketAction.data ?? '');
+    const { action, route, offset = 0 } = socketAction;
     const key = route ?? data.toString('latin1');
-    const all = this.#writes.get(key) ?? [];
+    const writes = this.#writes.get(key) ?? [];
     if (action === 'send' && route !== undefined && isPostgresStartup(data)) {
       this.#postgresRoutes.set(route, 'to server').set(reverseRoute(route), 'from server');
       this.#orphans.set(reverseRoute(route), []);
     }
     const postgresDirection = action === 'close' ? undefined : this.#postgresRoutes.get(key);
-    const decoded = postgresDirection === undefined ? this.#redis.decode(deed) : null;
+    const decoded = postgresDirection === undefined ? this.#redis.decode(socketAction) : null;
     if (action !== 'receive') {
       const { task, lines, incarnation } = callSite;
-      const number = decoded === null ? (this.#lastActions.get(incarnation) ?? -1) : this.report(callSite, decoded);
+      const actionNumber =
+        decoded === null ? (this.#lastActions.get(incarnation) ?? -1) : this.report(callSite, decoded);
       if (action !== 'send') return;
       const { operation, isBorrowed = false } = task;
-      all.push({ from: offset, to: offset + Math.max(data.length, 1), number, operation, lines, isBorrowed });
-      this.#writes.set(key, all);
+      writes.push({
+        startOffset: offset,
+        endOffset: offset + Math.max(data.length, 1),
+        actionNumber,
+        operation,
+        lines,
+        isBorrowed,
+      });
+      this.#writes.set(key, writes);
       return;
     }
-    const written = all.findLast(({ from, to }) => from <= offset && offset < to);
+    const matchingWrite = writes.findLast(({ startOffset, endOffset }) => startOffset <= offset && offset < endOffset);
     // Attribute the reading code to the operation that wrote the data, not to the one that opened the socket.
-    const task = this.newTask(written?.operation, callSite.task.byClient);
+    const task = this.newTask(matchingWrite?.operation, callSite.task.byClient);
     this.tasks.enterWith(task);
     if (decoded !== null)
-      this.report({ incarnation: callSite.incarnation, task, lines: [] }, decoded, { sent: written?.number });
+      this.report({ incarnation: callSite.incarnation, task, lines: [] }, decoded, {
+        sent: matchingWrite?.actionNumber,
+      });
     else if (postgresDirection === 'from server') {
-      this.#pendingCauses.set(callSite.incarnation, written?.number ?? -1);
+      this.#pendingCauses.set(callSite.incarnation, matchingWrite?.actionNumber ?? -1);
       this.#attributeResponse();
       this.#response = { task, orphans: this.#orphans.get(key) ?? [] };
       task.isBorrowed = true;
     } else if (postgresDirection === 'to server') {
-      Object.assign(task, { last: written?.number ?? -1, lines: written?.lines ?? [] });
-      if (written?.isBorrowed === true) task.orphans = this.#orphans.get(reverseRoute(key)) as UnattributedStatement[];
+      Object.assign(task, { last: matchingWrite?.actionNumber ?? -1, lines: matchingWrite?.lines ?? [] });
+      if (matchingWrite?.isBorrowed === true)
+        task.orphans = this.#orphans.get(reverseRoute(key)) as UnattributedStatement[];
     }
   }
 }

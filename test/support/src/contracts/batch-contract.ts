@@ -41,15 +41,15 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
 
     it('many calls are split at the server’s limits', async () => {
       const { revision } = await store.get('a');
-      const writes = Array.from({ length: 300 }, (_, at) => store.put(`many/${at}`, String(at), LONG_TIMEOUT));
-      const revisions = new Set((await Promise.all(writes)).map((answer) => answer.revision));
+      const writes = Array.from({ length: 300 }, (_, index) => store.put(`many/${index}`, String(index), LONG_TIMEOUT));
+      const revisions = new Set((await Promise.all(writes)).map((response) => response.revision));
       expect(revisions.size).toBe(3);
       expect(Math.max(...revisions)).toBe(revision + 3);
-      await Promise.all([1, 2, 3].map((at) => store.put(`large/${at}`, 'x'.repeat(900_000), LONG_TIMEOUT)));
+      await Promise.all([1, 2, 3].map((index) => store.put(`large/${index}`, 'x'.repeat(900_000), LONG_TIMEOUT)));
     });
 
     it('writes to the same key keep their order', async () => {
-      const writes = Array.from({ length: 20 }, (_, at) => store.put('same', String(at), LONG_TIMEOUT));
+      const writes = Array.from({ length: 20 }, (_, index) => store.put('same', String(index), LONG_TIMEOUT));
       const deletion = store.delete({ prefix: 'same' }, LONG_TIMEOUT);
       await Promise.all([...writes, deletion, store.put('same/2', 'last', LONG_TIMEOUT)]);
       expect((await deletion).deleted).toBe(1);
@@ -87,11 +87,11 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       const aborted = store.put('own', '1', { signal: AbortSignal.abort() });
       await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
       server.proxy.blackhole();
-      const [late, patient] = await Promise.allSettled([
+      const [shortTimeoutCall, longTimeoutCall] = await Promise.allSettled([
         store.get('own', { timeout: 50 }),
         store.get('own', LONG_TIMEOUT),
       ]);
-      expect([late.status, patient.status]).toEqual(['rejected', 'fulfilled']);
+      expect([shortTimeoutCall.status, longTimeoutCall.status]).toEqual(['rejected', 'fulfilled']);
     });
   });
 }

@@ -73,8 +73,8 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       while ((await failureOf(store.put('alone', '2'))).outcome === 'unknown');
       const error = await failureOf(store.put('alone', '3', { timeout: '1s' }));
       expect(error).toMatchObject({ outcome: 'notApplied' });
-      const refused = await failureOf(connect([member.address], { timeout: '1s' }));
-      expect(refused).toMatchObject({ code: 'NoLeader' });
+      const connectError = await failureOf(connect([member.address], { timeout: '1s' }));
+      expect(connectError).toMatchObject({ code: 'NoLeader' });
       await cluster.repair();
       await store.put('alone', '4', LONG_TIMEOUT);
     });
@@ -114,13 +114,13 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       await cluster.leader();
       await using store = await connectTo(cluster);
       const { revision } = await store.get('history');
-      const watched = collect(store, revision + 1);
+      const watchedValues = collectHistory(store, revision + 1);
       const outcomes = new Map<string, string>();
       const writers = await Promise.all([1, 2, 3].map(() => connectTo(cluster)));
       let isOver = false;
-      const writing = writers.map(async (writer, at) => {
+      const writing = writers.map(async (writer, index) => {
         for (let sequence = 0; !isOver; sequence++) {
-          const value = `${at}/${sequence}`;
+          const value = `${index}/${sequence}`;
           const outcome = await writer.put('history', value, { timeout: '3s' }).then(
             () => 'applied',
             (error: { outcome: string }) => error.outcome,
@@ -137,14 +137,14 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
       isOver = true;
       await Promise.all(writing);
       await store.put('history', 'end', LONG_TIMEOUT);
-      const seen = await watched;
+      const seen = await watchedValues;
       await Promise.all(writers.map((writer) => writer.close()));
       expect(new Set(seen).size).toBe(seen.length);
-      expect(seen).toEqual(await collect(store, revision + 1));
-      const wrong = [...outcomes].filter(([value, outcome]) => {
+      expect(seen).toEqual(await collectHistory(store, revision + 1));
+      const contradictedOutcomes = [...outcomes].filter(([value, outcome]) => {
         return (outcome === 'applied' && !seen.includes(value)) || (outcome === 'notApplied' && seen.includes(value));
       });
-      expect(wrong).toEqual([]);
+      expect(contradictedOutcomes).toEqual([]);
       expect([...outcomes.values()].filter((outcome) => outcome === 'applied').length).toBeGreaterThan(10);
     });
   });
@@ -155,7 +155,7 @@ function connectTo(cluster: ProcessCluster, options: ConnectOptions = {}): Promi
 }
 
 /** Returns the values written to the key `history`, from revision `from` until the value `end`. */
-async function collect(store: Store, from: number): Promise<string[]> {
+async function collectHistory(store: Store, from: number): Promise<string[]> {
   const seen: string[] = [];
   for await (const change of store.watch('history', { from }) as AsyncIterable<Change>) {
     const value = change.type === 'put' ? change.entry.text : 'deleted';

@@ -24,16 +24,16 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
 
     it('reads, writes and deletes keys below its prefix', async () => {
       await using store = await openStore({ prefix: 'shop/' });
-      await using all = await openStore();
+      await using unprefixedStore = await openStore();
       const { revision } = await store.put('a', '{"n":1}', LONG_TIMEOUT);
       expect(await store.get('a')).toMatchObject({
         revision,
         entry: { key: 'a', text: '{"n":1}', revision, version: 1 },
       });
       expect((await store.get('a')).entry?.json()).toEqual({ n: 1 });
-      expect((await all.get('shop/a')).entry?.bytes).toEqual(new TextEncoder().encode('{"n":1}'));
-      expect((await all.get('a')).entry).toBe(null);
-      await all.put('shoq', 'not in the shop');
+      expect((await unprefixedStore.get('shop/a')).entry?.bytes).toEqual(new TextEncoder().encode('{"n":1}'));
+      expect((await unprefixedStore.get('a')).entry).toBe(null);
+      await unprefixedStore.put('shoq', 'not in the shop');
       await store.put('b', '2');
       expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['a', 'b']);
       expect((await store.range({ from: 'b' })).entries.map((entry) => entry.key)).toEqual(['b']);
@@ -43,7 +43,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         entries: [{ key: 'a' }],
       });
       expect(await store.delete({ prefix: '' })).toMatchObject({ deleted: 2 });
-      expect((await all.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['shoq']);
+      expect((await unprefixedStore.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['shoq']);
       expect(await store.get('a', { revision })).toMatchObject({ entry: { text: '{"n":1}' } });
     });
 
@@ -79,8 +79,11 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
     it('reports requests that the server rejects as notApplied', async () => {
       await using store = await openStore();
       const { revision } = await store.put('a', '1');
-      const many = Array.from({ length: 129 }, (_, at) => put(`many/${at}`, ''));
-      expect(await failureOf(store.txn([], many))).toMatchObject({ code: 'TooLarge', outcome: 'notApplied' });
+      const tooManyOperations = Array.from({ length: 129 }, (_, index) => put(`many/${index}`, ''));
+      expect(await failureOf(store.txn([], tooManyOperations))).toMatchObject({
+        code: 'TooLarge',
+        outcome: 'notApplied',
+      });
       const large = 'x'.repeat(1_600_000);
       expect(await failureOf(store.put('a', large))).toMatchObject({ code: 'TooLarge', outcome: 'notApplied' });
       const lease = { id: 77n } as never;
@@ -120,11 +123,11 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       await store.put('away', '1');
       await server.halt();
       await expect.poll(() => events.at(-1)?.type).toBe('down');
-      const late = await failureOf(store.put('away', '2', { timeout: 300 }));
-      expect(late).toMatchObject({ outcome: 'notApplied' });
-      const waiting = store.put('away', '3', LONG_TIMEOUT);
+      const timeoutError = await failureOf(store.put('away', '2', { timeout: 300 }));
+      expect(timeoutError).toMatchObject({ outcome: 'notApplied' });
+      const pendingPut = store.put('away', '3', LONG_TIMEOUT);
       await server.start();
-      await waiting;
+      await pendingPut;
       expect((await store.get('away')).entry).toMatchObject({ text: '3', version: 2 });
     });
 
@@ -145,11 +148,11 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       const store = await openStore();
       const lease = await store.lease({ ttl: '10s' });
       const before = server.proxy.connections;
-      const loop = failureOf(store.watch('a')[Symbol.asyncIterator]().next());
+      const watchFailure = failureOf(store.watch('a')[Symbol.asyncIterator]().next());
       await store.put('b', '1');
       await Promise.all([store.close(), store.close()]);
       expect(lease.lost.aborted).toBe(true);
-      expect((await loop).code).toBe('Closed');
+      expect((await watchFailure).code).toBe('Closed');
       expect(await failureOf(store.get('a'))).toMatchObject({ code: 'Closed', outcome: 'notApplied' });
       await expect.poll(() => server.proxy.connections).toBeLessThanOrEqual(before - 2);
     });
@@ -167,13 +170,13 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
 
   it('a failed connect reports the error for each address', async () => {
     const deadPort = await freePort();
-    const dead = `127.0.0.1:${deadPort}`;
+    const deadAddress = `127.0.0.1:${deadPort}`;
     const proxy = await FaultyProxy.start(deadPort);
     proxy.shouldReject = () => true;
-    const error = await failureOf(connect([proxy.address, dead], { timeout: 500 }));
+    const error = await failureOf(connect([proxy.address, deadAddress], { timeout: 500 }));
     expect(error).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
-    expect([...(error.endpoints?.keys() ?? [])].toSorted()).toEqual([proxy.address, dead].toSorted());
-    expect(error.endpoints?.get(dead)).toContain('ECONNREFUSED');
+    expect([...(error.endpoints?.keys() ?? [])].toSorted()).toEqual([proxy.address, deadAddress].toSorted());
+    expect(error.endpoints?.get(deadAddress)).toContain('ECONNREFUSED');
     await proxy.close();
   });
 }

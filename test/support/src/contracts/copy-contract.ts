@@ -11,14 +11,18 @@ type Start = () => Promise<ProxiedServer>;
 
 const BATCH = 100;
 
-export function copyContract(title: string, [startSource, startTarget]: readonly [Start, Start], keys: number): void {
-  test(`${title}: ${keys} keys, interrupted half-way, then with writes, deletions and compactions until cutover`, async () => {
+export function copyContract(
+  title: string,
+  [startSource, startTarget]: readonly [Start, Start],
+  keyCount: number,
+): void {
+  test(`${title}: ${keyCount} keys, interrupted half-way, then with writes, deletions and compactions until cutover`, async () => {
     const seed = Number(process.env['SEED'] ?? 1);
     const servers = await Promise.all([startSource(), startTarget()]);
     const [source, target] = servers;
     const stores = [await open(source), await open(target)] as const;
     try {
-      await migrate(new RandomOperations(seed), servers, stores, keys);
+      await migrate(new RandomOperations(seed), servers, stores, keyCount);
     } catch (error) {
       throw new Error(`Repeat with SEED=${seed}`, { cause: error });
     } finally {
@@ -34,10 +38,10 @@ async function migrate(
   random: RandomOperations,
   [server]: readonly ProxiedServer[],
   [source, target]: readonly [BasicStore, BasicStore],
-  keys: number,
+  keyCount: number,
 ): Promise<void> {
   const lease = await source.lease({ ttl: '1h' });
-  for (let first = 0; first < keys; first += BATCH) {
+  for (let first = 0; first < keyCount; first += BATCH) {
     const steps = Array.from({ length: BATCH }, (_, index) => random.put(first + index, index === 0 ? lease : null));
     await source.txn([], steps, [], { timeout: '60s' });
   }
@@ -45,36 +49,36 @@ async function migrate(
   const stop = new AbortController();
   const interrupted = copy(source, target, {
     signal: stop.signal,
-    onProgress: ({ written }) => written >= keys / 2 && stop.abort(new Error('interrupted')),
+    onProgress: ({ written }) => written >= keyCount / 2 && stop.abort(new Error('interrupted')),
   });
   await expect(interrupted).rejects.toThrow('interrupted');
 
-  const until = new AbortController();
-  const copying = copy(source, target, { until: until.signal });
+  const cutover = new AbortController();
+  const copying = copy(source, target, { until: cutover.signal });
   for (let round = 0; round < 100; round++) {
-    const changed = new Set(Array.from({ length: 20 }, () => random.below(keys)));
+    const changed = new Set(Array.from({ length: 20 }, () => random.below(keyCount)));
     const steps = [...changed].map((index) => (random.below(3) === 0 ? random.delete(index) : random.put(index, null)));
     const { revision } = await source.txn([], steps, [], { timeout: '60s' });
     if (round % 20 === 19) await server?.compact(revision);
   }
-  until.abort();
-  const copied = await copying;
+  cutover.abort();
+  const result = await copying;
 
-  expect(copied).toMatchObject({ isQuiet: true, leased: expect.any(Number) });
-  expect(copied.leased).toBeGreaterThan(0);
-  expect(copied.targetRevision).toBeGreaterThan(copied.sourceRevision);
+  expect(result).toMatchObject({ isQuiet: true, leased: expect.any(Number) });
+  expect(result.leased).toBeGreaterThan(0);
+  expect(result.targetRevision).toBeGreaterThan(result.sourceRevision);
   let compared = 0;
   for (let from = new Uint8Array(0), more = true; more; ) {
     const page = await source.range({ from }, { limit: 5_000 });
     const last = page.entries.at(-1) as Entry;
     from = Uint8Array.of(...last.keyBytes, 0);
     more = page.more;
-    const plain = page.entries.filter((entry) => entry.lease === 0n);
-    const found = await target.range({ from: (page.entries[0] as Entry).keyBytes, to: from });
-    expect(Buffer.compare(serializeEntries(found.entries), serializeEntries(plain))).toBe(0);
-    compared += plain.length;
+    const unleasedEntries = page.entries.filter((entry) => entry.lease === 0n);
+    const targetPage = await target.range({ from: (page.entries[0] as Entry).keyBytes, to: from });
+    expect(Buffer.compare(serializeEntries(targetPage.entries), serializeEntries(unleasedEntries))).toBe(0);
+    compared += unleasedEntries.length;
   }
-  expect(copied.keys).toBe(compared);
+  expect(result.keys).toBe(compared);
 }
 
 function serializeEntries(entries: readonly Entry[]): Buffer {

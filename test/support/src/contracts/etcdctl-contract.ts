@@ -34,21 +34,21 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
 
     it('a lock has one holder', async () => {
       await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
-      const other = await startEtcdctl('lock', 'shop/index');
+      const etcdctl = await startEtcdctl('lock', 'shop/index');
       await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
-      const waiting = store.lock('index');
-      await stopEtcdctl(other);
-      const held = await waiting;
+      const pendingLock = store.lock('index');
+      await stopEtcdctl(etcdctl);
+      const lock = await pendingLock;
       const next = startEtcdctl('lock', 'shop/index');
       await expect.poll(async () => (await store.range({ prefix: 'index/' })).entries.length).toBe(2);
-      expect((await store.txn([held.held], [])).succeeded).toBe(true);
-      await held.release();
+      expect((await store.txn([lock.held], [])).succeeded).toBe(true);
+      await lock.release();
       await stopEtcdctl(await next);
     });
 
     it('an election has one leader, whom both sides see', async () => {
       await using store = await connect([server.proxy.address], { ...LONG_TIMEOUT, prefix: 'shop/' });
-      const other = await startEtcdctl('elect', 'shop/cron', 'go');
+      const etcdctl = await startEtcdctl('elect', 'shop/cron', 'go');
       const seen: (string | undefined)[] = [];
       const stop = new AbortController();
       const watching = (async () => {
@@ -64,7 +64,7 @@ export function etcdctlContract(name: string, start: () => Promise<ProxiedServer
         { value: 'node' },
       );
       await expect.poll(async () => (await store.range({ prefix: 'cron/' })).entries.length).toBe(2);
-      await stopEtcdctl(other);
+      await stopEtcdctl(etcdctl);
       await leading;
       await expect.poll(() => seen).toEqual(['go', 'node', undefined]);
       stop.abort();

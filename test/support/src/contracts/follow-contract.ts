@@ -9,8 +9,8 @@ function formatState(state: ReadonlyMap<string, Entry> | undefined): string {
 
 export function followContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('yields everything first, and again after each change', async (scene) => {
-    const store = await scene.open();
+  it('yields everything first, and again after each change', async (context) => {
+    const store = await context.open();
     await store.put('a/1', 'x');
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     const next = async () => formatState((await states.next()).value ?? undefined);
@@ -23,29 +23,30 @@ export function followContract(start: StartWorld): void {
     await states.return?.();
   });
 
-  it('a slow reader skips states, but never the newest', async (scene) => {
-    const store = await scene.open();
+  it('a slow reader skips states, but never the newest', async (context) => {
+    const store = await context.open();
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     const first = (await states.next()).value;
-    const later = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
+    const fastReader = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     // If the changes reach the slow reader late, it has nothing to skip. In that case, retry with more changes.
-    let seen = 20;
-    for (let end = 20; seen === 20 && end <= 200; end += 20) {
+    let statesSeen = 20;
+    for (let end = 20; statesSeen === 20 && end <= 200; end += 20) {
       for (let i = end - 19; i <= end; i++) await store.put('a/1', String(i));
-      while (formatState((await later.next()).value ?? undefined) !== `a/1=${end}`);
-      seen = 0;
-      for (let last = ''; last !== `a/1=${end}`; seen++) last = formatState((await states.next()).value ?? undefined);
+      while (formatState((await fastReader.next()).value ?? undefined) !== `a/1=${end}`);
+      statesSeen = 0;
+      for (let last = ''; last !== `a/1=${end}`; statesSeen++)
+        last = formatState((await states.next()).value ?? undefined);
     }
-    expect(seen).toBeLessThan(20);
-    await later.return?.();
+    expect(statesSeen).toBeLessThan(20);
+    await fastReader.return?.();
     expect(formatState(first ?? undefined), 'a map does not change while the program uses it').toBe('');
     await states.return?.();
   });
 
-  it('misses no key that sorts after many non-UTF-8 keys', async (scene) => {
-    const store = await scene.open();
+  it('misses no key that sorts after many non-UTF-8 keys', async (context) => {
+    const store = await context.open();
     for (let part = 0; part < 10; part++) {
-      const names = Array.from({ length: 100 }, (_, at) => Uint8Array.of(0x61, 0x2f, 0x80, part, at));
+      const names = Array.from({ length: 100 }, (_, index) => Uint8Array.of(0x61, 0x2f, 0x80, part, index));
       await store.txn(
         [],
         names.map((key) => putBinary(key, key)),
@@ -58,21 +59,21 @@ export function followContract(start: StartWorld): void {
     await states.return?.();
   });
 
-  it('survives a compaction, and drops deleted keys', async (scene) => {
-    const [store, other] = [await scene.open(), await scene.open()];
+  it('survives a compaction, and drops deleted keys', async (context) => {
+    const [store, other] = [await context.open(), await context.open()];
     await store.put('a/1', 'x');
     const states = store.follow({ prefix: 'a/' })[Symbol.asyncIterator]();
     await states.next();
     await other.delete('a/1');
     for (const value of ['1', '2', '3']) await other.put('a/2', value);
-    await scene.world.compact();
+    await context.world.compact();
     let last = '';
     while (last !== 'a/2=3') last = formatState((await states.next()).value ?? undefined);
     await states.return?.();
   });
 
-  it('ends when its signal aborts, and throws when the store is closed', async (scene) => {
-    const store = await scene.open();
+  it('ends when its signal aborts, and throws when the store is closed', async (context) => {
+    const store = await context.open();
     const controller = new AbortController();
     for await (const _ of store.follow({ prefix: 'a/' }, { signal: controller.signal })) controller.abort();
     const endless = (async () => {

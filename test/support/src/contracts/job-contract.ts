@@ -2,26 +2,26 @@
 
 import type { Job, JobEnd } from '@polder/client';
 import { expect } from 'vitest';
-import { isEmpty, work } from './queue-contract.ts';
+import { isEmpty, runWorkerUntil } from './queue-contract.ts';
 import { createTestFunction, SkippingClock, type StartWorld } from './world.ts';
 
 export function jobContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('jobs start in order of priority, then of age', async (scene) => {
-    const store = await scene.open();
+  it('jobs start in order of priority, then of age', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'later', priority: 'high', after: '1h' });
-    for (const at of [1, 2]) {
+    for (const index of [1, 2]) {
       for (const priority of ['low', 'normal', 'high'] as const)
-        await queue.add('x', { id: `${priority} ${at}`, priority });
+        await queue.add('x', { id: `${priority} ${index}`, priority });
     }
     const order = ['high 1', 'high 2', 'normal 1', 'normal 2', 'low 1', 'low 2'];
     expect((await queue.waiting()).map(({ id }) => id)).toEqual([...order, 'later']);
     expect([await queue.cancel('later'), (await queue.status()).waiting]).toEqual([true, 6]);
     expect(
-      await work(
-        scene,
+      await runWorkerUntil(
+        context,
         store,
         () => undefined,
         () => isEmpty(store),
@@ -29,8 +29,8 @@ export function jobContract(start: StartWorld): void {
     ).toEqual(order);
   });
 
-  it("a high-priority job overtakes a busy worker's long backlog", async (scene) => {
-    const store = await scene.open();
+  it("a high-priority job overtakes a busy worker's long backlog", async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.addAll(Array.from({ length: 400 }, () => ({ value: 'x' })));
     let isUrgentDone = false;
@@ -38,60 +38,66 @@ export function jobContract(start: StartWorld): void {
     const perform = async ({ id }: Job<unknown>): Promise<void> => {
       isUrgentDone ||= id === 'urgent';
       if (!isAdded) isAdded = (await queue.add('x', { id: 'urgent', key: 'ann', priority: 'high' })).isNew;
-      await scene.world.clock.sleep(20);
+      await context.world.clock.sleep(20);
     };
-    expect((await work(scene, store, perform, () => isUrgentDone)).indexOf('urgent')).toBeLessThan(200);
+    expect((await runWorkerUntil(context, store, perform, () => isUrgentDone)).indexOf('urgent')).toBeLessThan(200);
   });
 
-  it('a job keeps its priority after a failed attempt, and after failing permanently', async (scene) => {
-    const store = await scene.open();
+  it('a job keeps its priority after a failed attempt, and after failing permanently', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'A', priority: 'low' });
     const fail = (): Promise<never> => Promise.reject(new Error('no'));
-    await work(scene, store, fail, async () => (await queue.waiting())[0]?.attempt === 1, { retry: () => '1h' });
+    await runWorkerUntil(context, store, fail, async () => (await queue.waiting())[0]?.attempt === 1, {
+      retry: () => '1h',
+    });
     expect(await queue.waiting()).toMatchObject([{ id: 'A', priority: 'low' }]);
     await queue.reschedule('A', { after: 0 });
-    await work(scene, store, fail, async () => (await queue.failed()).length === 1, { attempts: 2 });
+    await runWorkerUntil(context, store, fail, async () => (await queue.failed()).length === 1, { attempts: 2 });
     await queue.retry('A');
     expect(await queue.waiting()).toMatchObject([{ id: 'A', priority: 'low', attempt: 0 }]);
   });
 
-  it('jobs of one key run up to their concurrency limit, and a slow job blocks no others', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('jobs of one key run up to their concurrency limit, and a slow job blocks no others', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<number>('mail');
     await queue.addAll(Array.from({ length: 12 }, (_, value) => ({ value, key: 'ann', concurrency: 3 })));
     let [active, maxActive] = [0, 0];
-    const ended: unknown[] = [];
+    const finishedValues: unknown[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
       maxActive = Math.max(maxActive, ++active);
-      await scene.until(() => maxActive >= 3 && (value !== 0 || ended.length === 11));
-      await scene.world.clock.sleep(10);
+      await context.until(() => maxActive >= 3 && (value !== 0 || finishedValues.length === 11));
+      await context.world.clock.sleep(10);
       active--;
-      ended.push(value);
+      finishedValues.push(value);
     };
-    await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), { concurrency: 8 })));
-    expect([maxActive, new Set(ended).size, ended.length, ended.at(-1)]).toEqual([3, 12, 12, 0]);
+    await Promise.all(
+      [a, b].map((store) => runWorkerUntil(context, store, perform, () => isEmpty(a), { concurrency: 8 })),
+    );
+    expect([maxActive, new Set(finishedValues).size, finishedValues.length, finishedValues.at(-1)]).toEqual([
+      3, 12, 12, 0,
+    ]);
   });
 
-  it('adding to a closed store fails, and leaves no unhandled error behind', async (scene) => {
-    const store = await scene.open();
+  it('adding to a closed store fails, and leaves no unhandled error behind', async (context) => {
+    const store = await context.open();
     await store.close();
     for (const options of [{}, { id: 'A' }]) {
       await expect(store.queue('mail').add('x', options)).rejects.toMatchObject({ code: 'Closed' });
     }
   });
 
-  it('the jobs of one process keep their order when its clock is set back', async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    const store = await scene.open({ clock });
+  it('the jobs of one process keep their order when its clock is set back', async (context) => {
+    const clock = new SkippingClock(context.world.clock);
+    const store = await context.open({ clock });
     const queue = store.queue<string>('mail');
     clock.skip(20_000);
     await queue.add('x', { id: 'first', key: 'ann' });
     clock.skip(-20_000);
     await queue.add('x', { id: 'second', key: 'ann' });
     expect(
-      await work(
-        scene,
+      await runWorkerUntil(
+        context,
         store,
         () => undefined,
         () => isEmpty(store),
@@ -99,15 +105,15 @@ export function jobContract(start: StartWorld): void {
     ).toEqual(['first', 'second']);
   });
 
-  it('invalid job options are rejected', async (scene) => {
-    const queue = (await scene.open()).queue<string>('mail');
+  it('invalid job options are rejected', async (context) => {
+    const queue = (await context.open()).queue<string>('mail');
     for (const options of [{ concurrency: 2 }, { key: 'ann', concurrency: 101 }, { priority: 1 as never }]) {
       await expect(queue.add('x', options)).rejects.toMatchObject({ code: 'Misused' });
     }
   });
 
-  it('the `retry` callback sets the backoff and decides which errors are not retried', async (scene) => {
-    const store = await scene.open();
+  it('the `retry` callback sets the backoff and decides which errors are not retried', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.addAll(['invalid', 'busy'].map((id) => ({ value: id, id })));
     const fail = ({ id }: Job<unknown>): never => {
@@ -115,28 +121,28 @@ export function jobContract(start: StartWorld): void {
     };
     const retry = (error: unknown) => ((error as Error).message === 'invalid' ? null : '2h');
     const isOver = async () => (await queue.failed()).length === 1 && (await queue.waiting())[0]?.attempt === 1;
-    const startedMs = scene.world.clock.wallMs();
-    expect(await work(scene, store, fail, isOver, { retry })).toEqual(['invalid', 'busy']);
+    const startedMs = context.world.clock.wallMs();
+    expect(await runWorkerUntil(context, store, fail, isOver, { retry })).toEqual(['invalid', 'busy']);
     const details = expect.stringMatching(/^Error: invalid\n +at [^]*\nCaused by: RangeError: the reason/);
     expect(await queue.failed()).toMatchObject([{ id: 'invalid', error: 'invalid', attempts: 1, details }]);
     expect((await queue.waiting())[0]?.dueMs).toBeGreaterThanOrEqual(startedMs + 7_200_000);
   });
 
-  it('a job that takes too long is aborted, and can no longer complete itself', async (scene) => {
-    const store = await scene.open();
+  it('a job that takes too long is aborted, and can no longer complete itself', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x');
     const jobs: Job<unknown>[] = [];
     const hang = (job: Job<unknown>) => new Promise(() => void jobs.push(job));
     const options = { timeout: '50ms', attempts: 2, retry: () => 0 };
-    await work(scene, store, hang, async () => (await queue.failed()).length === 1, options);
+    await runWorkerUntil(context, store, hang, async () => (await queue.failed()).length === 1, options);
     expect(jobs.map(({ signal }) => signal.reason)).toMatchObject([{ code: 'Timeout' }, { code: 'Timeout' }]);
     expect(await queue.failed()).toMatchObject([{ error: expect.stringContaining('did not finish within 50 ms') }]);
     for (const { held, done } of jobs) expect((await store.txn([held], [done])).succeeded).toBe(false);
   });
 
-  it('other processes see the progress of a job until it ends', async (scene) => {
-    const [worker, observer] = [await scene.open(), await scene.open()];
+  it('other processes see the progress of a job until it ends', async (context) => {
+    const [worker, observer] = [await context.open(), await context.open()];
     const queue = observer.queue<string>('mail');
     await queue.add('x', { id: 'A' });
     const seen: unknown[] = [];
@@ -146,19 +152,19 @@ export function jobContract(start: StartWorld): void {
         seen.push((await queue.running())[0]?.progress);
       }
     };
-    await work(scene, worker, perform, () => isEmpty(observer));
+    await runWorkerUntil(context, worker, perform, () => isEmpty(observer));
     expect(seen).toEqual([{ rows: 1 }, 0.5]);
   });
 
-  it('`onEnd` is called after each attempt with its outcome', async (scene) => {
-    const store = await scene.open();
+  it('`onEnd` is called after each attempt with its outcome', async (context) => {
+    const store = await context.open();
     await store.queue<number>('mail').addAll([2, 3].map((value) => ({ value, id: `needs ${value}` })));
     const ends: JobEnd<unknown>[] = [];
     const perform = ({ value, attempt }: Job<unknown>): void => {
       if (value !== attempt) throw new Error('no');
     };
     const options = { attempts: 2, retry: () => 0, onEnd: (end: JobEnd<unknown>) => void ends.push(end) };
-    await work(scene, store, perform, () => isEmpty(store), options);
+    await runWorkerUntil(context, store, perform, () => isEmpty(store), options);
     expect(ends.map(({ id, attempt, outcome, error }) => `${id}: ${attempt} ${outcome} ${error}`).toSorted()).toEqual([
       'needs 2: 1 again Error: no',
       'needs 2: 2 done undefined',
@@ -167,8 +173,8 @@ export function jobContract(start: StartWorld): void {
     ]);
   });
 
-  it('`addAll` takes jobs from a generator, in order, and counts the new ones', async (scene) => {
-    const queue = (await scene.open()).queue<number>('mail');
+  it('`addAll` takes jobs from a generator, in order, and counts the new ones', async (context) => {
+    const queue = (await context.open()).queue<number>('mail');
     await queue.add(-1, { id: 'known' });
     async function* jobs() {
       for (let value = 0; value < 1_200; value++) yield { value };
@@ -176,19 +182,19 @@ export function jobContract(start: StartWorld): void {
     }
     expect(await queue.addAll(jobs())).toBe(1_200);
     const values = (await queue.waiting({ limit: 2_000 })).map(({ value }) => value);
-    expect(values).toEqual(Array.from({ length: 1_201 }, (_, at) => at - 1));
+    expect(values).toEqual(Array.from({ length: 1_201 }, (_, index) => index - 1));
   });
 
-  it('`addAll` stops reading jobs after an error, and says that some may have been added', async (scene) => {
-    const queue = (await scene.open()).queue<number>('mail');
+  it('`addAll` stops reading jobs after an error, and says that some may have been added', async (context) => {
+    const queue = (await context.open()).queue<number>('mail');
     const stop = new AbortController();
-    function* jobs(onJob: (at: number) => object | undefined) {
-      for (let at = 0; ; at++) yield { value: at, ...onJob(at) };
+    function* jobs(onJob: (index: number) => object | undefined) {
+      for (let index = 0; ; index++) yield { value: index, ...onJob(index) };
     }
-    const wrong = queue.addAll(jobs((at) => (at === 1 ? { id: '' } : undefined)));
-    await expect(wrong).rejects.toMatchObject({ code: 'Misused', outcome: 'unknown' });
+    const invalidAdd = queue.addAll(jobs((index) => (index === 1 ? { id: '' } : undefined)));
+    await expect(invalidAdd).rejects.toMatchObject({ code: 'Misused', outcome: 'unknown' });
     const aborted = queue.addAll(
-      jobs((at) => void (at === 3 && stop.abort())),
+      jobs((index) => void (index === 3 && stop.abort())),
       { signal: stop.signal },
     );
     await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });

@@ -10,38 +10,38 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
 
 export function leadContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('there is one leader at a time, and `leader` reports it', async (scene) => {
-    const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];
+  it('there is one leader at a time, and `leader` reports it', async (context) => {
+    const [a, b, c] = [await context.open(), await context.open(), await context.open()];
     const leaders: (string | null)[] = [];
-    const watching = new AbortController();
+    const stopWatching = new AbortController();
     const observing = (async () => {
-      for await (const leader of c.leader('cron', { signal: watching.signal })) leaders.push(leader?.value ?? null);
+      for await (const leader of c.leader('cron', { signal: stopWatching.signal })) leaders.push(leader?.value ?? null);
     })();
-    await scene.until(() => leaders.length === 1);
+    await context.until(() => leaders.length === 1);
     const stop = new AbortController();
     let terms = 0;
     const first = a.lead('cron', ({ signal }) => (terms++, untilAborted(signal)), { value: 'a', signal: stop.signal });
-    await scene.until(() => leaders.at(-1) === 'a');
-    const second = b.lead('cron', () => scene.until(() => leaders.at(-1) === 'b'), { value: 'b' });
-    await scene.until(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
+    await context.until(() => leaders.at(-1) === 'a');
+    const second = b.lead('cron', () => context.until(() => leaders.at(-1) === 'b'), { value: 'b' });
+    await context.until(async () => (await c.range({ prefix: 'cron/' })).entries.length === 2);
     stop.abort();
     await Promise.all([first, second]);
-    await scene.until(() => leaders.at(-1) === null);
-    watching.abort();
+    await context.until(() => leaders.at(-1) === null);
+    stopWatching.abort();
     await observing;
     expect([terms, leaders]).toEqual([1, [null, 'a', 'b', null]]);
   });
 
-  it('an error while leading reaches the caller, and the next candidate takes over', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('an error while leading reaches the caller, and the next candidate takes over', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const failed = a.lead('cron', () => Promise.reject(new Error('disk full')));
     await expect(failed).rejects.toThrow('disk full');
     await b.lead('cron', () => undefined);
   });
 
-  it('after a lost lease, the next term begins only once the callback has returned', async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    const store = await scene.open({ clock });
+  it('after a lost lease, the next term begins only once the callback has returned', async (context) => {
+    const clock = new SkippingClock(context.world.clock);
+    const store = await context.open({ clock });
     const terms: Held[] = [];
     let running = 0;
     await store.lead('cron', async (term) => {
@@ -50,7 +50,7 @@ export function leadContract(start: StartWorld): void {
       if (terms.length === 1) {
         clock.skip(60_000);
         expect(term.signal.aborted).toBe(true);
-        await scene.world.clock.sleep(20);
+        await context.world.clock.sleep(20);
         running--;
         throw new Error('ignored, because somebody else may lead');
       }
@@ -60,8 +60,8 @@ export function leadContract(start: StartWorld): void {
     expect(terms[1]?.token).toBeGreaterThan(terms[0]?.token ?? 0);
   });
 
-  it('closing the store ends the term, and waits for the callback', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('closing the store ends the term, and waits for the callback', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     let [hasBegun, hasEnded] = [false, false];
     const leading = a.lead('cron', async ({ signal }) => {
       hasBegun = true;
@@ -69,7 +69,7 @@ export function leadContract(start: StartWorld): void {
       await a.put('last', 'words');
       hasEnded = true;
     });
-    await scene.until(() => hasBegun);
+    await context.until(() => hasBegun);
     await a.close();
     expect(hasEnded).toBe(true);
     await leading;

@@ -15,9 +15,9 @@ async function getLease(store: Store, name: string): Promise<bigint> {
 }
 
 /** Requests the lock, and resolves once the waiter's key appears in the store. */
-async function enqueueWaiter(scene: ContractContext, store: Store, ...input: Parameters<Store['lock']>) {
+async function enqueueWaiter(context: ContractContext, store: Store, ...input: Parameters<Store['lock']>) {
   const span = { prefix: `${input[0]}/` };
-  const before = new Set((await store.range(span)).entries.map(({ key }) => key));
+  const existingKeys = new Set((await store.range(span)).entries.map(({ key }) => key));
   const lock = store.lock(...input);
   const state: { held: Held | null } = { held: null };
   lock.then(
@@ -26,17 +26,17 @@ async function enqueueWaiter(scene: ContractContext, store: Store, ...input: Par
     },
     () => undefined,
   );
-  await scene.until(async () => (await store.range(span)).entries.some(({ key }) => !before.has(key)));
+  await context.until(async () => (await store.range(span)).entries.some(({ key }) => !existingKeys.has(key)));
   return { lock, state };
 }
 
 export function lockContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('is granted in FIFO order, with increasing fencing tokens', async (scene) => {
-    const [a, b, c] = [await scene.open(), await scene.open(), await scene.open()];
+  it('is granted in FIFO order, with increasing fencing tokens', async (context) => {
+    const [a, b, c] = [await context.open(), await context.open(), await context.open()];
     const first = await a.lock('index');
-    const second = await enqueueWaiter(scene, b, 'index');
-    const third = await enqueueWaiter(scene, c, 'index');
+    const second = await enqueueWaiter(context, b, 'index');
+    const third = await enqueueWaiter(context, c, 'index');
     expect([second.state.held, third.state.held]).toEqual([null, null]);
     await first.release();
     const { token } = await second.lock;
@@ -46,8 +46,8 @@ export function lockContract(start: StartWorld): void {
     expect((await third.lock).token).toBeGreaterThan(token);
   });
 
-  it('two locks in one process exclude each other', async (scene) => {
-    const store = await scene.open();
+  it('two locks in one process exclude each other', async (context) => {
+    const store = await context.open();
     await store.lock('index');
     await expect(store.lock('index', { timeout: 50 })).rejects.toMatchObject({
       code: 'Timeout',
@@ -55,57 +55,57 @@ export function lockContract(start: StartWorld): void {
     });
   });
 
-  it('`timeout: 0` tries once, and a waiter that gives up leaves the queue', async (scene) => {
-    const store = await scene.open();
-    const held = await store.lock('index', { timeout: 0 });
+  it('`timeout: 0` tries once, and a waiter that gives up leaves the queue', async (context) => {
+    const store = await context.open();
+    const heldLock = await store.lock('index', { timeout: 0 });
     await expect(store.lock('index', { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
     const controller = new AbortController();
-    const { lock } = await enqueueWaiter(scene, store, 'index', { signal: controller.signal });
+    const { lock } = await enqueueWaiter(context, store, 'index', { signal: controller.signal });
     const reason = new Error('enough');
     controller.abort(reason);
     await expect(lock).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: reason });
-    await scene.until(async () => (await store.range({ prefix: 'index/' })).entries.length === 1);
-    await held.release();
+    await context.until(async () => (await store.range({ prefix: 'index/' })).entries.length === 1);
+    await heldLock.release();
     await store.lock('index', { timeout: 0 });
   });
 
-  it('a waiter whose lease was revoked rejoins at the back of the queue', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('a waiter whose lease was revoked rejoins at the back of the queue', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const first = await a.lock('index', { ttl: '1m' });
-    const second = await enqueueWaiter(scene, b, 'index', { ttl: '6s' });
-    const third = await enqueueWaiter(scene, b, 'index');
+    const second = await enqueueWaiter(context, b, 'index', { ttl: '6s' });
+    const third = await enqueueWaiter(context, b, 'index');
     const { entries } = await a.range({ prefix: 'index/' });
     const [, revoked] = entries.toSorted((x, y) => x.createRevision - y.createRevision);
-    await scene.world.revoke(revoked?.lease ?? 0n);
-    await scene.until(async () => (await a.range({ prefix: 'index/' })).entries.length === 3);
+    await context.world.revoke(revoked?.lease ?? 0n);
+    await context.until(async () => (await a.range({ prefix: 'index/' })).entries.length === 3);
     await first.release();
     await (await third.lock).release();
     expect((await second.lock).signal.aborted).toBe(false);
   });
 
-  it('a compaction does not end the wait', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
-    const held = await a.lock('index');
-    const { lock } = await enqueueWaiter(scene, b, 'index');
+  it('a compaction does not end the wait', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
+    const heldLock = await a.lock('index');
+    const { lock } = await enqueueWaiter(context, b, 'index');
     for (const value of ['1', '2', '3']) await a.put('other', value);
-    await scene.world.compact();
-    await held.release();
+    await context.world.compact();
+    await heldLock.release();
     await lock;
   });
 
-  it('a paused holder sees the loss as soon as it resumes, and `held` fences its writes', async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    const [paused, other] = [await scene.open({ clock }), await scene.open()];
-    const held = await paused.lock('index', { ttl: '30s' });
-    expect(held.signal.aborted).toBe(false);
+  it('a paused holder sees the loss as soon as it resumes, and `held` fences its writes', async (context) => {
+    const clock = new SkippingClock(context.world.clock);
+    const [paused, other] = [await context.open({ clock }), await context.open()];
+    const lock = await paused.lock('index', { ttl: '30s' });
+    expect(lock.signal.aborted).toBe(false);
     clock.skip(60_000);
-    expect(held.signal.aborted).toBe(true);
-    expect(held.signal.reason).toMatchObject({ code: 'LeaseLost' });
+    expect(lock.signal.aborted).toBe(true);
+    expect(lock.signal.reason).toMatchObject({ code: 'LeaseLost' });
     // The server revokes the lease when it expires.
-    await scene.world.revoke(await getLease(other, 'index'));
+    await context.world.revoke(await getLease(other, 'index'));
     const next = await other.lock('index');
-    expect(next.token).toBeGreaterThan(held.token);
-    expect(await paused.txn([held.held], [put('built', 'late')])).toMatchObject({ succeeded: false });
+    expect(next.token).toBeGreaterThan(lock.token);
+    expect(await paused.txn([lock.held], [put('built', 'late')])).toMatchObject({ succeeded: false });
     expect(await other.txn([next.held], [put('built', 'now')])).toMatchObject({ succeeded: true });
   });
 
@@ -114,38 +114,38 @@ export function lockContract(start: StartWorld): void {
       world.revoke(await getLease(store, 'index')),
     'deletes its key': async (_: ContractContext, store: Store) => void (await store.delete({ prefix: 'index/' })),
   };
-  for (const [what, interfere] of Object.entries(interferences)) {
-    it(`its signal is aborted when somebody ${what}`, async (scene) => {
-      const [a, b] = [await scene.open(), await scene.open()];
-      const held = await a.lock('index', { ttl: '1m' });
+  for (const [description, interfere] of Object.entries(interferences)) {
+    it(`its signal is aborted when somebody ${description}`, async (context) => {
+      const [a, b] = [await context.open(), await context.open()];
+      const lock = await a.lock('index', { ttl: '1m' });
       const next = b.lock('index');
-      await interfere(scene, a);
+      await interfere(context, a);
       await next;
-      await scene.until(() => held.signal.aborted);
-      expect(held.signal.reason).toMatchObject({ code: 'LeaseLost' });
-      await held.release();
+      await context.until(() => lock.signal.aborted);
+      expect(lock.signal.reason).toMatchObject({ code: 'LeaseLost' });
+      await lock.release();
       expect((await next).signal.aborted, 'a release never touches the key of a later holder').toBe(false);
       expect((await a.txn([(await next).held], [])).succeeded).toBe(true);
     });
   }
 
-  it('tolerates lost responses', async (scene) => {
+  it('tolerates lost responses', async (context) => {
     let calls = 0;
     const wrapStore = (store: Parameters<typeof withLostResponses>[0]) =>
       withLostResponses(store, () => calls++ % 2 === 0);
-    const [a, b] = [await scene.open({ wrapStore }), await scene.open({ wrapStore })];
+    const [a, b] = [await context.open({ wrapStore }), await context.open({ wrapStore })];
     const tokens: number[] = [];
     for (const store of [a, b, a, b]) {
-      const held = await store.lock('index');
-      tokens.push(held.token);
+      const lock = await store.lock('index');
+      tokens.push(lock.token);
       expect((await store.range({ prefix: 'index/' })).entries).toHaveLength(1);
-      await held.release();
+      await lock.release();
     }
     expect(tokens).toEqual([...new Set(tokens)].toSorted((x, y) => x - y));
   });
 
-  it('a key without a lease causes an error instead of an endless wait', async (scene) => {
-    const store = await scene.open();
+  it('a key without a lease causes an error instead of an endless wait', async (context) => {
+    const store = await context.open();
     await store.put('index/readme', 'hello');
     await expect(store.lock('index')).rejects.toMatchObject({
       code: 'Misused',
@@ -153,21 +153,21 @@ export function lockContract(start: StartWorld): void {
     });
   });
 
-  it('closing the store aborts the signal, and still lets the holder release the lock', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
-    const held = await a.lock('index', { ttl: '1m' });
-    held.signal.addEventListener('abort', () => void held.release());
+  it('closing the store aborts the signal, and still lets the holder release the lock', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
+    const lock = await a.lock('index', { ttl: '1m' });
+    lock.signal.addEventListener('abort', () => void lock.release());
     await a.close();
-    expect(held.signal.reason).toMatchObject({ code: 'Closed' });
+    expect(lock.signal.reason).toMatchObject({ code: 'Closed' });
     await b.lock('index', { timeout: '2s' });
     await expect(a.lock('index')).rejects.toMatchObject({ code: 'Closed', outcome: 'notApplied' });
   });
 
-  it('uses the same key layout as `etcdctl lock`', async (scene) => {
-    const store = await scene.open();
-    const held = await store.lock('index');
+  it('uses the same key layout as `etcdctl lock`', async (context) => {
+    const store = await context.open();
+    const lock = await store.lock('index');
     const { entries } = await store.range({ prefix: '' });
     expect(entries.map(({ key }) => key)).toEqual([`index/${(entries[0]?.lease ?? 0n).toString(16)}`]);
-    expect(entries[0]?.createRevision).toBe(held.token);
+    expect(entries[0]?.createRevision).toBe(lock.token);
   });
 }

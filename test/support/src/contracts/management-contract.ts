@@ -1,7 +1,7 @@
 /** Contract tests of job management: lookup, bulk actions, replacing, postponing, cancelling and rate limits. */
 import type { Job, JobEnd, Queue, Store } from '@polder/client';
 import { describe, expect } from 'vitest';
-import { isEmpty, work } from './queue-contract.ts';
+import { isEmpty, runWorkerUntil } from './queue-contract.ts';
 import {
   type ContractContext,
   createTestFunction,
@@ -25,14 +25,14 @@ const KINDS: readonly (readonly [name: string, rules: JobOptions])[] = [
 
 export function managementContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  for (const [kind, rules] of KINDS) {
+  for (const [kind, jobOptions] of KINDS) {
     describe(kind, () => {
-      lookUpContract(it, rules);
-      bulkContract(it, rules);
-      replaceContract(it, rules);
-      postponeContract(it, rules);
-      cancelContract(it, rules);
-      rateLimitContract(it, rules);
+      lookUpContract(it, jobOptions);
+      bulkContract(it, jobOptions);
+      replaceContract(it, jobOptions);
+      postponeContract(it, jobOptions);
+      cancelContract(it, jobOptions);
+      rateLimitContract(it, jobOptions);
     });
   }
   largeBulkContract(it);
@@ -41,10 +41,10 @@ export function managementContract(start: StartWorld): void {
 }
 
 /** Opens a client whose wall clock is behind. */
-export function openStoreWithClockBehind(scene: ContractContext, agoMs: number): Promise<Store> {
-  const clock = new SkippingClock(scene.world.clock);
-  clock.wallMs = () => scene.world.clock.wallMs() - agoMs;
-  return scene.open({ clock });
+export function openStoreWithClockBehind(context: ContractContext, lagMs: number): Promise<Store> {
+  const clock = new SkippingClock(context.world.clock);
+  clock.wallMs = () => context.world.clock.wallMs() - lagMs;
+  return context.open({ clock });
 }
 
 function reject(): Promise<never> {
@@ -53,21 +53,21 @@ function reject(): Promise<never> {
 
 /** Adds jobs whose value is their id, and lets them fail. */
 async function addFailedJobs(
-  scene: ContractContext,
+  context: ContractContext,
   store: Store,
   ids: readonly string[],
-  rules: JobOptions = {},
+  jobOptions: JobOptions = {},
 ): Promise<void> {
   const queue = store.queue('mail');
-  await queue.addAll(ids.map((id) => ({ ...rules, id, value: id })));
-  await work(scene, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
+  await queue.addAll(ids.map((id) => ({ ...jobOptions, id, value: id })));
+  await runWorkerUntil(context, store, reject, () => isEmpty(store), { attempts: 1, concurrency: 16 });
 }
 
 /** Runs a worker until the queue is empty, and returns the job values in start order. */
-async function drain(scene: ContractContext, store: Store): Promise<readonly unknown[]> {
+async function drain(context: ContractContext, store: Store): Promise<readonly unknown[]> {
   const values: unknown[] = [];
-  await work(
-    scene,
+  await runWorkerUntil(
+    context,
     store,
     ({ value }) => void values.push(value),
     () => isEmpty(store),
@@ -84,24 +84,24 @@ function expectBetween(ms: number | undefined, fromMs: number, toMs: number): vo
   expect(ms).toBeLessThanOrEqual(Math.ceil(toMs));
 }
 
-function lookUpContract(it: Test, rules: JobOptions): void {
-  it('Q11: `get` follows a job from its add to its completion, and agrees with the lists', async (scene) => {
-    const { clock } = scene.world;
-    const [store, observer] = [await scene.open(), await scene.open()];
+function lookUpContract(it: Test, jobOptions: JobOptions): void {
+  it('Q11: `get` follows a job from its add to its completion, and agrees with the lists', async (context) => {
+    const { clock } = context.world;
+    const [store, observer] = [await context.open(), await context.open()];
     const queue = observer.queue('mail');
     expect(await queue.get('A/1')).toBeNull();
     const addedMs = clock.wallMs();
-    await queue.add({ to: 'ann' }, { ...rules, id: 'A/1', after: '1h' });
-    const job = { id: 'A/1', value: { to: 'ann' }, key: rules.key, priority: rules.priority };
+    await queue.add({ to: 'ann' }, { ...jobOptions, id: 'A/1', after: '1h' });
+    const job = { id: 'A/1', value: { to: 'ann' }, key: jobOptions.key, priority: jobOptions.priority };
     expect(await queue.get('A/1')).toMatchObject({ ...job, state: 'delayed', attempt: 0 });
     expectBetween((await queue.get('A/1'))?.dueMs, addedMs + HOUR, clock.wallMs() + HOUR);
     await queue.reschedule('A/1', { after: 0 });
     expect(await queue.get('A/1')).toMatchObject({ ...job, state: 'waiting' });
 
-    const seen: { got: Awaited<ReturnType<typeof queue.get>>; listedMs: number | undefined }[] = [];
+    const seen: { fetchedJob: Awaited<ReturnType<typeof queue.get>>; listedStartMs: number | undefined }[] = [];
     const perform = async ({ report, attempt }: Job<unknown>): Promise<void> => {
       await report(attempt);
-      seen.push({ got: await queue.get('A/1'), listedMs: (await queue.running())[0]?.startedMs });
+      seen.push({ fetchedJob: await queue.get('A/1'), listedStartMs: (await queue.running())[0]?.startedMs });
       throw new Error(`attempt ${attempt}`);
     };
     for (const [attempt, state] of [
@@ -109,26 +109,32 @@ function lookUpContract(it: Test, rules: JobOptions): void {
       [2, 'failed'],
     ] as const) {
       const beforeMs = clock.wallMs();
-      await work(scene, store, perform, () => seen.length === attempt, { attempts: 2, retry: () => '1h' });
-      const { got, listedMs } = seen.at(-1) ?? {};
-      expect(got).toMatchObject({ ...job, state: 'running', attempt, progress: attempt, startedMs: listedMs });
-      expectBetween(listedMs, beforeMs, clock.wallMs());
+      await runWorkerUntil(context, store, perform, () => seen.length === attempt, { attempts: 2, retry: () => '1h' });
+      const { fetchedJob, listedStartMs } = seen.at(-1) ?? {};
+      expect(fetchedJob).toMatchObject({
+        ...job,
+        state: 'running',
+        attempt,
+        progress: attempt,
+        startedMs: listedStartMs,
+      });
+      expectBetween(listedStartMs, beforeMs, clock.wallMs());
       expect(await queue.get('A/1')).toMatchObject({ ...job, state, attempt, error: `attempt ${attempt}` });
       expect(await queue.reschedule('A/1', { after: 0 })).toBe(state === 'delayed');
     }
     const failedMs = (await queue.get('A/1'))?.failedMs;
-    expectBetween(failedMs, seen.at(-1)?.listedMs ?? Number.NaN, clock.wallMs());
+    expectBetween(failedMs, seen.at(-1)?.listedStartMs ?? Number.NaN, clock.wallMs());
     expect(await queue.failed()).toMatchObject([{ id: 'A/1', failedMs }]);
     await queue.retry('A/1');
     expect(await queue.get('A/1')).toMatchObject({ ...job, state: 'waiting', attempt: 0 });
-    await drain(scene, store);
+    await drain(context, store);
     expect(await queue.get('A/1')).toBeNull();
   });
 
-  it('Q11: `get` finds generated ids, but not jobs that are cancelled, done or in another queue', async (scene) => {
-    const store = await scene.open();
+  it('Q11: `get` finds generated ids, but not jobs that are cancelled, done or in another queue', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
-    const [first, second] = [await queue.add(1, rules), await queue.add(2, rules)];
+    const [first, second] = [await queue.add(1, jobOptions), await queue.add(2, jobOptions)];
     expect([(await queue.get(first.id))?.value, (await queue.get(second.id))?.value]).toEqual([1, 2]);
     expect(await store.queue('mail/jobs').get(first.id)).toBeNull();
     await queue.cancel(first.id);
@@ -138,41 +144,48 @@ function lookUpContract(it: Test, rules: JobOptions): void {
       await store.txn([held], [done]);
       seen.push(await queue.get(id));
     };
-    await work(scene, store, perform, () => seen.length > 0);
+    await runWorkerUntil(context, store, perform, () => seen.length > 0);
     expect(seen).toEqual([null]);
   });
 }
 
-function bulkContract(it: Test, rules: JobOptions): void {
-  it('`retryAll` requeues each failed job once, with its options, and `discardAll` frees the ids', async (scene) => {
-    const store = await scene.open();
+function bulkContract(it: Test, jobOptions: JobOptions): void {
+  it('`retryAll` requeues each failed job once, with its options, and `discardAll` frees the ids', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     const ids = ['A', 'B/2', 'Ç'];
     expect([await queue.retryAll(), await queue.discardAll()]).toEqual([0, 0]);
-    await addFailedJobs(scene, store, ids, rules);
+    await addFailedJobs(context, store, ids, jobOptions);
     for (let round = 0; round < 2; round++) {
       expect([await queue.retryAll(), await queue.retryAll(), await queue.discardAll()]).toEqual([3, 0, 0]);
       for (const id of ids) {
-        expect(await queue.get(id)).toMatchObject({ value: id, attempt: 0, key: rules.key, priority: rules.priority });
+        expect(await queue.get(id)).toMatchObject({
+          value: id,
+          attempt: 0,
+          key: jobOptions.key,
+          priority: jobOptions.priority,
+        });
       }
-      expect((await work(scene, store, reject, () => isEmpty(store), { attempts: 1 })).toSorted()).toEqual(ids);
+      expect((await runWorkerUntil(context, store, reject, () => isEmpty(store), { attempts: 1 })).toSorted()).toEqual(
+        ids,
+      );
     }
     expect([await queue.discardAll(), await queue.discardAll(), await queue.get('A')]).toEqual([3, 0, null]);
-    expect((await queue.add('again', { ...rules, id: 'A' })).isNew).toBe(true);
-    expect(await drain(scene, store)).toEqual(['again']);
+    expect((await queue.add('again', { ...jobOptions, id: 'A' })).isNew).toBe(true);
+    expect(await drain(context, store)).toEqual(['again']);
   });
 }
 
 function largeBulkContract(it: Test): void {
-  it('`olderThan` selects by the time of the failure, and skips legacy jobs', async (scene) => {
+  it('`olderThan` selects by the time of the failure, and skips legacy jobs', async (context) => {
     for (const [id, agoMs] of [
       ['week', 168 * HOUR],
       ['day', 24 * HOUR],
       ['now', 0],
     ] as const) {
-      await addFailedJobs(scene, await openStoreWithClockBehind(scene, agoMs), [id]);
+      await addFailedJobs(context, await openStoreWithClockBehind(context, agoMs), [id]);
     }
-    const store = await scene.open();
+    const store = await context.open();
     await store.put('queues/mail/failed/legacy', '{"value":1,"error":"no"}');
     const queue = store.queue('mail');
     expect(await queue.get('legacy')).toMatchObject({ state: 'failed', value: 1, error: 'no', failedMs: undefined });
@@ -180,79 +193,83 @@ function largeBulkContract(it: Test): void {
     for (const count of [1, 0]) expect(await queue.retryAll({ olderThan: HOUR })).toBe(count);
     expect((await queue.failed()).map(({ id }) => id)).toEqual(['legacy', 'now']);
     expect(await queue.retryAll()).toBe(2);
-    expect(await drain(scene, store)).toEqual(['day', 'now', 1]);
+    expect(await drain(context, store)).toEqual(['day', 'now', 1]);
   });
 
-  it('Q1: concurrent bulk actions handle each of many failed jobs once, and spare other queues', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('Q1: concurrent bulk actions handle each of many failed jobs once, and spare other queues', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     await addFailedJobs(
-      scene,
+      context,
       a,
-      Array.from({ length: 300 }, (_, at) => `job ${at}`),
+      Array.from({ length: 300 }, (_, index) => `job ${index}`),
     );
     await a.put('queues/mail/failed/failed/other', '{"value":1,"error":"no"}');
     const queue = a.queue('mail');
-    const [one, two, discarded] = await Promise.all([queue.retryAll(), b.queue('mail').retryAll(), queue.discardAll()]);
-    expect([one + two + discarded, await queue.failed()]).toEqual([300, []]);
-    const values = await drain(scene, a);
-    expect([values.length, new Set(values).size]).toEqual([one + two, one + two]);
+    const [retriedByA, retriedByB, discarded] = await Promise.all([
+      queue.retryAll(),
+      b.queue('mail').retryAll(),
+      queue.discardAll(),
+    ]);
+    expect([retriedByA + retriedByB + discarded, await queue.failed()]).toEqual([300, []]);
+    const values = await drain(context, a);
+    expect([values.length, new Set(values).size]).toEqual([retriedByA + retriedByB, retriedByA + retriedByB]);
     expect(await a.queue('mail/failed').failed()).toMatchObject([{ id: 'other' }]);
   });
 
-  it('`retryAll` requeues jobs whose combined size exceeds the request limit', async (scene) => {
-    const store = await scene.open();
+  it('`retryAll` requeues jobs whose combined size exceeds the request limit', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
-    for (let at = 0; at < 8; at++) await queue.add('x'.repeat(600_000));
-    await addFailedJobs(scene, store, []);
+    for (let index = 0; index < 8; index++) await queue.add('x'.repeat(600_000));
+    await addFailedJobs(context, store, []);
     expect([await queue.retryAll(), (await queue.status()).waiting]).toEqual([8, 8]);
   });
 
-  it('`retryAll` terminates even if a worker keeps failing the requeued jobs', async (scene) => {
-    const store = await scene.open();
+  it('`retryAll` terminates even if a worker keeps failing the requeued jobs', async (context) => {
+    const store = await context.open();
     await addFailedJobs(
-      scene,
+      context,
       store,
-      Array.from({ length: 150 }, (_, at) => `job ${at}`),
+      Array.from({ length: 150 }, (_, index) => `job ${index}`),
     );
     let hasEnded = false;
-    const working = work(scene, store, reject, () => hasEnded, { attempts: 1, concurrency: 16 });
+    const working = runWorkerUntil(context, store, reject, () => hasEnded, { attempts: 1, concurrency: 16 });
     const count = await store.queue('mail').retryAll();
     hasEnded = true;
     await working;
     expect(count).toBe(150);
   });
 
-  it('Q1: `retryAll` can be called again after a lost response, and requeues no job twice', async (scene) => {
-    const store = await scene.open();
-    await addFailedJobs(scene, store, ['A', 'B'], { key: 'ann' });
+  it('Q1: `retryAll` can be called again after a lost response, and requeues no job twice', async (context) => {
+    const store = await context.open();
+    await addFailedJobs(context, store, ['A', 'B'], { key: 'ann' });
     let losses = 1;
-    const lossy = await scene.open({ wrapStore: (basic) => withLostResponses(basic, () => losses-- > 0) });
+    const lossy = await context.open({ wrapStore: (basic) => withLostResponses(basic, () => losses-- > 0) });
     await Promise.allSettled([lossy.queue('mail').retryAll()]);
     await lossy.queue('mail').retryAll();
-    expect(await drain(scene, store)).toEqual(['A', 'B']);
+    expect(await drain(context, store)).toEqual(['A', 'B']);
   });
 }
 
-function replaceContract(it: Test, rules: JobOptions): void {
-  it('`replace` debounces: only the last value runs, at the last due time', async (scene) => {
-    const store = await scene.open();
+function replaceContract(it: Test, jobOptions: JobOptions): void {
+  it('`replace` debounces: only the last value runs, at the last due time', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     const replace = async (value: number, extraOptions: JobOptions = {}): Promise<boolean> =>
-      (await queue.add(value, { ...rules, id: 'A', replace: true, ...extraOptions })).isNew;
+      (await queue.add(value, { ...jobOptions, id: 'A', replace: true, ...extraOptions })).isNew;
     expect([await replace(1), await replace(2, { after: '1h' })]).toEqual([true, false]);
-    const beforeMs = scene.world.clock.wallMs();
+    const beforeMs = context.world.clock.wallMs();
     expect(await replace(3, { after: '2h' })).toBe(false);
     expect(await queue.waiting()).toMatchObject([{ id: 'A', value: 3 }]);
-    expectBetween((await queue.get('A'))?.dueMs, beforeMs + 2 * HOUR, scene.world.clock.wallMs() + 2 * HOUR);
-    expect([await replace(4), await drain(scene, store)]).toEqual([false, [4]]);
+    expectBetween((await queue.get('A'))?.dueMs, beforeMs + 2 * HOUR, context.world.clock.wallMs() + 2 * HOUR);
+    expect([await replace(4), await drain(context, store)]).toEqual([false, [4]]);
     expect([await replace(5), (await queue.add(6, { id: 'A' })).isNew]).toEqual([true, false]);
-    expect(await drain(scene, store)).toEqual([5]);
+    expect(await drain(context, store)).toEqual([5]);
   });
 
-  it('Q1: replacing a running job adds a new job, and later calls replace the new job', async (scene) => {
-    const store = await scene.open();
+  it('Q1: replacing a running job adds a new job, and later calls replace the new job', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
-    const options = { ...rules, id: 'A', replace: true };
+    const options = { ...jobOptions, id: 'A', replace: true };
     await queue.add(1, options);
     const seen: unknown[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
@@ -260,36 +277,36 @@ function replaceContract(it: Test, rules: JobOptions): void {
       if (value !== 1) return;
       seen.push((await queue.add(2, { ...options, after: '1h' })).isNew, (await queue.add(3, options)).isNew);
     };
-    await work(scene, store, perform, () => isEmpty(store));
+    await runWorkerUntil(context, store, perform, () => isEmpty(store));
     expect(seen).toEqual([1, true, false, 3]);
   });
 
-  it('concurrent `replace` calls leave one job, even if responses are lost', async (scene) => {
+  it('concurrent `replace` calls leave one job, even if responses are lost', async (context) => {
     let writes = 0;
     const [a, b] = [
-      await scene.open(),
-      await scene.open({ wrapStore: (basic) => withLostResponses(basic, () => ++writes === 2) }),
+      await context.open(),
+      await context.open({ wrapStore: (basic) => withLostResponses(basic, () => ++writes === 2) }),
     ];
     const replace = (store: Store, value: number) =>
-      store.queue('mail').add(value, { ...rules, id: 'A', replace: true });
+      store.queue('mail').add(value, { ...jobOptions, id: 'A', replace: true });
     await Promise.all([a, b, a, b, a, b].map(replace));
     expect((await a.queue('mail').status()).waiting).toBe(1);
-    await b.queue('mail').addAll([7, 8, 9].map((value) => ({ ...rules, value, id: 'A', replace: true })));
-    expect(await drain(scene, a)).toEqual([9]);
+    await b.queue('mail').addAll([7, 8, 9].map((value) => ({ ...jobOptions, value, id: 'A', replace: true })));
+    expect(await drain(context, a)).toEqual([9]);
   });
 }
 
-function postponeContract(it: Test, rules: JobOptions): void {
-  it('Q3: a postponed job waits until it is due, and does not use up an attempt', async (scene) => {
-    const store = await scene.open();
+function postponeContract(it: Test, jobOptions: JobOptions): void {
+  it('Q3: a postponed job waits until it is due, and does not use up an attempt', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
-    await queue.add(1, { ...rules, id: 'A' });
+    await queue.add(1, { ...jobOptions, id: 'A' });
     const ends: JobEnd<unknown>[] = [];
     const options = { attempts: 1, onEnd: (end: JobEnd<unknown>) => void ends.push(end) };
     const delays = [0, 20, HOUR];
-    const beforeMs = scene.world.clock.wallMs();
-    await work(
-      scene,
+    const beforeMs = context.world.clock.wallMs();
+    await runWorkerUntil(
+      context,
       store,
       (job) => job.postpone(delays.shift() ?? 0),
       () => ends.length === 3,
@@ -300,13 +317,13 @@ function postponeContract(it: Test, rules: JobOptions): void {
       state: 'delayed',
       attempt: 0,
       error: undefined,
-      key: rules.key,
-      priority: rules.priority,
+      key: jobOptions.key,
+      priority: jobOptions.priority,
     });
-    expectBetween(job?.dueMs, beforeMs + HOUR, scene.world.clock.wallMs() + HOUR);
+    expectBetween(job?.dueMs, beforeMs + HOUR, context.world.clock.wallMs() + HOUR);
     await queue.reschedule('A', { after: 0 });
-    await work(
-      scene,
+    await runWorkerUntil(
+      context,
       store,
       () => undefined,
       () => ends.length === 4,
@@ -318,21 +335,24 @@ function postponeContract(it: Test, rules: JobOptions): void {
     ]);
   });
 
-  it('Q2: `postpone` neither hides an error, nor revives a job whose `done` was committed', async (scene) => {
-    const store = await scene.open();
-    await store.queue('mail').addAll(['throws', 'commits'].map((id) => ({ ...rules, id, value: 1 })));
+  it('Q2: `postpone` neither hides an error, nor revives a job whose `done` was committed', async (context) => {
+    const store = await context.open();
+    await store.queue('mail').addAll(['throws', 'commits'].map((id) => ({ ...jobOptions, id, value: 1 })));
     const perform = async (job: Job<unknown>): Promise<void> => {
       job.postpone(0);
       await (job.id === 'throws' ? reject() : store.txn([job.held], [job.done]));
     };
-    expect(await work(scene, store, perform, () => isEmpty(store), { attempts: 1 })).toEqual(['throws', 'commits']);
+    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store), { attempts: 1 })).toEqual([
+      'throws',
+      'commits',
+    ]);
     expect(await store.queue('mail').failed()).toMatchObject([{ id: 'throws' }]);
   });
 }
 
-function cancelContract(it: Test, rules: JobOptions): void {
-  it('cancelling a running job aborts it, fences it, and does not retry it, however it ends', async (scene) => {
-    const [store, operator] = [await scene.open(), await scene.open()];
+function cancelContract(it: Test, jobOptions: JobOptions): void {
+  it('cancelling a running job aborts it, fences it, and does not retry it, however it ends', async (context) => {
+    const [store, operator] = [await context.open(), await context.open()];
     const queue = operator.queue('mail');
     const ids = ['returns', 'throws', 'postpones'];
     const [ends, commits]: [string[], boolean[]] = [[], []];
@@ -345,11 +365,11 @@ function cancelContract(it: Test, rules: JobOptions): void {
       if (job.id === 'postpones') job.postpone(0);
       if (job.id === 'throws') job.signal.throwIfAborted();
     };
-    await queue.addAll([...ids, 'last'].map((id) => ({ ...rules, id, value: 1 })));
+    await queue.addAll([...ids, 'last'].map((id) => ({ ...jobOptions, id, value: 1 })));
     const options = { retry: () => 0, onEnd: ({ id, outcome }: JobEnd<unknown>) => void ends.push(`${id} ${outcome}`) };
-    const working = work(scene, store, perform, () => ends.length === 4, options);
+    const working = runWorkerUntil(context, store, perform, () => ends.length === 4, options);
     for (const id of ids) {
-      await scene.until(() => running === id);
+      await context.until(() => running === id);
       expect([await queue.cancel(id), await queue.cancel(id, { running: false })]).toEqual([false, false]);
       for (const isFound of [true, false]) expect(await queue.cancel(id, { running: true })).toBe(isFound);
       expect(await queue.get(id)).toBeNull();
@@ -359,21 +379,21 @@ function cancelContract(it: Test, rules: JobOptions): void {
     expect([commits, await queue.failed(), await isEmpty(store)]).toEqual([[false, false, false], [], true]);
   });
 
-  it('`cancel` with `running` also removes a waiting job, but not a failed job', async (scene) => {
-    const store = await scene.open();
+  it('`cancel` with `running` also removes a waiting job, but not a failed job', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
-    await addFailedJobs(scene, store, ['failed'], rules);
-    await queue.addAll(['A', 'B'].map((id) => ({ ...rules, id, value: id })));
+    await addFailedJobs(context, store, ['failed'], jobOptions);
+    await queue.addAll(['A', 'B'].map((id) => ({ ...jobOptions, id, value: id })));
     for (const id of ['A', 'failed', 'unknown']) expect(await queue.cancel(id, { running: true })).toBe(id === 'A');
-    expect([await drain(scene, store), (await queue.failed()).length]).toEqual([['B'], 1]);
+    expect([await drain(context, store), (await queue.failed()).length]).toEqual([['B'], 1]);
   });
 }
 
-function rateLimitContract(it: Test, rules: JobOptions): void {
-  it('workers together start no more attempts than the rate limit allows, retries included', async (scene) => {
-    const stores = [await scene.open(), await scene.open(), await scene.open()] as const;
+function rateLimitContract(it: Test, jobOptions: JobOptions): void {
+  it('workers together start no more attempts than the rate limit allows, retries included', async (context) => {
+    const stores = [await context.open(), await context.open(), await context.open()] as const;
     const queue = stores[0].queue('mail');
-    await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ ...rules, value })));
+    await queue.addAll(Array.from({ length: 9 }, (_, value) => ({ ...jobOptions, value })));
     let starts = 0;
     const perform = ({ attempt }: Job<unknown>): void => {
       starts++;
@@ -386,19 +406,19 @@ function rateLimitContract(it: Test, rules: JobOptions): void {
       const working = stores.map((store) =>
         store.queue('mail', { rateLimit: { limit: 5, per: '1h' } }).work(perform, options),
       );
-      await scene.until(() => starts >= 5);
-      await scene.world.clock.sleep(300);
+      await context.until(() => starts >= 5);
+      await context.world.clock.sleep(300);
       stop.abort();
       await Promise.all(working);
       expect([starts, (await queue.status()).running]).toEqual([5, 0]);
     }
-    expect((await drain(scene, stores[0])).length).toBeGreaterThanOrEqual(7);
+    expect((await drain(context, stores[0])).length).toBeGreaterThanOrEqual(7);
   });
 }
 
 function groupContract(it: Test): void {
-  it('Q5: a postponed job keeps the slot of its group, until it is cancelled', async (scene) => {
-    const store = await scene.open();
+  it('Q5: a postponed job keeps the slot of its group, until it is cancelled', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     await queue.addAll(['A', 'B', 'C'].map((id) => ({ id, value: 1, key: 'ann' })));
     const delays = [50, 50, null, HOUR];
@@ -407,25 +427,25 @@ function groupContract(it: Test): void {
       if (delayMs !== null) job.postpone(delayMs);
     };
     const isBlocked = async () => (await queue.get('B'))?.state === 'delayed';
-    expect(await work(scene, store, perform, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
+    expect(await runWorkerUntil(context, store, perform, isBlocked, { concurrency: 4 })).toEqual(['A', 'A', 'A', 'B']);
     await queue.cancel('B');
-    expect(await work(scene, store, perform, () => isEmpty(store))).toEqual(['C']);
+    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toEqual(['C']);
   });
 
-  it('`replace` can change the group and the priority, and frees the old group', async (scene) => {
-    const store = await scene.open();
+  it('`replace` can change the group and the priority, and frees the old group', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     await queue.addAll(['A', 'B'].map((id) => ({ id, value: id, key: 'ann' })));
     await queue.add('A2', { id: 'A', replace: true, key: 'bob', priority: 'low' });
     expect(await queue.get('A')).toMatchObject({ value: 'A2', key: 'bob', priority: 'low' });
-    expect((await drain(scene, store)).toSorted()).toEqual(['A2', 'B']);
+    expect((await drain(context, store)).toSorted()).toEqual(['A2', 'B']);
   });
 }
 
 function argumentContract(it: Test): void {
-  it('rejects invalid arguments, and changes nothing', async (scene) => {
-    const store = await scene.open();
-    await addFailedJobs(scene, store, ['failed']);
+  it('rejects invalid arguments, and changes nothing', async (context) => {
+    const store = await context.open();
+    await addFailedJobs(context, store, ['failed']);
     const queue = store.queue('mail');
     await queue.add(1, { id: 'A' });
     const bulkOptions = [
@@ -444,15 +464,15 @@ function argumentContract(it: Test): void {
       ...[true, { running: 'yes' }, { force: true }].map((options) => () => queue.cancel('A', options as never)),
       ...[{ replace: true }, { id: 'A', replace: 'yes' }].map((options) => () => queue.add(2, options as never)),
     ];
-    for (const [at, call] of calls.entries()) await expect(call(), `call ${at}`).rejects.toMatchObject(MISUSED);
+    for (const [index, call] of calls.entries()) await expect(call(), `call ${index}`).rejects.toMatchObject(MISUSED);
     const aborted = { signal: AbortSignal.abort() };
     await expect(queue.retryAll(aborted)).rejects.toMatchObject({ code: 'Aborted' });
     await expect(queue.discardAll(aborted)).rejects.toMatchObject({ code: 'Aborted' });
     expect([await queue.waiting(), await queue.failed()]).toMatchObject([[{ id: 'A', value: 1 }], [{ id: 'failed' }]]);
   });
 
-  it('rejects an invalid rate limit', async (scene) => {
-    const store = await scene.open();
+  it('rejects an invalid rate limit', async (context) => {
+    const store = await context.open();
     const limits = [0, 1.5, '5', undefined].map((limit) => ({ limit, per: '1s' }));
     const periods = [0, -1, 'second', undefined].map((per) => ({ limit: 1, per }));
     for (const options of [
@@ -466,12 +486,12 @@ function argumentContract(it: Test): void {
     }
   });
 
-  it('`postpone` throws for an invalid duration, which fails the attempt', async (scene) => {
-    const store = await scene.open();
+  it('`postpone` throws for an invalid duration, which fails the attempt', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     await queue.addAll(['soon', -1, null].map((value) => ({ value })));
-    await work(
-      scene,
+    await runWorkerUntil(
+      context,
       store,
       (job) => job.postpone(job.value as never),
       () => isEmpty(store),

@@ -16,28 +16,28 @@ interface Reply {
 /** Sends an HTTP request. `address` is a path or a query string. Unlike `fetch`, it can set any browser header. */
 type SendRequest = (address: string, method?: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
 
-export const FROM_PAGE = { 'sec-fetch-site': 'same-origin' } as const;
+export const SAME_ORIGIN_HEADERS = { 'sec-fetch-site': 'same-origin' } as const;
 
 /** Returns a function that starts HTTP servers on loopback. They are closed after the tests. */
 export function useServers(): (listener: RequestListener, path?: string) => Promise<SendRequest> {
-  const started: Server[] = [];
+  const servers: Server[] = [];
   afterAll(() => {
-    for (const server of started) server.close();
+    for (const server of servers) server.close();
   });
   return async (listener, base = '/') => {
     const server = createServer(listener).listen(0, '127.0.0.1');
-    started.push(server);
+    servers.push(server);
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
-    return (address, method = 'GET', headers = method === 'POST' ? FROM_PAGE : {}) =>
+    return (address, method = 'GET', headers = method === 'POST' ? SAME_ORIGIN_HEADERS : {}) =>
       new Promise((resolve, reject) => {
         const path = address.startsWith('/') ? address : base + address;
-        const sent = request({ host: '127.0.0.1', port, path, method, headers, agent: false }, (response) => {
+        const outgoing = request({ host: '127.0.0.1', port, path, method, headers, agent: false }, (response) => {
           const { statusCode: status = 0, headers } = response;
           response.toArray().then((chunks) => resolve({ status, headers, body: chunks.join('') }), reject);
           response.setEncoding('utf8');
         });
-        sent.on('error', reject).end();
+        outgoing.on('error', reject).end();
       });
   };
 }
@@ -67,7 +67,7 @@ export async function press(send: SendRequest, page: Reply, label: string): Prom
 
 /** Adds a job and runs a worker that fails it permanently. */
 async function addFailedJob(
-  scene: ContractContext,
+  context: ContractContext,
   store: Store,
   name: string,
   id: string,
@@ -77,18 +77,18 @@ async function addFailedJob(
   await queue.add({ to: id }, { id });
   const stop = new AbortController();
   const working = queue.work(() => Promise.reject(error), { attempts: 1, signal: stop.signal });
-  await scene.until(async () => (await queue.failed()).some((job) => job.id === id));
+  await context.until(async () => (await queue.failed()).some((job) => job.id === id));
   stop.abort();
   await working;
 }
 
 /** Writes failed jobs directly, without creating any other key of their queue. */
-async function storeFailed(store: Store, name: string, ids: readonly string[]): Promise<void> {
+async function writeFailedJobs(store: Store, name: string, ids: readonly string[]): Promise<void> {
   // Released versions store failed jobs under the same keys, so this layout is fixed.
-  const failed = `queues/${name}/failed/`;
+  const keyPrefix = `queues/${name}/failed/`;
   await store.txn(
     [],
-    ids.map((id) => put(failed + encodeURIComponent(id), '{"value":1,"error":"no"}')),
+    ids.map((id) => put(keyPrefix + encodeURIComponent(id), '{"value":1,"error":"no"}')),
   );
 }
 
@@ -131,36 +131,38 @@ type Serve = ReturnType<typeof useServers>;
 function buttonContract(start: StartWorld, serve: Serve): void {
   const test = createTestFunction(start);
 
-  test('shows the whole error of a failed job, and retries or discards the job', async (scene) => {
-    const store = await scene.open();
+  test('shows the whole error of a failed job, and retries or discards the job', async (context) => {
+    const store = await context.open();
     const message = `${'long '.repeat(200)}end of the message`;
-    await addFailedJob(scene, store, 'mail', 'a/1', new Error(message, { cause: new Error('connection refused') }));
-    await addFailedJob(scene, store, 'mail', 'b&2', new Error('bounced'));
+    await addFailedJob(context, store, 'mail', 'a/1', new Error(message, { cause: new Error('connection refused') }));
+    await addFailedJob(context, store, 'mail', 'b&2', new Error('bounced'));
     const send = await serve(queuePage(store, allowAll));
     const page = await send('?queue=mail&list=failed');
     expect(visibleText(page)).toMatch(
       /a\/1 failed .* 1 attempt .* end of the message at .* Caused by: Error: connection refused/,
     );
     const retried = await press(send, page, 'Retry');
-    expect(visibleText(retried)).toContain('1 Waiting 0 Running 1 Failed The job waits again');
+    expect(visibleText(retried)).toContain('1 Waiting 0 Running 1 Failed The job was requeued');
     expect(visibleText(await press(send, page, 'Retry'))).toContain('Nothing changed');
     expect(visibleText(await press(send, retried, 'Discard this job'))).toContain('The job is discarded.');
     expect(await store.queue('mail').waiting()).toMatchObject([{ id: 'a/1', value: { to: 'a/1' } }]);
     expect(await store.queue('mail').failed()).toEqual([]);
   });
 
-  test('cancels a waiting job, and pauses and resumes its queue', async (scene) => {
-    const store = await scene.open();
+  test('cancels a waiting job, and pauses and resumes its queue', async (context) => {
+    const store = await context.open();
     const queue = store.queue('mail');
     await queue.add(1, { id: 'first', priority: 'high' });
     await queue.add(2, { id: 'second', after: '90m' });
     const send = await serve(queuePage(store, allowAll));
     const page = await send('?queue=mail');
-    expect(visibleText(page)).toMatch(/No worker runs.* first has waited .* high priority .* second due in \d+ min/);
+    expect(visibleText(page)).toMatch(
+      /No workers are running.* first has waited .* high priority .* second due in \d+ min/,
+    );
     const paused = await press(send, await press(send, page, 'Cancel this job'), 'Pause');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: true });
     expect(visibleText(paused)).toContain('Paused: workers take no jobs. No job is ready.');
-    expect(visibleText(await press(send, page, 'Cancel this job'))).toContain('The job is not cancelled');
+    expect(visibleText(await press(send, page, 'Cancel this job'))).toContain('The job was not cancelled');
     await press(send, paused, 'Resume');
     expect(await queue.status()).toEqual({ waiting: 1, running: 0, isPaused: false });
   });
@@ -169,8 +171,8 @@ function buttonContract(start: StartWorld, serve: Serve): void {
 function listContract(start: StartWorld, serve: Serve): void {
   const test = createTestFunction(start);
 
-  test('shows running jobs with their progress', async (scene) => {
-    const store = await scene.open();
+  test('shows running jobs with their progress', async (context) => {
+    const store = await context.open();
     await store.queue('video').add(1, { id: 'film', key: 'ann' });
     const [reported, end] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const stop = new AbortController();
@@ -184,33 +186,33 @@ function listContract(start: StartWorld, serve: Serve): void {
     );
     await reported.promise;
     const send = await serve(queuePage(store, allowAll));
-    const [all, running] = [await send(''), await send('?queue=video&list=running')];
+    const [overviewPage, runningPage] = [await send(''), await send('?queue=video&list=running')];
     stop.abort();
     end.resolve();
     await working;
-    expect(visibleText(all)).toContain('video 0 1 0 – 1');
-    expect(visibleText(running)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
+    expect(visibleText(overviewPage)).toContain('video 0 1 0 – 1');
+    expect(visibleText(runningPage)).toMatch(/1 worker runs.* film running for .* · attempt 1 · key ann 300 of 1,200/);
   });
 
-  test('finds every queue, whatever its name and whichever of its keys exist', async (scene) => {
-    const store = await scene.open();
-    const counts = queueMetrics(store);
-    const found = async (): Promise<string[]> =>
-      [...(await counts()).matchAll(/^polder_queue_paused\{queue="(.*)"\}/gm)].map(([, name = '']) => name);
+  test('finds every queue, whatever its name and whichever of its keys exist', async (context) => {
+    const store = await context.open();
+    const renderMetrics = queueMetrics(store);
+    const listQueueNames = async (): Promise<string[]> =>
+      [...(await renderMetrics()).matchAll(/^polder_queue_paused\{queue="(.*)"\}/gm)].map(([, name = '']) => name);
     await store.queue('mail').add(1);
     for (const key of ['queues/note', 'queues/mail/note', 'queues/own/data/1', 'queues/%/due/1'])
       await store.put(key, '');
-    expect(await found()).toEqual(['mail']);
-    const failed = ['mail/bulk', 'mail/bulk/eu', 'mail-2', 'a b', '100%', '\uFB01', '😀'];
-    for (const name of failed) await storeFailed(store, name, ['x']);
+    expect(await listQueueNames()).toEqual(['mail']);
+    const queuesWithFailedJobs = ['mail/bulk', 'mail/bulk/eu', 'mail-2', 'a b', '100%', '\uFB01', '😀'];
+    for (const name of queuesWithFailedJobs) await writeFailedJobs(store, name, ['x']);
     await store.queue('ü/ö').add(1, { key: 'failed' });
     await store.queue('zzz').pause();
     await store.put('queues/old/one/jobs/7/value', '1');
-    const all = [...failed, 'mail', 'ü/ö', 'zzz', 'old/one'].toSorted();
-    expect([await found(), await found()]).toEqual([all, all]);
+    const all = [...queuesWithFailedJobs, 'mail', 'ü/ö', 'zzz', 'old/one'].toSorted();
+    expect([await listQueueNames(), await listQueueNames()]).toEqual([all, all]);
     await store.queue('zzz').resume();
-    await counts();
-    expect(await found()).not.toContain('zzz');
+    await renderMetrics();
+    expect(await listQueueNames()).not.toContain('zzz');
   });
 }
 
@@ -218,11 +220,11 @@ function sizeContract(start: StartWorld, serve: Serve): void {
   const test = createTestFunction(start);
   const JOBS = 2_000;
 
-  test('reads only the front of a long queue, and counts its jobs only once for the overview', async (scene) => {
-    const store = await scene.open();
+  test('reads only the front of a long queue, and counts its jobs only once for the overview', async (context) => {
+    const store = await context.open();
     // Add in batches: if all jobs were added concurrently, the last ones would time out on a busy machine.
     for (let first = 0; first < JOBS; first += 100) {
-      await Promise.all(Array.from({ length: 100 }, (_, at) => store.queue('long').add(first + at)));
+      await Promise.all(Array.from({ length: 100 }, (_, index) => store.queue('long').add(first + index)));
     }
     for (const name of ['a', 'b', 'z']) await store.queue(name).add(1);
     const meter = createMeteredStore(store);
@@ -236,36 +238,36 @@ function sizeContract(start: StartWorld, serve: Serve): void {
     expect(meter.read).toBeLessThan(JOBS / 4);
   });
 
-  test('lists failed jobs page by page, or from an id', async (scene) => {
-    const store = await scene.open();
-    const ids = Array.from({ length: 120 }, (_, at) => `job ${String(at).padStart(3, '0')}`);
-    await storeFailed(store, 'mail', ids);
+  test('lists failed jobs page by page, or from an id', async (context) => {
+    const store = await context.open();
+    const ids = Array.from({ length: 120 }, (_, index) => `job ${String(index).padStart(3, '0')}`);
+    await writeFailedJobs(store, 'mail', ids);
     const meter = createMeteredStore(store);
     const send = await serve(queuePage(meter.store, allowAll));
-    const idsIn = (page: Reply): string[] => visibleText(page).match(/job \d{3}/g) ?? [];
+    const extractIds = (page: Reply): string[] => visibleText(page).match(/job \d{3}/g) ?? [];
     const first = await send('?queue=mail&list=failed');
     expect(meter.read).toBeLessThan(60);
     const second = await send(findTarget(first, 'Next page'));
     const third = await send(findTarget(second, 'Next page'));
-    expect([first, second, third].flatMap(idsIn)).toEqual(ids);
+    expect([first, second, third].flatMap(extractIds)).toEqual(ids);
     expect(visibleText(third)).not.toContain('Next page');
-    expect(idsIn(await send('?queue=mail&list=failed&from=job+118'))).toEqual(['job 118', 'job 119']);
+    expect(extractIds(await send('?queue=mail&list=failed&from=job+118'))).toEqual(['job 118', 'job 119']);
   });
 }
 
 function metricsContract(start: StartWorld): void {
   createTestFunction(start)(
     'exports the counts as Prometheus text, and only ready jobs have an age',
-    async (scene) => {
-      const clock = new SkippingClock(scene.world.clock);
+    async (context) => {
+      const clock = new SkippingClock(context.world.clock);
       clock.skip(-3_600_000);
-      const anHourAgo = await scene.open({ clock });
+      const anHourAgo = await context.open({ clock });
       await anHourAgo.queue('mail').add(1, { priority: 'low' });
       await anHourAgo.queue('say "\\\n').add(1, { after: '2h' });
-      const store = await scene.open();
+      const store = await context.open();
       await store.queue('mail').add(2);
       await store.queue('mail').pause();
-      await storeFailed(store, 'mail', ['x', 'y', 'z']);
+      await writeFailedJobs(store, 'mail', ['x', 'y', 'z']);
       const text = await queueMetrics(store)();
       const lines = text.split('\n');
       expect(lines.filter((line) => line.includes('"mail"'))).toEqual([

@@ -9,8 +9,8 @@ import {
 } from './world.ts';
 
 /** Runs a worker until `isDone` returns true, and returns the job ids in start order. */
-export async function work(
-  scene: ContractContext,
+export async function runWorkerUntil(
+  context: ContractContext,
   store: Store,
   perform: (job: Job<unknown>) => unknown,
   isDone: () => boolean | Promise<boolean>,
@@ -25,7 +25,7 @@ export async function work(
     },
     { signal: stop.signal, ...options },
   );
-  await Promise.race([scene.until(isDone), working]);
+  await Promise.race([context.until(isDone), working]);
   stop.abort();
   await working;
   return started;
@@ -42,24 +42,26 @@ export async function isEmpty(store: Pick<Store, 'range'>): Promise<boolean> {
 export function queueContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('each job is processed by exactly one worker', async (scene) => {
-    const stores = [await scene.open(), await scene.open(), await scene.open()];
+  it('each job is processed by exactly one worker', async (context) => {
+    const stores = [await context.open(), await context.open(), await context.open()];
     const queue = stores[0]?.queue<number>('mail');
     for (let i = 0; i < 20; i++) await queue?.add(i);
     const done: unknown[] = [];
     const perform = (job: Job<unknown>) => void done.push(job.value);
-    await Promise.all(stores.map((store) => work(scene, store, perform, () => isEmpty(store), { concurrency: 2 })));
+    await Promise.all(
+      stores.map((store) => runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2 })),
+    );
     expect(done.toSorted((x, y) => Number(x) - Number(y))).toEqual(Array.from({ length: 20 }, (_, i) => i));
   });
 
-  it('a job id is deduplicated even after its job has finished', async (scene) => {
-    const store = await scene.open();
+  it('a job id is deduplicated even after its job has finished', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: true });
     expect(await queue.add('x', { id: 'A/17' })).toEqual({ id: 'A/17', isNew: false });
     expect(
-      await work(
-        scene,
+      await runWorkerUntil(
+        context,
         store,
         () => undefined,
         () => isEmpty(store),
@@ -69,8 +71,8 @@ export function queueContract(start: StartWorld): void {
     expect(await isEmpty(store)).toBe(true);
   });
 
-  it('a job that fails is retried, and is listed with its error after the last attempt', async (scene) => {
-    const store = await scene.open();
+  it('a job that fails is retried, and is listed with its error after the last attempt', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'bad' });
     const attempts: number[] = [];
@@ -80,7 +82,7 @@ export function queueContract(start: StartWorld): void {
       tokens.push(token);
       throw new Error(`no. ${attempt}`);
     };
-    await work(scene, store, perform, async () => (await queue.failed()).length > 0, { attempts: 2 });
+    await runWorkerUntil(context, store, perform, async () => (await queue.failed()).length > 0, { attempts: 2 });
     expect(attempts).toEqual([1, 2]);
     expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0);
     expect(await queue.failed()).toEqual([
@@ -88,8 +90,8 @@ export function queueContract(start: StartWorld): void {
     ]);
     expect([await queue.retry('bad'), await queue.retry('bad')]).toEqual([true, false]);
     expect(
-      await work(
-        scene,
+      await runWorkerUntil(
+        context,
         store,
         () => undefined,
         () => isEmpty(store),
@@ -98,29 +100,29 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.failed()).toEqual([]);
   });
 
-  it("when a worker loses its lease, its job's signal is aborted and its result is ignored", async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    const [blocked, other] = [await scene.open({ clock }), await scene.open()];
+  it("when a worker loses its lease, its job's signal is aborted and its result is ignored", async (context) => {
+    const clock = new SkippingClock(context.world.clock);
+    const [blocked, other] = [await context.open({ clock }), await context.open()];
     await other.queue('mail').add('x', { id: '1' });
     const seen: string[] = [];
     let isTakenOver = false;
-    const first = work(
-      scene,
+    const first = runWorkerUntil(
+      context,
       blocked,
       async ({ signal }) => {
         const workers = (await other.range({ prefix: 'queues/mail/workers.v3/' })).entries;
         clock.skip(60_000);
         seen.push(`lost ${signal.aborted}`);
         // The worker may already have revoked the lease itself.
-        await scene.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
-        await scene.until(() => isTakenOver);
+        await context.world.revoke(workers[0]?.lease ?? 0n).catch(() => undefined);
+        await context.until(() => isTakenOver);
         throw new Error('ignored');
       },
       () => isTakenOver,
     );
-    await scene.until(() => seen.length > 0);
-    const second = work(
-      scene,
+    await context.until(() => seen.length > 0);
+    const second = runWorkerUntil(
+      context,
       other,
       ({ attempt }) => {
         seen.push(`attempt ${attempt}`);
@@ -133,22 +135,22 @@ export function queueContract(start: StartWorld): void {
     expect(await other.queue('mail').failed()).toEqual([]);
   });
 
-  it("`held` and `done` complete a job atomically with the application's writes", async (scene) => {
-    const store = await scene.open();
+  it("`held` and `done` complete a job atomically with the application's writes", async (context) => {
+    const store = await context.open();
     await store.queue('mail').add('x');
     const perform = async ({ held, done, signal }: Job<unknown>) => {
       expect(await store.txn([held], [put('sent', 'x'), done])).toMatchObject({ succeeded: true });
       expect(await store.txn([held], [put('sent', 'twice')])).toMatchObject({ succeeded: false });
-      await scene.world.clock.sleep(20);
+      await context.world.clock.sleep(20);
       expect(signal.aborted).toBe(false);
     };
-    expect(await work(scene, store, perform, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toHaveLength(1);
     expect((await store.get('sent')).entry?.text).toBe('x');
     expect(await store.queue('mail').failed()).toEqual([]);
   });
 
-  it('a job is added and completed together with the writes of a transaction', async (scene) => {
-    const store = await scene.open();
+  it('a job is added and completed together with the writes of a transaction', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     const order = (id: string, isPaid: boolean) =>
       store.transact(async (t) => {
@@ -159,21 +161,21 @@ export function queueContract(start: StartWorld): void {
       });
     expect(await order('1', true)).toMatchObject({ isNew: true });
     await expect(order('2', false)).rejects.toThrow('not paid');
-    const wrong = queue.add('3', { id: '3', transaction: store as unknown as Transaction });
-    await expect(wrong).rejects.toMatchObject({ code: 'Misused' });
+    const invalidAdd = queue.add('3', { id: '3', transaction: store as unknown as Transaction });
+    await expect(invalidAdd).rejects.toMatchObject({ code: 'Misused' });
     const perform = ({ value, held, done }: Job<unknown>) =>
       store.transact(async (t) => {
         t.include(held, done);
         t.put(`orders/${value}`, `${(await t.get(`orders/${value}`))?.text}, sent`);
       });
-    expect(await work(scene, store, perform, () => isEmpty(store))).toHaveLength(1);
+    expect(await runWorkerUntil(context, store, perform, () => isEmpty(store))).toHaveLength(1);
     const { entries } = await store.range({ prefix: 'orders/' });
     expect(entries.map(({ key, text }) => [key, text])).toEqual([['orders/1', 'taken, sent']]);
     expect(await queue.failed()).toEqual([]);
   });
 
-  it('a transaction deduplicates ids, even if another caller adds the same id concurrently', async (scene) => {
-    const store = await scene.open();
+  it('a transaction deduplicates ids, even if another caller adds the same id concurrently', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     const addAll = (...ids: readonly string[]) =>
       store.transact(async (t) => {
@@ -185,8 +187,8 @@ export function queueContract(start: StartWorld): void {
     expect(await addAll('A', 'A')).toEqual([true, false]);
     expect(await addAll('A', 'B', 'C')).toEqual([false, true, false]);
     expect(await queue.add('x', { id: 'B' })).toEqual({ id: 'B', isNew: false });
-    const started = await work(
-      scene,
+    const started = await runWorkerUntil(
+      context,
       store,
       () => undefined,
       () => isEmpty(store),
@@ -195,64 +197,66 @@ export function queueContract(start: StartWorld): void {
   });
 
   for (const once of [false, true]) {
-    it(`a transaction${once ? ' with `once`' : ''} can add ids after the lease of earlier ids was revoked`, async (scene) => {
-      const store = await scene.open();
+    it(`a transaction${once ? ' with `once`' : ''} can add ids after the lease of earlier ids was revoked`, async (context) => {
+      const store = await context.open();
       const queue = store.queue<string>('mail');
       const add = (id: string) => store.transact((t) => queue.add('x', { id, transaction: t }), { once });
       await add('A');
       const [idEntry] = (await store.range({ prefix: 'queues/mail/ids/' })).entries;
-      await scene.world.revoke(idEntry?.lease ?? 0n);
+      await context.world.revoke(idEntry?.lease ?? 0n);
       expect(await add('B')).toEqual({ id: 'B', isNew: true });
     });
   }
 
-  it('a single worker starts jobs in order, apart from reordering among concurrent jobs', async (scene) => {
-    const store = await scene.open();
+  it('a single worker starts jobs in order, apart from reordering among concurrent jobs', async (context) => {
+    const store = await context.open();
     const queue = store.queue<number>('mail');
-    for (let at = 0; at < 100; at++) await queue.add(at);
+    for (let index = 0; index < 100; index++) await queue.add(index);
     const started: number[] = [];
     const perform = async ({ value }: Job<unknown>): Promise<void> => {
       started.push(value as number);
-      await scene.world.clock.sleep(5);
+      await context.world.clock.sleep(5);
     };
-    await work(scene, store, perform, () => isEmpty(store), { concurrency: 8 });
-    const overtaken = started.map((value, at) => started.slice(0, at).filter((other) => other > value).length);
+    await runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 8 });
+    const overtakeCounts = started.map(
+      (value, index) => started.slice(0, index).filter((other) => other > value).length,
+    );
     expect(started).toHaveLength(100);
-    expect(Math.max(...overtaken)).toBeLessThan(8);
+    expect(Math.max(...overtakeCounts)).toBeLessThan(8);
   });
 
-  it('jobs with the same key run one after the other, in the order in which they were added', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('jobs with the same key run one after the other, in the order in which they were added', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<number>('mail');
     const keys = ['ann', 'ben/1', 'cat'];
-    for (let at = 0; at < 12; at++) await queue.add(at, { key: keys[at % 3] });
-    await Promise.all([12, 13].map((at) => queue.add(at)));
+    for (let index = 0; index < 12; index++) await queue.add(index, { key: keys[index % 3] });
+    await Promise.all([12, 13].map((index) => queue.add(index)));
     expect(await queue.status()).toMatchObject({ waiting: 14 });
     const running = new Set<number>();
     const ended: number[] = [];
     let maxRunning = 0;
     const perform = async ({ value, attempt, held, done }: Job<unknown>): Promise<void> => {
-      const at = value as number;
-      if (at < 12) expect([...running].filter((other) => other < 12 && other % 3 === at % 3)).toEqual([]);
-      running.add(at);
+      const index = value as number;
+      if (index < 12) expect([...running].filter((other) => other < 12 && other % 3 === index % 3)).toEqual([]);
+      running.add(index);
       maxRunning = Math.max(maxRunning, running.size);
-      await scene.until(() => maxRunning > 2);
-      await scene.world.clock.sleep(20);
-      running.delete(at);
-      if (at === 1 && attempt === 1) throw new Error('again');
-      if (at === 5) await a.txn([held], [done]);
-      ended.push(at);
+      await context.until(() => maxRunning > 2);
+      await context.world.clock.sleep(20);
+      running.delete(index);
+      if (index === 1 && attempt === 1) throw new Error('again');
+      if (index === 5) await a.txn([held], [done]);
+      ended.push(index);
     };
     const options = { concurrency: 8 };
-    await Promise.all([a, b].map((store) => work(scene, store, perform, () => isEmpty(a), options)));
-    const endedInGroup = (group: number) => ended.filter((at) => at < 12 && at % 3 === group);
+    await Promise.all([a, b].map((store) => runWorkerUntil(context, store, perform, () => isEmpty(a), options)));
+    const endedInGroup = (group: number) => ended.filter((index) => index < 12 && index % 3 === group);
     expect([0, 1, 2].map(endedInGroup)).toEqual([0, 1, 2].map((group) => [group, group + 3, group + 6, group + 9]));
     expect(ended).toHaveLength(14);
     expect(maxRunning).toBeGreaterThan(2);
   });
 
-  it('jobs waiting in a group can be listed, cancelled and rescheduled, and retried jobs go last', async (scene) => {
-    const store = await scene.open();
+  it('jobs waiting in a group can be listed, cancelled and rescheduled, and retried jobs go last', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     for (const id of ['1', '2', '3', '4', '5']) await queue.add('x', { id, key: 'ann' });
     await queue.add('x', { id: 'later', key: 'ann', after: '1h' });
@@ -263,8 +267,8 @@ export function queueContract(start: StartWorld): void {
       if (id === '1') await end.promise;
       if (id === '2' && started.filter((other) => other === '2').length === 1) throw new Error('no');
     };
-    const working = work(scene, store, perform, () => isEmpty(store), { concurrency: 2, attempts: 1 });
-    await scene.until(() => started.length > 0);
+    const working = runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2, attempts: 1 });
+    await context.until(() => started.length > 0);
     expect((await queue.waiting()).map(({ id, key }) => [id, key])).toContainEqual(['5', 'ann']);
     expect([await queue.cancel('3'), await queue.cancel('3')]).toEqual([true, false]);
     expect(await queue.reschedule('4', { after: 0 })).toBe(true);
@@ -275,12 +279,12 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.failed()).toMatchObject([{ id: '2', key: 'ann' }]);
     await queue.add('x', { id: 'last', key: 'ann' });
     await queue.retry('2');
-    await work(scene, store, perform, () => isEmpty(store));
+    await runWorkerUntil(context, store, perform, () => isEmpty(store));
     expect(started.slice(5)).toEqual(['last', '2']);
   });
 
-  it('a worker survives any value that a job throws', async (scene) => {
-    const store = await scene.open();
+  it('a worker survives any value that a job throws', async (context) => {
+    const store = await context.open();
     const errors: Readonly<Record<string, unknown>> = {
       long: new Error('x'.repeat(2_000_000)),
       none: Object.create(null),
@@ -290,7 +294,9 @@ export function queueContract(start: StartWorld): void {
     const fail = ({ id }: Job<unknown>): never => {
       throw errors[id];
     };
-    await work(scene, store, fail, async () => (await store.queue('mail').failed()).length === 3, { attempts: 1 });
+    await runWorkerUntil(context, store, fail, async () => (await store.queue('mail').failed()).length === 3, {
+      attempts: 1,
+    });
     const failed = await store.queue('mail').failed();
     expect(failed.map(({ id, error }) => [id, error.slice(0, 9)])).toEqual([
       ['long', 'xxxxxxxxx'],
@@ -300,12 +306,12 @@ export function queueContract(start: StartWorld): void {
     expect(await store.queue('mail').failed({ fromId: 'none', limit: 1 })).toMatchObject([{ id: 'none' }]);
   });
 
-  it('a job is not lost when its id is added again after the deduplication window', async (scene) => {
-    const store = await scene.open();
+  it('a job is not lost when its id is added again after the deduplication window', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     const forgetIds = async (): Promise<void> => {
       const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
-      for (const lease of new Set(entries.map((entry) => entry.lease))) await scene.world.revoke(lease);
+      for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
     };
     const done: unknown[] = [];
     await queue.add('waits', { id: 'A' });
@@ -318,15 +324,15 @@ export function queueContract(start: StartWorld): void {
       }
       done.push(value);
     };
-    await work(scene, store, perform, () => done.length === 3);
+    await runWorkerUntil(context, store, perform, () => done.length === 3);
     expect(done).toEqual(['waits', 'waits too', 'added meanwhile']);
   });
 
-  it('waiting jobs can be listed, counted, cancelled and rescheduled', async (scene) => {
-    const store = await scene.open();
+  it('waiting jobs can be listed, counted, cancelled and rescheduled', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await store.queue('mail/due').add('of another queue');
-    const nowMs = scene.world.clock.wallMs();
+    const nowMs = context.world.clock.wallMs();
     const { id } = await queue.add('first');
     await queue.add('second', { id: 'A' });
     await queue.add('later', { id: 'B', after: '1h' });
@@ -343,8 +349,8 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.reschedule('C', { after: 0 })).toBe(true);
     expect(await queue.reschedule('B', { after: 0 })).toBe(false);
     const started: string[] = [];
-    await work(
-      scene,
+    await runWorkerUntil(
+      context,
       store,
       (job) => void started.push(job.id),
       () => started.length > 0,
@@ -354,14 +360,14 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
 
-  it('a job is found by id in a long queue, even after a failed attempt', async (scene) => {
-    const store = await scene.open();
+  it('a job is found by id in a long queue, even after a failed attempt', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     await queue.add('x', { id: 'A' });
     const fail = (): never => {
       throw new Error('no');
     };
-    await work(scene, store, fail, async () => (await queue.waiting())[0]?.attempt === 1);
+    await runWorkerUntil(context, store, fail, async () => (await queue.waiting())[0]?.attempt === 1);
     expect(await queue.waiting()).toMatchObject([{ id: 'A', attempt: 1, error: 'no' }]);
     await Promise.all(Array.from({ length: 300 }, () => queue.add('many')));
     await queue.reschedule('A', { after: '1h' });
@@ -370,15 +376,15 @@ export function queueContract(start: StartWorld): void {
     expect([await queue.cancel('A'), (await queue.status()).waiting]).toEqual([true, 300]);
   });
 
-  it('running jobs are listed until they end', async (scene) => {
-    const store = await scene.open();
+  it('running jobs are listed until they end', async (context) => {
+    const store = await context.open();
     const queue = store.queue<string>('mail');
     for (const id of ['short', 'long']) await queue.add('x', { id });
     const end = Promise.withResolvers<void>();
     const perform = ({ id }: Job<unknown>) => (id === 'long' ? end.promise : undefined);
-    const isAlone = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
-    const working = work(scene, store, perform, () => isEmpty(store), { concurrency: 2 });
-    await scene.until(isAlone);
+    const isOneJobLeft = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
+    const working = runWorkerUntil(context, store, perform, () => isEmpty(store), { concurrency: 2 });
+    await context.until(isOneJobLeft);
     expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1, startedMs: expect.any(Number) }]);
     expect(await queue.cancel('long')).toBe(false);
     end.resolve();
@@ -386,8 +392,8 @@ export function queueContract(start: StartWorld): void {
     expect(await queue.running()).toEqual([]);
   });
 
-  it('while a queue is paused, no process starts a job, but running jobs finish', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('while a queue is paused, no process starts a job, but running jobs finish', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const queue = a.queue<string>('mail');
     const started: string[] = [];
     const end = Promise.withResolvers<void>();
@@ -396,35 +402,35 @@ export function queueContract(start: StartWorld): void {
       if (id === 'first') await end.promise;
     };
     await queue.add('x', { id: 'first' });
-    const early = work(scene, a, perform, () => isEmpty(a));
-    await scene.until(() => started.length === 1);
+    const workerBeforePause = runWorkerUntil(context, a, perform, () => isEmpty(a));
+    await context.until(() => started.length === 1);
     await queue.pause();
     for (const id of ['2', '3', '4']) await queue.add('x', { id });
-    const late = work(scene, b, perform, () => isEmpty(b));
+    const workerAfterPause = runWorkerUntil(context, b, perform, () => isEmpty(b));
     end.resolve();
-    await scene.until(async () => (await queue.running()).length === 0);
-    await scene.world.clock.sleep(100);
+    await context.until(async () => (await queue.running()).length === 0);
+    await context.world.clock.sleep(100);
     expect(started).toEqual(['first']);
     expect(await queue.status()).toEqual({ waiting: 3, running: 0, isPaused: true });
     await queue.resume();
-    await Promise.all([early, late]);
+    await Promise.all([workerBeforePause, workerAfterPause]);
     expect(started.toSorted()).toEqual(['2', '3', '4', 'first']);
     expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   });
 
-  it('concurrently added jobs are each stored exactly once', async (scene) => {
-    const store = await scene.open();
+  it('concurrently added jobs are each stored exactly once', async (context) => {
+    const store = await context.open();
     const queue = store.queue<number>('mail');
     const [first] = [await queue.add(0, { id: '0' })];
     const added = await Promise.all(
-      Array.from({ length: 200 }, (_, at) => queue.add(at, at % 3 === 0 ? { id: String(at % 60) } : {})),
+      Array.from({ length: 200 }, (_, index) => queue.add(index, index % 3 === 0 ? { id: String(index % 60) } : {})),
     );
     expect(first.isNew).toBe(true);
     // 133 jobs have no id. The other 67 share 20 distinct ids, one of which was added before.
     expect(added.filter(({ isNew }) => isNew)).toHaveLength(133 + 19);
     const done: unknown[] = [];
-    await work(
-      scene,
+    await runWorkerUntil(
+      context,
       store,
       ({ value }) => void done.push(value),
       () => isEmpty(store),
@@ -434,14 +440,14 @@ export function queueContract(start: StartWorld): void {
     expect(new Set(done).size).toBe(133 + 20);
   });
 
-  it('a delayed job starts only after its delay', async (scene) => {
-    const store = await scene.open();
-    const startedMs = scene.world.clock.monotonicMs();
+  it('a delayed job starts only after its delay', async (context) => {
+    const store = await context.open();
+    const startedMs = context.world.clock.monotonicMs();
     await store.queue('mail').add('later', { after: '1s' });
     await store.queue('mail').add('now', { id: 'now' });
-    const isAddedInTime = scene.world.clock.monotonicMs() - startedMs < 1_000;
-    const started = await work(
-      scene,
+    const isAddedInTime = context.world.clock.monotonicMs() - startedMs < 1_000;
+    const started = await runWorkerUntil(
+      context,
       store,
       () => undefined,
       () => isEmpty(store),
@@ -449,17 +455,17 @@ export function queueContract(start: StartWorld): void {
     // On a busy machine, the delayed job may be due before the other one is added.
     expect(isAddedInTime ? started.slice(0, 1) : started).toContain('now');
     expect(started).toHaveLength(2);
-    expect(scene.world.clock.monotonicMs() - startedMs).toBeGreaterThanOrEqual(1_000);
+    expect(context.world.clock.monotonicMs() - startedMs).toBeGreaterThanOrEqual(1_000);
   });
 
-  it('tolerates lost responses', async (scene) => {
+  it('tolerates lost responses', async (context) => {
     let calls = 0;
-    const store = await scene.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
+    const store = await context.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const added: boolean[] = [];
     for (const id of ['1', '2', '3', '4']) added.push((await store.queue('mail').add(id, { id })).isNew);
     expect(added).toEqual([true, true, true, true]);
-    const started = await work(
-      scene,
+    const started = await runWorkerUntil(
+      context,
       store,
       () => undefined,
       () => isEmpty(store),
@@ -467,8 +473,8 @@ export function queueContract(start: StartWorld): void {
     expect(started.toSorted()).toEqual(['1', '2', '3', '4']);
   });
 
-  it('closing the store interrupts jobs without counting the attempt', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('closing the store interrupts jobs without counting the attempt', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     await a.queue('mail').add('x');
     const started = Promise.withResolvers<void>();
     const working = a.queue('mail').work(async ({ signal }) => {
@@ -479,8 +485,8 @@ export function queueContract(start: StartWorld): void {
     await a.close();
     await working;
     const attempts: number[] = [];
-    await work(
-      scene,
+    await runWorkerUntil(
+      context,
       b,
       ({ attempt }) => void attempts.push(attempt),
       () => isEmpty(b),

@@ -13,37 +13,37 @@ async function getEntry(store: Store): Promise<Entry | null> {
 }
 
 /** Follows the registered services until they equal `expected`. */
-async function waitForServices(scene: ContractContext, store: Store, expected: object): Promise<void> {
-  const ended = new AbortController();
+async function waitForServices(context: ContractContext, store: Store, expected: object): Promise<void> {
+  const stopFollowing = new AbortController();
   let seen: object = {};
   const following = (async () => {
-    for await (const services of store.follow({ prefix: 'services/api/' }, { signal: ended.signal })) {
+    for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stopFollowing.signal })) {
       seen = Object.fromEntries([...services].map(([key, entry]) => [key, entry.json()]));
     }
   })();
-  await scene.until(() => JSON.stringify(seen) === JSON.stringify(expected));
-  ended.abort();
+  await context.until(() => JSON.stringify(seen) === JSON.stringify(expected));
+  stopFollowing.abort();
   await following;
 }
 
 export function registerContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('an entry exists until its registration is closed', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
-    await waitForServices(scene, b, {});
-    const one = await a.register('api', '1', { port: 1 });
+  it('an entry exists until its registration is closed', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
+    await waitForServices(context, b, {});
+    const firstRegistration = await a.register('api', '1', { port: 1 });
     await a.register('api', '2', { port: 2 });
-    await waitForServices(scene, b, { 'services/api/1': { port: 1 }, 'services/api/2': { port: 2 } });
-    await one.update({ port: 3 });
+    await waitForServices(context, b, { 'services/api/1': { port: 1 }, 'services/api/2': { port: 2 } });
+    await firstRegistration.update({ port: 3 });
     expect((await getEntry(b))?.json()).toEqual({ port: 3 });
-    await one.close();
-    await waitForServices(scene, b, { 'services/api/2': { port: 2 } });
+    await firstRegistration.close();
+    await waitForServices(context, b, { 'services/api/2': { port: 2 } });
     await a.close();
-    await waitForServices(scene, b, {});
+    await waitForServices(context, b, {});
   });
 
-  it('registering an id that a live service holds fails with `Taken`', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('registering an id that a live service holds fails with `Taken`', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const first = await a.register('api', '1', 'a');
     await expect(b.register('api', '1', 'b', { timeout: '1s' })).rejects.toMatchObject({
       code: 'Taken',
@@ -53,37 +53,37 @@ export function registerContract(start: StartWorld): void {
     expect(first.lost.aborted).toBe(false);
   });
 
-  it('a restarted service waits until the entry of its earlier process is gone', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('a restarted service waits until the entry of its earlier process is gone', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     await a.lease({ ttl: '2s', isRenewed: false }).then((lease) => a.put('services/api/1', '"old"', { lease }));
     await b.register('api', '1', 'new');
     expect((await getEntry(a))?.json()).toBe('new');
   });
 
-  it('a service whose lease or key is gone registers itself again', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('a service whose lease or key is gone registers itself again', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const registration = await a.register('api', '1', 'a');
     const first = await getEntry(b);
-    await scene.world.revoke(first?.lease ?? 0n);
-    await scene.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (first?.createRevision ?? 0));
+    await context.world.revoke(first?.lease ?? 0n);
+    await context.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (first?.createRevision ?? 0));
     const second = await getEntry(b);
     await b.delete('services/api/1');
-    await scene.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (second?.createRevision ?? 0));
+    await context.until(async () => ((await getEntry(b))?.createRevision ?? 0) > (second?.createRevision ?? 0));
     expect(registration.lost.aborted).toBe(false);
     expect((await getEntry(b))?.json()).toBe('a');
   });
 
-  it('after a long pause, `lost` says that another service has taken the id', async (scene) => {
-    const clock = new SkippingClock(scene.world.clock);
-    const [paused, other] = [await scene.open({ clock }), await scene.open()];
+  it('after a long pause, `lost` says that another service has taken the id', async (context) => {
+    const clock = new SkippingClock(context.world.clock);
+    const [paused, other] = [await context.open({ clock }), await context.open()];
     const registration = await paused.register('api', '1', 'paused');
     const { lease = 0n } = (await getEntry(other)) ?? {};
     clock.skip(60_000);
-    const taking = other.register('api', '1', 'other');
+    const takeover = other.register('api', '1', 'other');
     // The paused process cannot renew its lease, so the server revokes it.
-    await scene.world.revoke(lease);
-    await taking.catch(() => undefined);
-    await scene.until(async () => registration.lost.aborted || (await getEntry(other))?.json() === 'paused');
+    await context.world.revoke(lease);
+    await takeover.catch(() => undefined);
+    await context.until(async () => registration.lost.aborted || (await getEntry(other))?.json() === 'paused');
     const winner = (await getEntry(other))?.json();
     expect(registration.lost.aborted).toBe(winner === 'other');
     if (winner === 'other') {
@@ -92,9 +92,9 @@ export function registerContract(start: StartWorld): void {
     }
   });
 
-  it('tolerates lost responses', async (scene) => {
+  it('tolerates lost responses', async (context) => {
     let calls = 0;
-    const store = await scene.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
+    const store = await context.open({ wrapStore: (store) => withLostResponses(store, () => calls++ % 2 === 0) });
     const registration = await store.register('api', '1', 0);
     for (const value of [1, 2, 3]) {
       await registration.update(value);

@@ -16,8 +16,8 @@ async function increment(t: Transaction): Promise<number> {
  * Wraps a store so that many transactions report an unknown outcome. Some of them have been applied, some are applied
  * later, and the rest never are.
  */
-function withUnknownOutcomes(scene: ContractContext, store: BasicStore): BasicStore {
-  const { clock } = scene.world;
+function withUnknownOutcomes(context: ContractContext, store: BasicStore): BasicStore {
+  const { clock } = context.world;
   return {
     ...bindMethods(store),
     txn: async (...input) => {
@@ -47,15 +47,17 @@ function bindMethods(store: BasicStore): BasicStore {
 
 export function transactContract(start: StartWorld): void {
   const it = createTestFunction(start);
-  it('is retried until it commits without a conflict', async (scene) => {
-    const stores = await Promise.all([1, 2, 3, 4].map(() => scene.open()));
-    const adding = stores.flatMap((store) => Array.from({ length: 5 }, () => store.transact(increment, LONG_TIMEOUT)));
-    const results = await Promise.all(adding);
-    expect(results.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, at) => at + 1));
+  it('is retried until it commits without a conflict', async (context) => {
+    const stores = await Promise.all([1, 2, 3, 4].map(() => context.open()));
+    const increments = stores.flatMap((store) =>
+      Array.from({ length: 5 }, () => store.transact(increment, LONG_TIMEOUT)),
+    );
+    const results = await Promise.all(increments);
+    expect(results.toSorted((a, b) => a - b)).toEqual(Array.from({ length: 20 }, (_, index) => index + 1));
   });
 
-  it('sees one revision, and its own writes', async (scene) => {
-    const store = await scene.open();
+  it('sees one revision, and its own writes', async (context) => {
+    const store = await context.open();
     for (const name of ['a', 'b', 'c']) await store.put(`x/${name}`, '1');
     const seen = await store.transact(async (t) => {
       const before = await t.get('x/a');
@@ -75,8 +77,8 @@ export function transactContract(start: StartWorld): void {
     ['a key in a range that was read disappears', (store) => store.delete('x/old')],
     ['a key in a range that was read changes', (store) => store.put('x/old', '2')],
   ] satisfies [string, (store: Store) => Promise<unknown>][]) {
-    it(`runs again if ${title}`, async (scene) => {
-      const [store, other] = [await scene.open(), await scene.open()];
+    it(`runs again if ${title}`, async (context) => {
+      const [store, other] = [await context.open(), await context.open()];
       await store.put('x/old', '1');
       let runs = 0;
       await store.transact(async (t) => {
@@ -90,8 +92,8 @@ export function transactContract(start: StartWorld): void {
     });
   }
 
-  it('includes conditions and writes, and fails immediately if a condition does not hold', async (scene) => {
-    const store = await scene.open();
+  it('includes conditions and writes, and fails immediately if a condition does not hold', async (context) => {
+    const store = await context.open();
     await store.put('old', '1');
     let runs = 0;
     const replace = (): Promise<string | undefined> =>
@@ -104,22 +106,22 @@ export function transactContract(start: StartWorld): void {
     expect(await replace()).toBe('2');
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['new']);
     await expect(replace()).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
-    const onlyChecking = store.transact(async (t) => t.include(key('new').isAbsent()));
-    await expect(onlyChecking).rejects.toMatchObject({ code: 'Conflict' });
+    const conditionOnlyTxn = store.transact(async (t) => t.include(key('new').isAbsent()));
+    await expect(conditionOnlyTxn).rejects.toMatchObject({ code: 'Conflict' });
     expect(runs).toBe(2);
   });
 
-  it('`include` rejects reads, range deletes and leased puts', async (scene) => {
-    const store = await scene.open();
+  it('`include` rejects reads, range deletes and leased puts', async (context) => {
+    const store = await context.open();
     const lease = await store.lease({ ttl: '10s' });
     for (const part of [get('a'), del({ prefix: 'a' }), put('a', '', { lease })]) {
-      const including = store.transact(async (t) => t.include(part));
-      await expect(including).rejects.toMatchObject({ code: 'Misused', outcome: 'notApplied' });
+      const transaction = store.transact(async (t) => t.include(part));
+      await expect(transaction).rejects.toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     }
   });
 
-  it('reads non-UTF-8 keys written by other clients', async (scene) => {
-    const store = await scene.open();
+  it('reads non-UTF-8 keys written by other clients', async (context) => {
+    const store = await context.open();
     const names = [0xfe, 0xff].map((byte) => Uint8Array.of(0x78, 0x2f, byte));
     await store.txn(
       [],
@@ -134,8 +136,8 @@ export function transactContract(start: StartWorld): void {
     expect(await count).toBe(3);
   });
 
-  it('does not run the function after its signal was aborted', async (scene) => {
-    const store = await scene.open();
+  it('does not run the function after its signal was aborted', async (context) => {
+    const store = await context.open();
     const controller = new AbortController();
     let runs = 0;
     const work = async (t: Transaction): Promise<void> => {
@@ -151,8 +153,8 @@ export function transactContract(start: StartWorld): void {
     expect(runs).toBe(1);
   });
 
-  it('may read the same key many times', async (scene) => {
-    const store = await scene.open();
+  it('may read the same key many times', async (context) => {
+    const store = await context.open();
     const reading = store.transact(async (t) => {
       for (let time = 0; time < 200; time++) await t.get('a');
       t.put('a', '1');
@@ -160,8 +162,8 @@ export function transactContract(start: StartWorld): void {
     await expect(reading).resolves.toBeUndefined();
   });
 
-  it('starts again if a compaction removes what it reads', async (scene) => {
-    const store = await scene.open();
+  it('starts again if a compaction removes what it reads', async (context) => {
+    const store = await context.open();
     await store.put('a', '1');
     let runs = 0;
     const read = await store.transact(async (t) => {
@@ -170,22 +172,22 @@ export function transactContract(start: StartWorld): void {
       if (runs === 1) {
         await store.put('a', '2');
         await store.put('b', '2');
-        await scene.world.compact();
+        await context.world.compact();
       }
       return [first?.text, (await t.get('b'))?.text];
     }, LONG_TIMEOUT);
     expect([runs, read]).toEqual([2, ['2', '2']]);
   });
 
-  it('writes nothing if the function throws, or if others always interfere', async (scene) => {
-    const store = await scene.open();
+  it('writes nothing if the function throws, or if others always interfere', async (context) => {
+    const store = await context.open();
     const failure = new Error('not enough');
     const failing = store.transact(async (t) => {
       t.put('a', '1');
       throw failure;
     });
     await expect(failing).rejects.toBe(failure);
-    const losing = store.transact(
+    const conflictingTxn = store.transact(
       async (t) => {
         await t.get('busy');
         await store.put('busy', '');
@@ -193,42 +195,42 @@ export function transactContract(start: StartWorld): void {
       },
       { timeout: '2s' },
     );
-    await expect(losing).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+    await expect(conflictingTxn).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
     expect((await store.get('a')).entry).toBeNull();
   });
 
-  it('with `once`, happens exactly once even if responses are lost and writes arrive late', async (scene) => {
+  it('with `once`, happens exactly once even if responses are lost and writes arrive late', async (context) => {
     const stores = await Promise.all(
-      [1, 2, 3].map(() => scene.open({ wrapStore: (store) => withUnknownOutcomes(scene, store) })),
+      [1, 2, 3].map(() => context.open({ wrapStore: (store) => withUnknownOutcomes(context, store) })),
     );
-    const adding = stores.map(async (store) => {
-      for (let at = 0; at < 10; at++) await store.transact(increment, { ...LONG_TIMEOUT, once: true });
+    const increments = stores.map(async (store) => {
+      for (let index = 0; index < 10; index++) await store.transact(increment, { ...LONG_TIMEOUT, once: true });
     });
-    await Promise.all(adding);
-    await scene.world.clock.sleep(60);
-    expect((await (await scene.open()).get('count')).entry?.text).toBe('30');
+    await Promise.all(increments);
+    await context.world.clock.sleep(60);
+    expect((await (await context.open()).get('count')).entry?.text).toBe('30');
   });
 
-  it('with `once`, continues after somebody has deleted every key', async (scene) => {
-    const store = await scene.open();
+  it('with `once`, continues after somebody has deleted every key', async (context) => {
+    const store = await context.open();
     await store.transact(increment, { once: true });
     await store.delete({ prefix: '' });
     expect(await store.transact(increment, { ...LONG_TIMEOUT, once: true })).toBe(1);
   });
 
-  it('with `once`, aborted calls leak no deduplication keys', async (scene) => {
+  it('with `once`, aborted calls leak no deduplication keys', async (context) => {
     let stop = new AbortController();
     const wrapStore = (store: BasicStore): BasicStore => ({
       ...bindMethods(store),
       txn: async (...input) => {
-        const answer = await store.txn(...input);
-        if (stop.signal.aborted) return answer;
+        const response = await store.txn(...input);
+        if (stop.signal.aborted) return response;
         stop.abort();
         throw new ClientError('Aborted', 'unknown', 'The test aborted the call.');
       },
     });
-    const store = await scene.open({ wrapStore });
-    for (let at = 0; at < 3; at++) {
+    const store = await context.open({ wrapStore });
+    for (let index = 0; index < 3; index++) {
       stop = new AbortController();
       const aborted = store.transact(increment, { once: true, signal: stop.signal });
       await expect(aborted).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
@@ -237,22 +239,22 @@ export function transactContract(start: StartWorld): void {
     expect((await store.range({ prefix: 'polder/once/' })).entries).toHaveLength(1);
   });
 
-  it('with `once`, says that the outcome is unknown if its lease has ended', async (scene) => {
-    let isLost = false;
+  it('with `once`, says that the outcome is unknown if its lease has ended', async (context) => {
+    let shouldDropResponse = false;
     const wrapStore = (store: BasicStore): BasicStore => ({
       ...bindMethods(store),
       txn: async (...input) => {
-        const answer = await store.txn(...input);
-        if (!isLost) return answer;
-        isLost = false;
+        const response = await store.txn(...input);
+        if (!shouldDropResponse) return response;
+        shouldDropResponse = false;
         const { entries } = await store.range({ prefix: 'polder/once/' });
-        await scene.world.revoke(entries[0]?.lease ?? 0n);
+        await context.world.revoke(entries[0]?.lease ?? 0n);
         throw new ClientError('Unknown', 'unknown', 'The test dropped the response.');
       },
     });
-    const store = await scene.open({ wrapStore });
+    const store = await context.open({ wrapStore });
     await store.transact(increment, { once: true });
-    isLost = true;
+    shouldDropResponse = true;
     await expect(store.transact(increment, { once: true })).rejects.toMatchObject({
       code: 'Unknown',
       outcome: 'unknown',

@@ -9,20 +9,20 @@ function parseLimit(json: unknown): number {
 export function valueContract(start: StartWorld): void {
   const it = createTestFunction(start);
 
-  it('begins with `initial`, and follows what others write', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('begins with `initial`, and follows what others write', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const limit = await a.value('limit', { parse: parseLimit, initial: 1 });
     expect([limit.value, limit.revision, limit.isCurrent]).toEqual([1, 0, true]);
     expect((await a.get('limit')).entry).toBeNull();
     const { revision } = await b.put('limit', '2');
-    await scene.until(() => limit.value === 2);
+    await context.until(() => limit.value === 2);
     expect(limit.revision).toBe(revision);
     await b.delete('limit');
-    await scene.until(() => limit.value === 1);
+    await context.until(() => limit.value === 1);
   });
 
-  it('keeps the last valid value', async (scene) => {
-    const store = await scene.open();
+  it('keeps the last valid value', async (context) => {
+    const store = await context.open();
     const errors: string[] = [];
     const onInvalid = (error: unknown): void => void errors.push((error as Error).message);
     await store.put('limit', '"none"');
@@ -30,46 +30,49 @@ export function valueContract(start: StartWorld): void {
     expect(limit.value).toBe(1);
     await store.put('limit', '2');
     // Intermediate values may be skipped, so wait before writing the next one.
-    await scene.until(() => limit.value === 2);
+    await context.until(() => limit.value === 2);
     expect(errors, 'an invalid value is reported only once').toHaveLength(1);
     await store.put('limit', 'not JSON');
-    await scene.until(() => errors.length === 2);
+    await context.until(() => errors.length === 2);
     expect(limit.value).toBe(2);
     expect(errors[0]).toBe('"none" is not a number');
     await expect(limit.update((current) => current + 1)).rejects.toMatchObject({
       code: 'Conflict',
       outcome: 'notApplied',
     });
-    expect((await store.get('limit')).entry?.text, 'the invalid value is kept, because a newer program may understand it').toBe('not JSON');
+    expect(
+      (await store.get('limit')).entry?.text,
+      'the invalid value is kept, because a newer program may understand it',
+    ).toBe('not JSON');
     await store.put('limit', '2');
     expect(await limit.update((current) => current + 1)).toBe(3);
     await expect(limit.update(() => 'many' as never)).rejects.toThrow('"many" is not a number');
     expect((await store.get('limit')).entry?.text).toBe('3');
   });
 
-  it('iteration yields the newest value, even after a compaction', async (scene) => {
-    const [a, b] = [await scene.open(), await scene.open()];
+  it('iteration yields the newest value, even after a compaction', async (context) => {
+    const [a, b] = [await context.open(), await context.open()];
     const limit = await a.value('limit', { parse: parseLimit, initial: 0 });
     await b.put('limit', '1');
-    await scene.until(() => limit.value === 1);
+    await context.until(() => limit.value === 1);
     const seen: number[] = [];
     const reading = (async () => {
       for await (const current of limit) seen.push(current);
     })();
-    await scene.until(() => seen.length === 1);
+    await context.until(() => seen.length === 1);
     for (let i = 2; i <= 10; i++) await b.put('limit', String(i));
-    await scene.world.compact();
-    await scene.until(() => seen.at(-1) === 10);
+    await context.world.compact();
+    await context.until(() => seen.at(-1) === 10);
     expect(seen).toEqual(seen.toSorted((x, y) => x - y));
     await limit.close();
     await reading;
   });
 
-  it('updates are never lost and never applied twice, even if responses are lost', async (scene) => {
+  it('updates are never lost and never applied twice, even if responses are lost', async (context) => {
     let calls = 0;
     const wrapStore = (store: Parameters<typeof withLostResponses>[0]) =>
       withLostResponses(store, () => calls++ % 5 === 4);
-    const stores = [await scene.open({ wrapStore }), await scene.open({ wrapStore }), await scene.open()];
+    const stores = [await context.open({ wrapStore }), await context.open({ wrapStore }), await context.open()];
     await Promise.all(
       stores.map(async (store) => {
         const count = await store.value('count', { parse: parseLimit, initial: 0 });

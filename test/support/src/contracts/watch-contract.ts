@@ -48,14 +48,14 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     it('reports each change once and in order while connections break, and never splits a transaction', async () => {
       const count = 60;
       const { revision } = await store.get('order/a');
-      const watching = take(store.watch({ prefix: 'order/' }, { from: revision + 1 }), 2 * count, (at) => {
-        if (at % 15 === 0) server.proxy.disconnect();
+      const watching = take(store.watch({ prefix: 'order/' }, { from: revision + 1 }), 2 * count, (index) => {
+        if (index % 15 === 0) server.proxy.disconnect();
       });
       await using writer = await connect([server.proxy.address], LONG_TIMEOUT);
-      for (let at = 0; at < count; at++) await writeOnce(writer, at);
+      for (let index = 0; index < count; index++) await writeOnce(writer, index);
       const seen = formatChanges(await watching);
       expect(seen).toEqual(
-        Array.from({ length: count }, (_, at) => [`put order/a ${at}`, `put order/b ${at} last`]).flat(),
+        Array.from({ length: count }, (_, index) => [`put order/a ${index}`, `put order/b ${index} last`]).flat(),
       );
     });
 
@@ -100,12 +100,12 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
       await store.put('slow', value, LONG_TIMEOUT);
       await first;
       const before = server.proxy.bytesToClients;
-      for (let at = 1; at < count; at++) await store.put('slow', value, LONG_TIMEOUT);
+      for (let index = 1; index < count; index++) await store.put('slow', value, LONG_TIMEOUT);
       // Kernel buffers hold a machine-dependent number of values. Without backpressure, all values would have been
       // sent.
       expect(server.proxy.bytesToClients - before).toBeLessThan((count * value.length) / 2);
-      for (let at = 1; at < count; at++) {
-        expect((await iterator.next()).value).toMatchObject({ entry: { version: at + 1 } });
+      for (let index = 1; index < count; index++) {
+        expect((await iterator.next()).value).toMatchObject({ entry: { version: index + 1 } });
       }
       await iterator.return?.();
     });
@@ -113,18 +113,18 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     it('fails if the store was reset to an earlier revision', async () => {
       const { revision } = await store.put('reset', '1', LONG_TIMEOUT);
       expect((await failureOf(take(store.watch('reset', { from: revision + 2 }), 1))).code).toBe('Reset');
-      const early = failureOf(take(store.watch('reset'), 1));
-      const late = store.watch('reset');
+      const activeWatchFailure = failureOf(take(store.watch('reset'), 1));
+      const unreadWatch = store.watch('reset');
       // A write waits until both watches have determined their start revisions.
       await store.put('another', '', LONG_TIMEOUT);
       await server.replace();
-      expect((await early).code).toBe('Reset');
-      expect((await failureOf(take(late, 1))).code).toBe('Reset');
+      expect((await activeWatchFailure).code).toBe('Reset');
+      expect((await failureOf(take(unreadWatch, 1))).code).toBe('Reset');
     });
   });
 }
 
-async function take(changes: AsyncIterable<Change>, count: number, onEach: (at: number) => void = () => undefined) {
+async function take(changes: AsyncIterable<Change>, count: number, onEach: (index: number) => void = () => undefined) {
   const taken: Change[] = [];
   if (count === 0) return taken;
   for await (const change of changes) {
@@ -143,10 +143,10 @@ function formatChanges(changes: readonly Change[]): string[] {
 }
 
 /** Writes two keys in one transaction, exactly once. */
-async function writeOnce(store: RemoteStore, at: number): Promise<void> {
+async function writeOnce(store: RemoteStore, index: number): Promise<void> {
   const write = async (t: { put(key: string, value: string): void }): Promise<void> => {
-    t.put('order/a', String(at));
-    t.put('order/b', String(at));
+    t.put('order/a', String(index));
+    t.put('order/b', String(index));
   };
   await store.transact(write, { ...LONG_TIMEOUT, once: true });
 }

@@ -64,14 +64,14 @@ interface ClientOptions {
 /** Returns a `test` that gives each test a fresh store. */
 export function createTestFunction(
   start: StartWorld,
-): (title: string, run: (scene: ContractContext) => Promise<void>) => void {
+): (title: string, run: (context: ContractContext) => Promise<void>) => void {
   return (title, run) => {
     test(title, async () => {
-      const scene = new ContractContext(await start());
+      const context = new ContractContext(await start());
       try {
-        await run(scene);
+        await run(context);
       } finally {
-        await scene.close();
+        await context.close();
       }
     });
   };

@@ -17,7 +17,7 @@ const MAX_ALLOWED_SKIPS = 5;
 const MAX_RETRIED_FILES = 5;
 
 const [summary = '', ...command] = process.argv.slice(2);
-const reasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
+const skipReasonsByFile: Record<string, string> = JSON.parse(readFileSync(ALLOWED_SKIPS, 'utf8'));
 /** Failures that belong to no file. */
 const runFailures: string[] = [];
 
@@ -31,7 +31,7 @@ function note(line: string): void {
 
 function listFailures({ file, failures, skips }: FileResult): readonly string[] {
   // Tests after a failed `beforeAll` count as skipped. Listing them would hide the real failure.
-  if (failures.length > 0 || reasonsByFile[file]) return failures;
+  if (failures.length > 0 || skipReasonsByFile[file]) return failures;
   return skips.map((title) => `${title} was skipped. Install what it needs, or give a reason in ${ALLOWED_SKIPS}.`);
 }
 
@@ -58,16 +58,18 @@ async function retryFailedFiles(results: readonly FileResult[]): Promise<FileRes
   const failed = results.filter(hasFailed);
   if (failed.length > MAX_RETRIED_FILES || !failed.every(({ usesRealTime }) => usesRealTime)) return [...results];
   const final = results.filter((result) => !hasFailed(result));
-  for (const first of failed) {
-    if (!isTerminated) note(`RETRIED ${first.file}: ${listFailures(first).join('; ')}`);
-    const retried = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(first.file)]);
-    final.push(...(retried.length > 0 ? retried : [first]));
+  for (const firstResult of failed) {
+    if (!isTerminated) note(`RETRIED ${firstResult.file}: ${listFailures(firstResult).join('; ')}`);
+    const retried = isTerminated ? [] : await runVitest(['vitest', 'run', resolve(firstResult.file)]);
+    final.push(...(retried.length > 0 ? retried : [firstResult]));
   }
   return final;
 }
 
-if (Object.keys(reasonsByFile).length > MAX_ALLOWED_SKIPS)
-  runFailures.push(`${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Enable some of the skipped tests.`);
+if (Object.keys(skipReasonsByFile).length > MAX_ALLOWED_SKIPS)
+  runFailures.push(
+    `${ALLOWED_SKIPS}: It names more than ${MAX_ALLOWED_SKIPS} files. Enable some of the skipped tests.`,
+  );
 
 const results = await retryFailedFiles(await runVitest(command));
 const failures = [
@@ -75,7 +77,8 @@ const failures = [
   ...results.flatMap((result) => listFailures(result).map((failure) => `${result.file}: ${failure}`)),
 ];
 for (const { file, skips } of results)
-  if (skips.length > 0 && reasonsByFile[file]) note(`SKIPPED ${skips.length} in ${file}: ${reasonsByFile[file]}`);
+  if (skips.length > 0 && skipReasonsByFile[file])
+    note(`SKIPPED ${skips.length} in ${file}: ${skipReasonsByFile[file]}`);
 for (const failure of failures) note(`FAILED ${failure}`);
 note(`counts ${results.reduce((sum, { passed }) => sum + passed, 0)} ${failures.length}`);
 process.exitCode = failures.length > 0 ? 1 : 0;

@@ -37,9 +37,9 @@ export class UnsyncedData {
   readonly #record: SyncRecord;
 
   /** `recordPath` is the directory for the sync record. It must be on the same disk as `dataDirectory`. */
-  constructor(data: string, recordPath: string) {
+  constructor(dataDirectory: string, recordPath: string) {
     mkdirSync(recordPath, { recursive: true, mode: 0o700 });
-    this.#dataDirectory = data;
+    this.#dataDirectory = dataDirectory;
     this.#recordPath = recordPath;
     this.#record = readRecord(recordPath);
   }
@@ -111,9 +111,9 @@ export class UnsyncedData {
   }
 
   #removeUnusedLinks(): void {
-    const durableEntries = new Set(Object.values(this.#record.names).flatMap((each) => Object.values(each)));
+    const durableInodes = new Set(Object.values(this.#record.names).flatMap((each) => Object.values(each)));
     for (const name of readdirSync(this.#recordPath)) {
-      if (!/^\d+$/.test(name) || durableEntries.has(Number(name))) continue;
+      if (!/^\d+$/.test(name) || durableInodes.has(Number(name))) continue;
       rmSync(join(this.#recordPath, name), { force: true });
     }
   }

@@ -34,7 +34,7 @@ interface ProcessOptions {
   readonly ports: readonly number[];
   readonly originMs: number;
   /** Called for each successful operation that the process records. */
-  readonly onAnswer: () => void;
+  readonly onSuccess: () => void;
   /** Called when the process exits before its work is done, without having been killed. */
   readonly onStopped: (lastLines: string) => void;
 }
@@ -52,7 +52,7 @@ export class ChaosProcess {
   #restartTimer: NodeJS.Timeout | undefined;
 
   private constructor(name: string, proxies: readonly TcpProxy[], options: ProcessOptions) {
-    const { path, directory, onAnswer } = options;
+    const { path, directory, onSuccess } = options;
     this.name = name;
     this.eventsPath = join(directory, `${name}.jsonl`);
     this.#proxies = proxies;
@@ -60,7 +60,7 @@ export class ChaosProcess {
     this.#process = new MemberProcess(name, path, join(directory, `${name}.log`), (_, code) => this.#onExit(code), {
       path: PROGRAM,
       arguments: [this.eventsPath],
-      onMessage: onAnswer,
+      onMessage: onSuccess,
     });
   }
 

@@ -10,8 +10,8 @@ const addEvents = (type: UntimedEvent['type'], name: string, fields: Partial<Add
   });
 const keyedAddEvents = (name: string, wallMs: number, process = 'p1.1'): UntimedEvent[] =>
   addEvents('ok', name, { kind: 'keyed', key: 'key 1', wallMs }).map((event) => ({ ...event, process }));
-const holdEvent = (process: string, fromMs: number, toMs: number, what = 'the lock'): UntimedEvent => {
-  return { process, type: 'info', f: 'hold', value: { what, token: fromMs, fromMs, toMs } };
+const holdEvent = (process: string, fromMs: number, toMs: number, resource = 'the lock'): UntimedEvent => {
+  return { process, type: 'info', f: 'hold', value: { what: resource, token: fromMs, fromMs, toMs } };
 };
 const writeEvent = (token: number, revision: number, type: UntimedEvent['type'] = 'ok'): UntimedEvent => {
   return { process: 'p1.1', type, f: 'write', value: { token, revision } };

@@ -90,7 +90,7 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
       `${pluralize(writes.length, 'write')} under the lock`,
       `holders were told of ${pluralize(lostLocks, 'lost lock')} and ${pluralize(lossEvents.length - lostLocks, 'lost job')}`,
       `${pluralize(stops.length, 'worker')} stopped gracefully, ${formatCount(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
-      `liveness was checked for ${formatCount(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
+      `liveness was checked for ${formatCount(Math.round(liveness.checkedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
     ],
     isEnough:
       writes.length >= MIN_COMPLETED && kinds.every(({ kind, done }) => kind === 'bulk' || done >= MIN_COMPLETED),

@@ -99,7 +99,7 @@ interface Stall extends Interval {
 
 export interface Liveness {
   readonly findings: readonly string[];
-  readonly judgedMs: number;
+  readonly checkedMs: number;
   readonly longestWaitMs: number;
 }
 
@@ -128,7 +128,7 @@ export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods
     );
   });
   const longestWaitMs = waits.reduce((max, { countedMs }) => Math.max(max, countedMs), 0);
-  return { findings, judgedMs: ticks.judgedMs, longestWaitMs };
+  return { findings, checkedMs: ticks.checkedMs, longestWaitMs };
 }
 
 /**
@@ -164,7 +164,7 @@ class Ticks {
     }
   }
 
-  get judgedMs(): number {
+  get checkedMs(): number {
     return this.#states.filter((state) => state === 'judged').length * TICK_MS;
   }
 

@@ -6,7 +6,7 @@ import { PROBE_EVERY_MS, type Probe } from './jobs-liveness.ts';
 import { expectTransient } from './jobs-retry.ts';
 import type { WorkloadProcess } from './workload.ts';
 
-const PROBES = 'chaos/probes/';
+const PROBES_PREFIX = 'chaos/probes/';
 const TIMEOUT_MS = 1_000;
 
 /**
@@ -19,18 +19,18 @@ export async function runProbes(
   { record }: WorkloadProcess,
   signal: AbortSignal,
 ): Promise<void> {
-  const key = `${PROBES}${worker}`;
-  const ended = new AbortController();
+  const key = `${PROBES_PREFIX}${worker}`;
+  const stopWatching = new AbortController();
   let watchedRevision = 0;
   let onEvent = (): void => undefined;
   const watch = async (): Promise<void> => {
     try {
-      for await (const { revision } of store.watch(key, { signal: ended.signal })) {
+      for await (const { revision } of store.watch(key, { signal: stopWatching.signal })) {
         watchedRevision = revision;
         onEvent();
       }
     } catch (error) {
-      if (!ended.signal.aborted) throw error;
+      if (!stopWatching.signal.aborted) throw error;
     }
   };
   const roundTrip = async (): Promise<boolean> => {
@@ -54,7 +54,7 @@ export async function runProbes(
       const isOk = await roundTrip();
       record('info', 'probe', { worker, isOk, wallMs: Date.now() } satisfies Probe);
     }
-    ended.abort();
+    stopWatching.abort();
   };
   await Promise.all([watch(), probe()]);
 }

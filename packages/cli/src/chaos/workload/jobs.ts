@@ -64,7 +64,7 @@ export function jobsWorkload(wrapStore: (store: Store) => Store = (store) => sto
       await using store = await open();
       await new Service(store, open, process).run();
     },
-    check: async (run) => checkJobs(run, await readStored(run)),
+    check: async (run) => checkJobs(run, await readFinalState(run)),
   };
 }
 
@@ -85,13 +85,13 @@ class Service {
   }
 
   async run(): Promise<void> {
-    const empty = new AbortController();
+    const queueDrained = new AbortController();
     await Promise.all([
-      this.#redeployRepeatedly(empty.signal),
+      this.#redeployRepeatedly(queueDrained.signal),
       this.#contendForLock(),
       this.#produce()
         .then(() => this.#waitUntilEmpty())
-        .then(() => empty.abort()),
+        .then(() => queueDrained.abort()),
     ]);
   }
 
@@ -182,13 +182,13 @@ class Service {
     record('invoke', 'work', { worker, running } satisfies WorkerRecord);
     signal.addEventListener('abort', () => record('info', 'work', { worker, running } satisfies WorkerRecord));
     const options = { signal, concurrency: CONCURRENCY, attempts: ATTEMPTS, ttl: TTL_MS, retry: () => RETRY_DELAY_MS };
-    const ended = new AbortController();
+    const stopProbes = new AbortController();
     await Promise.all([
-      runProbes(store, worker, this.#process, ended.signal),
+      runProbes(store, worker, this.#process, stopProbes.signal),
       store
         .queue<Task>(QUEUE)
         .work(handleJob, options)
-        .then(() => ended.abort()),
+        .then(() => stopProbes.abort()),
     ]);
   }
 
@@ -247,9 +247,9 @@ class Service {
    */
   async #waitUntilEmpty(): Promise<void> {
     // Require three empty results in a row: `status` is not atomic, and can miss a job that changes state.
-    for (let empty = 0; empty < 3; ) {
+    for (let emptyPolls = 0; emptyPolls < 3; ) {
       const { waiting, running } = await retryUntilAnswered(() => this.#queue.status());
-      empty = waiting + running === 0 ? empty + 1 : 0;
+      emptyPolls = waiting + running === 0 ? emptyPolls + 1 : 0;
       await sleep(RETRY_PAUSE_MS);
     }
   }
@@ -280,7 +280,7 @@ function randomTask({ name, key, limit }: NewJob): Task {
   return { name, key, limit, failsOnce: Math.random() < FAILING_FRACTION, forMs };
 }
 
-async function readStored({ endpoints, signal }: EndedRun): Promise<FinalState> {
+async function readFinalState({ endpoints, signal }: EndedRun): Promise<FinalState> {
   await using store = await retryUntilAnswered(() => connect(endpoints), signal);
   const readPrefix = async (prefix: string): Promise<FinalState['done']> => {
     const entries = new Map<string, { version: number; createRevision: number }>();

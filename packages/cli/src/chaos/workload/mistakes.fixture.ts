@@ -8,73 +8,75 @@ import { jobsWorkload } from './jobs.ts';
 import type { Workload } from './workload.ts';
 
 const STALL_MS = 12_000;
-const hasMistakes = process.env['MISTAKES'] === 'yes';
-const HELD_BACK_MS = 30_000;
-const ALWAYS = key('never written').isAbsent();
+const hasInjectedBugs = process.env['MISTAKES'] === 'yes';
+const JOB_DELAY_MS = 30_000;
+const ALWAYS_TRUE = key('never written').isAbsent();
 
-let stallsIn: 'job' | 'lock' | 'next clock read' | null = null;
-let losesJob = hasMistakes;
-let holdsJobBack = process.env['MISTAKES'] === 'stall';
+let stallPoint: 'job' | 'lock' | 'next clock read' | null = null;
+let shouldDropJob = hasInjectedBugs;
+let shouldDelayJob = process.env['MISTAKES'] === 'stall';
 
 function stall(): void {
-  stallsIn = null;
+  stallPoint = null;
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS);
 }
 
-function changedQueue<T>(queue: Queue<T>): Queue<T> {
-  const changes: Pick<Queue<T>, 'add' | 'work'> = {
+function wrapQueue<T>(queue: Queue<T>): Queue<T> {
+  const overrides: Pick<Queue<T>, 'add' | 'work'> = {
     add: async (value, options) => {
-      if (holdsJobBack) {
-        holdsJobBack = false;
-        return queue.add(value, { ...options, after: HELD_BACK_MS });
+      if (shouldDelayJob) {
+        shouldDelayJob = false;
+        return queue.add(value, { ...options, after: JOB_DELAY_MS });
       }
-      if (!losesJob) return queue.add(value, options);
-      losesJob = false;
+      if (!shouldDropJob) return queue.add(value, options);
+      shouldDropJob = false;
       return { id: 'lost', isNew: true };
     },
     work: (perform, options) =>
       queue.work((job) => {
         // A job whose first attempt throws would never reach its transaction.
-        if (stallsIn === 'job' && !(job.value as { failsOnce: boolean }).failsOnce) stall();
-        return perform(hasMistakes ? { ...job, held: ALWAYS } : job);
+        if (stallPoint === 'job' && !(job.value as { failsOnce: boolean }).failsOnce) stall();
+        return perform(hasInjectedBugs ? { ...job, held: ALWAYS_TRUE } : job);
       }, options),
   };
-  return changed(queue, changes);
+  return withOverrides(queue, overrides);
 }
 
-function changedStore(store: Store): Store {
-  return changed(store, {
-    queue: (name) => changedQueue(store.queue(name)),
+function wrapStore(store: Store): Store {
+  return withOverrides(store, {
+    queue: (name) => wrapQueue(store.queue(name)),
     lock: async (name, options) => {
       const lock = await store.lock(name, options);
-      if (stallsIn === 'lock') stallsIn = 'next clock read';
-      return hasMistakes ? changed<Held>(lock, { signal: new AbortController().signal, held: ALWAYS }) : lock;
+      if (stallPoint === 'lock') stallPoint = 'next clock read';
+      return hasInjectedBugs
+        ? withOverrides<Held>(lock, { signal: new AbortController().signal, held: ALWAYS_TRUE })
+        : lock;
     },
   });
 }
 
-function changed<T extends object>(original: T, changes: Partial<T>): T {
+function withOverrides<T extends object>(original: T, overrides: Partial<T>): T {
   return new Proxy(original, {
     get: (_, name) => {
-      const value: unknown = Reflect.get(name in changes ? changes : original, name);
+      const value: unknown = Reflect.get(name in overrides ? overrides : original, name);
       return typeof value === 'function' ? (...input: unknown[]): unknown => value.apply(original, input) : value;
     },
   });
 }
 
-const jobs = jobsWorkload(changedStore);
+const jobs = jobsWorkload(wrapStore);
 
 export default {
   ...jobs,
-  run(given) {
-    if (holdsJobBack) return jobs.run(given);
-    if (given.name === 'p1.1') stallsIn = 'job';
-    if (given.name === 'p2.1') stallsIn = 'lock';
+  run(workloadProcess) {
+    if (shouldDelayJob) return jobs.run(workloadProcess);
+    if (workloadProcess.name === 'p1.1') stallPoint = 'job';
+    if (workloadProcess.name === 'p2.1') stallPoint = 'lock';
     const nowMs = (): number => {
-      const beforeMs = given.nowMs();
-      if (stallsIn === 'next clock read') stall();
+      const beforeMs = workloadProcess.nowMs();
+      if (stallPoint === 'next clock read') stall();
       return beforeMs;
     };
-    return jobs.run({ ...given, nowMs });
+    return jobs.run({ ...workloadProcess, nowMs });
   },
 } satisfies Workload;

@@ -6,11 +6,11 @@ export default {
   processes: 1,
   async run({ endpoints, ending, record, nowMs }) {
     while (!ending.aborted) {
-      const answers = await fetch(`http://${endpoints[0]}/health`).then(
+      const isReachable = await fetch(`http://${endpoints[0]}/health`).then(
         (response) => response.text().then(() => true),
         () => false,
       );
-      record(answers ? 'ok' : 'fail', 'look', { wallAheadMs: Date.now() - nowMs() });
+      record(isReachable ? 'ok' : 'fail', 'look', { wallAheadMs: Date.now() - nowMs() });
       if (process.env['MISTAKES'] === 'yes') throw new Error('The probe gives up.');
       await sleep(20);
     }

@@ -21,14 +21,14 @@ async function startProxies() {
     const socket = dial(controlProxy).resume();
     for (let i = 0; i < 3; i++) await Promise.all([once(socket, 'data'), socket.write('.')]);
   };
-  return { proxy, received, dial: () => dial(proxy), roundTrips: completeRoundTrips };
+  return { proxy, received, dial: () => dial(proxy), completeRoundTrips };
 }
 
 test.each([
   ['silent', false],
   ['answers', true],
-] as const)('cut mode "%s" delays responses until reconnection (request delivered: %s)', async (cut, arrives) => {
-  const { proxy, received, dial, roundTrips: completeRoundTrips } = await startProxies();
+] as const)('cut mode "%s" delays responses until reconnection (request delivered: %s)', async (cut, isDelivered) => {
+  const { proxy, received, dial, completeRoundTrips } = await startProxies();
   const socket = dial();
   await Promise.all([once(socket, 'data'), socket.write('before')]);
   const responses: string[] = [];
@@ -36,7 +36,7 @@ test.each([
   proxy.setCut(cut);
   socket.write('during');
   await completeRoundTrips();
-  expect([received.includes('during'), responses]).toEqual([arrives, []]);
+  expect([received.includes('during'), responses]).toEqual([isDelivered, []]);
   proxy.setCut(null);
   await expect.poll(() => responses).toEqual(['during']);
 });

@@ -51,7 +51,7 @@ export class WorkloadRunner implements Load {
       directory,
       ports: members.map(({ entry }) => entry.clientPort),
       originMs: this.#originMs,
-      onAnswer: () => void this.#successes++,
+      onSuccess: () => void this.#successes++,
     };
     for (let number = 1; number <= this.#workload.processes; number++) {
       const name = `p${number}`;

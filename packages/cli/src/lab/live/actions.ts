@@ -32,14 +32,14 @@ async function cutLinks(
     const peer = names[index - 1] ?? members[index - 1]?.name;
     return peer === undefined ? [] : [{ peer, direction, mode: 'block' }];
   };
-  const sent = members.map(async ({ url }, i) => {
+  const requests = members.map(async ({ url }, i) => {
     if (names[i] === null) return;
     const blocked = links.flatMap(([from, to]) =>
       from === i + 1 ? block(to, 'out') : to === i + 1 ? block(from, 'in') : [],
     );
     await sendFaults(visitor, url, [{ peer: '*', direction: 'both', mode: 'clear' }, ...blocked]);
   });
-  await Promise.all(sent);
+  await Promise.all(requests);
 }
 
 async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFault[]): Promise<void> {

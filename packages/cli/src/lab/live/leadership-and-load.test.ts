@@ -2,13 +2,13 @@
 
 import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
-import { HOUR_MS, Leadership } from './leadership.ts';
-import { increaseSince, Load, parseCounters, quantileMs } from './load.ts';
+import { HOUR_MS, LeaderHistory } from './leadership.ts';
+import { increaseSince, LoadTracker, parseCounters, quantileMs } from './load.ts';
 import { findLeader } from './observe.ts';
 import { ClusterWatch } from './watch.ts';
 
 test('keeps an hour of leaders and leaderless periods', () => {
-  const leadership = new Leadership();
+  const leadership = new LeaderHistory();
   leadership.record(1_000, 'm1', 1);
   leadership.record(2_000, 'm1', 1);
   leadership.record(3_000, '', 0);
@@ -23,7 +23,7 @@ test('keeps an hour of leaders and leaderless periods', () => {
 });
 
 test('extends a leader’s period across a gap in observations only if the term is the same', () => {
-  const leadership = new Leadership();
+  const leadership = new LeaderHistory();
   leadership.record(0, 'm1', 1);
   leadership.record(600_000, 'm1', 1);
   leadership.record(1_200_000, 'm1', 3);
@@ -79,21 +79,21 @@ const metrics = (id: string, quick: number, slow: number, slowest: number): stri
   ].join('\n');
 
 test('measures load, slow requests and round trips between two readings', () => {
-  const load = new Load();
+  const load = new LoadTracker();
   const read = (atMs: number, ...counts: readonly [number, number, number]): void => {
     const counters = ['a', 'b'].map((id) => [id, parseCounters(metrics(id, ...counts), atMs)] as const);
     load.record(new Map(counters), atMs);
   };
   read(0, 100, 0, 0);
-  expect(load.now).toBeNull();
+  expect(load.current).toBeNull();
   read(5_000, 200, 50, 3);
-  expect(load.now).toMatchObject({ writesPerSecond: 61.2, readsPerSecond: 61.2 });
+  expect(load.current).toMatchObject({ writesPerSecond: 61.2, readsPerSecond: 61.2 });
   expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
   expect(load.roundTripMs('a', 'b')).toBe(0.5);
   expect(load.roundTripMs('b', 'a')).toBeNull();
   // A restart resets the counters.
   read(10_000, 5, 0, 0);
-  expect(load.now).toMatchObject({ writesPerSecond: 2 });
+  expect(load.current).toMatchObject({ writesPerSecond: 2 });
   expect(load.latencySamples).toMatchObject([{ atMs: 0, slow: 12 }]);
 });
 

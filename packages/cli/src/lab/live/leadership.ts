@@ -6,7 +6,7 @@ export const HOUR_MS = 3_600_000;
 const MAX_GAP_MS = 5_000;
 const MAX_PERIODS = 500;
 
-export class Leadership {
+export class LeaderHistory {
   #periods: LeaderPeriod[] = [];
 
   get periods(): readonly LeaderPeriod[] {

@@ -34,7 +34,7 @@ afterAll(async () => {
 const get = (path: string, headers: Record<string, string> = PAGE_HEADERS): Promise<Response> =>
   fetch(page.url + path, { headers });
 const toBase64Url = (text: string): string => Buffer.from(text).toString('base64url');
-const login = (...credentials: readonly [string, string]) => ({
+const loginHeaders = (...credentials: readonly [string, string]) => ({
   ...PAGE_HEADERS,
   authorization: `Polder ${toBase64Url(JSON.stringify(credentials))}`,
 });
@@ -63,7 +63,7 @@ test('reports the leader, the latency, and the allowed actions', async () => {
 });
 
 describe('keys', () => {
-  const keys = async (prefix: string, from: string | null = null): Promise<LiveKeys> =>
+  const fetchKeys = async (prefix: string, from: string | null = null): Promise<LiveKeys> =>
     (
       await get(`live/keys?prefix=${toBase64Url(prefix)}${from === null ? '' : `&from=${from}`}`)
     ).json() as Promise<LiveKeys>;
@@ -71,16 +71,16 @@ describe('keys', () => {
   test('are listed in pages, with one row for all keys under a prefix', async () => {
     await Promise.all(Array.from({ length: 50 }, (_, i) => member.put(`shop/${i + 10}`, '')));
     await Promise.all(['shop/a/1', 'shop/a/2', 'shop/b/1', 'shop/z'].map((key) => member.put(key, '')));
-    const first = await keys('shop/');
+    const first = await fetchKeys('shop/');
     expect(first.rows).toHaveLength(40);
-    const second = await keys('shop/', first.next);
+    const second = await fetchKeys('shop/', first.next);
     expect(second.rows.slice(-3)).toMatchObject([
       { text: 'shop/a/', isPrefix: true },
       { text: 'shop/b/', isPrefix: true },
       { text: 'shop/z', isPrefix: false },
     ]);
     expect(second.next).toBeNull();
-    expect((await keys('')).rows).toContainEqual(expect.objectContaining({ text: 'shop/', isPrefix: true }));
+    expect((await fetchKeys('')).rows).toContainEqual(expect.objectContaining({ text: 'shop/', isPrefix: true }));
   });
 
   test('have a history of values, back to the last compaction', async () => {
@@ -122,11 +122,11 @@ describe('other web pages', () => {
   /** Uses `node:http`, because `fetch` does not allow setting these headers. */
   const statusFor = (headers: Record<string, string>): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
-      const sent = httpRequest(`${page.url}live/keys`, { headers: { ...PAGE_HEADERS, ...headers } }, (response) => {
+      const request = httpRequest(`${page.url}live/keys`, { headers: { ...PAGE_HEADERS, ...headers } }, (response) => {
         response.resume();
         resolve(response.statusCode);
       });
-      sent.once('error', reject).end();
+      request.once('error', reject).end();
     });
 
   test('are rejected by their Origin and Host headers', async () => {
@@ -180,15 +180,15 @@ test('with authentication on, shows each visitor only what that user may read', 
   }
   const perm = { permType: 'READ', key: base64('shop/'), range_end: base64('shop0') };
   await call('role/grant', { name: 'ann', perm });
-  const before = get('live/state').then((response) => response.text());
+  const anonymousStream = get('live/state').then((response) => response.text());
   await call('enable', {});
   // Enabling authentication ends the stream that was opened without a login.
-  await before;
+  await anonymousStream;
   for (const path of ['live/state', 'live/keys', 'live/leases', `live/key?key=${toBase64Url('shop/z')}`]) {
     expect((await get(path)).status, path).toBe(401);
-    expect((await get(path, login('ann', 'wrong'))).status, path).toBe(401);
+    expect((await get(path, loginHeaders('ann', 'wrong'))).status, path).toBe(401);
   }
-  const ann = login('ann', 'ann:pass');
+  const ann = loginHeaders('ann', 'ann:pass');
   expect((await waitForState(() => true, ann)).members).toHaveLength(1);
   expect((await get(`live/keys?prefix=${toBase64Url('shop/')}`, ann)).status).toBe(200);
   expect((await get('live/keys', ann)).status).toBe(403);
@@ -196,7 +196,9 @@ test('with authentication on, shows each visitor only what that user may read', 
   const body = JSON.stringify({ type: 'cut', links: [] });
   const act = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
-  expect([await act(PAGE_HEADERS), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
+  expect([await act(PAGE_HEADERS), await act(ann), await act(loginHeaders('root', 'root:pass'))]).toEqual([
+    401, 403, 200,
+  ]);
   const rejected = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
   expect(await rejected.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
 });

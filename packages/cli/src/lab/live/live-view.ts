@@ -106,7 +106,7 @@ export class LiveView {
     let client: EtcdClient | null = null;
     try {
       await visitor.authenticate();
-      client = visitor.client();
+      client = visitor.createClient();
       return await query(client, url.searchParams, disconnected.signal);
     } finally {
       client?.close();
@@ -116,7 +116,8 @@ export class LiveView {
 
   /** Sends the state about once a second, as server-sent events. */
   async #stream(visitor: Visitor, response: ServerResponse, headers: Readonly<Record<string, string>>): Promise<void> {
-    if (this.#streams.size >= MAX_STREAMS) throw new LiveError(503, 'Too many pages are watching this cluster. Close some of them.');
+    if (this.#streams.size >= MAX_STREAMS)
+      throw new LiveError(503, 'Too many pages are watching this cluster. Close some of them.');
     this.#streams.add(response);
     response.once('close', () => this.#streams.delete(response));
     try {

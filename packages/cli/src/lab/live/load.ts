@@ -58,25 +58,25 @@ function total(histogram: Histogram): number {
 export function quantileMs(histogram: Histogram, quantile: number): number | null {
   const rank = total(histogram) * quantile;
   if (rank === 0) return null;
-  let [lower, below] = [0, 0];
+  let [lowerBound, countBelow] = [0, 0];
   for (const [bound, count] of [...histogram].sort(([a], [b]) => a - b)) {
     if (count >= rank) {
       if (bound === Number.POSITIVE_INFINITY) break;
-      return 1_000 * (lower + ((bound - lower) * (rank - below)) / (count - below));
+      return 1_000 * (lowerBound + ((bound - lowerBound) * (rank - countBelow)) / (count - countBelow));
     }
-    [lower, below] = [bound, count];
+    [lowerBound, countBelow] = [bound, count];
   }
-  return 1_000 * lower;
+  return 1_000 * lowerBound;
 }
 
 /** Computes rates from successive counter readings, and keeps an hour of latency samples. */
-export class Load {
+export class LoadTracker {
   #previousCounters: ReadonlyMap<string, Counters> = new Map();
   #latencySamples: LatencySample[] = [];
   #roundTrips: ReadonlyMap<string, number> = new Map();
   #load: LiveLoad | null = null;
 
-  get now(): LiveLoad | null {
+  get current(): LiveLoad | null {
     return this.#load;
   }
 
@@ -127,16 +127,16 @@ export class Load {
     this.#addSample(atMs, slowestMs ?? 0, total(all) - (all.get(SLOW_MS / 1_000) ?? total(all)));
   }
 
-  #addSample(atMs: number, slowestMs: number, slow: number): void {
+  #addSample(atMs: number, slowestMs: number, slowCount: number): void {
     const windowStartMs = Math.floor(atMs / WINDOW_MS) * WINDOW_MS;
     const last = this.#latencySamples.at(-1);
-    if (last?.atMs !== windowStartMs) this.#latencySamples.push({ atMs: windowStartMs, slowestMs, slow });
+    if (last?.atMs !== windowStartMs) this.#latencySamples.push({ atMs: windowStartMs, slowestMs, slow: slowCount });
     else {
       const max = Math.max(last.slowestMs, slowestMs);
       this.#latencySamples[this.#latencySamples.length - 1] = {
         atMs: windowStartMs,
         slowestMs: max,
-        slow: last.slow + slow,
+        slow: last.slow + slowCount,
       };
     }
     this.#latencySamples = this.#latencySamples.filter((each) => each.atMs >= atMs - HOUR_MS);

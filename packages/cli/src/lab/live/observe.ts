@@ -18,7 +18,7 @@ export function observe(
   roundTripMs: (leader: string, member: string) => number | null,
 ): Observation {
   const names = members.map(({ name, url }) => lastStatuses.get(url)?.name ?? name);
-  const indexOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
+  const memberNumberOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
   const responses = statuses.filter((status) => status !== null);
   const newest = responses.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
   const voters = (newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
@@ -26,7 +26,7 @@ export function observe(
   const leaderUrl = members[terms.indexOf(Math.max(0, ...terms))]?.url ?? '';
   return {
     majority: Math.floor((voters.length || members.length) / 2) + 1,
-    cuts: findCuts(statuses, indexOf),
+    cuts: findCuts(statuses, memberNumberOf),
     members: members.map(({ url, pid }, i) => {
       const status = statuses[i] ?? null;
       const lastStatus = lastStatuses.get(url);
@@ -38,12 +38,13 @@ export function observe(
         isRunning: status !== null || (local === null ? null : pid !== null),
         isVoter,
         term: lastStatus?.term ?? 0,
-        leader: indexOf(status?.leader ?? null),
+        leader: memberNumberOf(status?.leader ?? null),
         commit: lastStatus?.commit ?? 0,
         applied: lastStatus?.applied ?? 0,
         lastIndex: lastStatus?.lastIndex ?? 0,
         keys: lastStatus?.keys ?? 0,
-        reaches: status === null ? [] : [i + 1, ...status.peersReachable.map(indexOf).filter((index) => index > 0)],
+        reaches:
+          status === null ? [] : [i + 1, ...status.peersReachable.map(memberNumberOf).filter((index) => index > 0)],
         whyNoSpace: status?.whyNoSpace ?? null,
         roundTripMs: roundTripMs(leaderUrl, url),
       };
@@ -79,12 +80,15 @@ function toLiveRole(status: MemberStatus, isVoter: boolean): LiveRole {
 }
 
 /** Returns the cut links. A link is cut if either end blocks it. Faults have the form `m2 out block`. */
-function findCuts(statuses: readonly (MemberStatus | null)[], indexOf: (name: string) => number): LiveState['cuts'] {
+function findCuts(
+  statuses: readonly (MemberStatus | null)[],
+  memberNumberOf: (name: string) => number,
+): LiveState['cuts'] {
   const cuts = new Map<string, readonly [number, number]>();
   for (const [i, status] of statuses.entries()) {
     for (const fault of status?.faults ?? []) {
       const [, peer = '', direction] = /^(.+) (in|out) block$/.exec(String(fault)) ?? [];
-      const other = indexOf(peer);
+      const other = memberNumberOf(peer);
       if (other === 0) continue;
       const link = direction === 'out' ? ([i + 1, other] as const) : ([other, i + 1] as const);
       cuts.set(link.join(), link);

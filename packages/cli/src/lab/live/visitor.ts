@@ -51,7 +51,7 @@ export class Visitor {
     return new PolderMember(url, { tls: credentialsFor(url), user: this.#user });
   }
 
-  client(): EtcdClient {
+  createClient(): EtcdClient {
     const urls = this.#members.map(({ url }) => url);
     return new EtcdClient(urls, { tls: credentialsFor(urls[0] ?? ''), user: this.#user, waitForReady: false });
   }

@@ -4,8 +4,8 @@ import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { fetchStatus, isFaultInjectionOff, type MemberStatus } from '../../cluster/member-http.ts';
-import { Leadership } from './leadership.ts';
-import { type Counters, Load, parseCounters } from './load.ts';
+import { LeaderHistory } from './leadership.ts';
+import { type Counters, LoadTracker, parseCounters } from './load.ts';
 import { findLeader, observe } from './observe.ts';
 import { isAuthorized } from './visitor.ts';
 
@@ -27,8 +27,8 @@ export class ClusterWatch {
   readonly #locateCluster: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
   readonly #lastStatuses = new Map<string, MemberStatus>();
-  readonly #leadership = new Leadership();
-  readonly #load = new Load();
+  readonly #leadership = new LeaderHistory();
+  readonly #load = new LoadTracker();
   #located: LocatedCluster | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
@@ -99,7 +99,7 @@ export class ClusterWatch {
       ...observed,
       atMs,
       may: { cut: isBreakable, stop: isBreakable && local !== null },
-      load: this.#load.now,
+      load: this.#load.current,
       past: { reigns: this.#leadership.periods, slowness: this.#load.latencySamples },
     };
   }
@@ -119,12 +119,12 @@ export class ClusterWatch {
 
   async #scrapeMetrics({ members }: LocatedCluster): Promise<void> {
     const counters = new Map<string, Counters>();
-    const read = members.map(async ({ url }) => {
+    const scrapes = members.map(async ({ url }) => {
       const signal = AbortSignal.timeout(TIMEOUT_MS);
       const response = await anonymousClientFor(url).fetch('/metrics', { signal });
       counters.set(url, parseCounters(await response.text(), Date.now()));
     });
-    await Promise.allSettled(read);
+    await Promise.allSettled(scrapes);
     this.#load.record(counters, Date.now());
     const [url] = counters.keys();
     if (url === undefined) return;

@@ -29,9 +29,11 @@ export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): 
 /** Every final read must be the sum of all acknowledged deltas and any deltas with an unknown outcome. */
 export function checkCounter(history: readonly Operation[]): Findings {
   const adds = history.filter(({ f }) => f === 'add');
-  const acknowledged = adds.filter(({ outcome }) => outcome === 'ok').reduce((sum, add) => sum + Number(add.value), 0);
+  const acknowledgedSum = adds
+    .filter(({ outcome }) => outcome === 'ok')
+    .reduce((sum, add) => sum + Number(add.value), 0);
   // Deltas have one digit, so the number of possible sums stays small.
-  let sums = new Set([acknowledged]);
+  let sums = new Set([acknowledgedSum]);
   for (const { value } of adds.filter(({ outcome }) => outcome === 'info')) {
     sums = new Set([...sums].flatMap((sum) => [sum, sum + Number(value)]));
   }
@@ -44,7 +46,7 @@ export function checkCounter(history: readonly Operation[]): Findings {
   );
   const undecidedReasons = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
   return toFindings([...new Set(violations)].slice(0, 5), undecidedReasons, {
-    acknowledgedSum: acknowledged,
+    acknowledgedSum,
     possibleSums: sums.size,
     finalReads: formatExamples(finalReads.map(({ node, result }) => `${node}=${String(result)}`)),
   });

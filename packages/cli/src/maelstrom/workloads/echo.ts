@@ -22,9 +22,9 @@ export function echoWorkload({ stream }: WorkloadOptions): Workload {
 
 export function checkEcho(history: readonly Operation[]): Findings {
   const successful = history.filter((operation) => operation.outcome === 'ok');
-  const changed = successful.filter(({ value, result }) => canonicalJson(value) !== canonicalJson(result));
-  const violations = changed
+  const mismatches = successful.filter(({ value, result }) => canonicalJson(value) !== canonicalJson(result));
+  const violations = mismatches
     .slice(0, 3)
     .map(({ node, value, result }) => `${node} was sent ${JSON.stringify(value)} and echoed ${JSON.stringify(result)}`);
-  return toFindings(violations, [], { echoed: successful.length, changed: changed.length });
+  return toFindings(violations, [], { echoed: successful.length, changed: mismatches.length });
 }

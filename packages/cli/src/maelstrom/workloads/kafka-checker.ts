@@ -13,7 +13,7 @@ interface KeyLog {
   /** The messages that clients saw at an offset. More than one is a violation. */
   readonly messagesByOffset: Map<number, Set<string>>;
   readonly polledOffsets: Set<number>;
-  readonly acknowledged: Set<number>;
+  readonly acknowledgedOffsets: Set<number>;
   readonly offsetsByMessage: Map<string, Set<number>>;
   /** The known offsets in order. Computed after the complete history was read. */
   sortedOffsets: number[];
@@ -100,7 +100,7 @@ function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
       log = {
         messagesByOffset: new Map(),
         polledOffsets: new Set(),
-        acknowledged: new Set(),
+        acknowledgedOffsets: new Set(),
         offsetsByMessage: new Map(),
         sortedOffsets: [],
       };
@@ -114,7 +114,7 @@ function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
     const send = asSend(operation);
     if (send !== null && operation.outcome === 'ok') {
       const offset = operation.result as number;
-      observe(send.key, offset, send.message).acknowledged.add(offset);
+      observe(send.key, offset, send.message).acknowledgedOffsets.add(offset);
     }
     for (const { messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {

@@ -2,6 +2,7 @@ import type { Body } from '../protocol.ts';
 import { type Batch, checkLog, type OffsetMessage } from './kafka-checker.ts';
 import {
   type Call,
+  InvalidReplyError,
   type Invocation,
   isArray,
   isInteger,
@@ -10,7 +11,6 @@ import {
   type Session,
   type Workload,
   type WorkloadOptions,
-  WrongReply,
 } from './workload.ts';
 
 const DEFAULT_KEYS = 4;
@@ -23,14 +23,14 @@ const MAX_POLLS_IN_DRAIN = 10_000;
  * the start (`drain`).
  */
 export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
-  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key: `${key}`, used: 0 }));
+  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key: `${key}`, writeCount: 0 }));
   const allKeys = slots.map(({ key }) => key);
   let nextMessage = 0;
   const send = (): Invocation => {
     const slot = stream.pick(slots);
-    if (slot.used++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
+    if (slot.writeCount++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
       slot.key = `${allKeys.length}`;
-      slot.used = 1;
+      slot.writeCount = 1;
       allKeys.push(slot.key);
     }
     return { f: 'send', value: { key: slot.key, message: nextMessage++ } };
@@ -126,7 +126,7 @@ function parseMessages(reply: Body, requested: Readonly<Record<string, number>>)
   const messages = readField(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
   const unrequestedKey = Object.keys(messages).find((key) => requested[key] === undefined);
   if (unrequestedKey === undefined) return messages;
-  throw new WrongReply(
+  throw new InvalidReplyError(
     `answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequestedKey}`,
   );
 }

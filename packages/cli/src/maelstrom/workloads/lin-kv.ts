@@ -28,16 +28,16 @@ interface Argument {
 export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: WorkloadOptions): Workload {
   const slots = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({
     key,
-    used: 0,
+    operationCount: 0,
   }));
   let nextKey = slots.length;
   return {
     session: (call) => ({ perform: ({ f, value }) => perform(call, f, value as Argument) }),
     next: () => {
       const slot = stream.pick(slots);
-      if (slot.used++ >= OPERATIONS_PER_KEY) {
+      if (slot.operationCount++ >= OPERATIONS_PER_KEY) {
         slot.key = nextKey++;
-        slot.used = 1;
+        slot.operationCount = 1;
       }
       const { key } = slot;
       switch (stream.nextInt(3)) {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { SeededStream, StreamPurpose } from '../../chaos/seeded-stream.ts';
 import type { Body } from '../protocol.ts';
 import { createWorkload, WORKLOAD_NAMES, type WorkloadName } from './registry.ts';
-import { type Workload, WrongReply } from './workload.ts';
+import { InvalidReplyError, type Workload } from './workload.ts';
 
 function workload(name: WorkloadName, seed = 1): Workload {
   return createWorkload(name, {
@@ -47,7 +47,7 @@ test.each([
   ['txn-rw-register', 'txn', [['r', 1, null]]],
 ] as const)('%s: rejects a response to %s that lacks a required field', async (name, f, value) => {
   const { perform } = scriptedSession(name, { type: `${f}_ok` });
-  await expect(perform(f, value)).rejects.toThrow(WrongReply);
+  await expect(perform(f, value)).rejects.toThrow(InvalidReplyError);
 });
 
 test('broadcast first sends the topology to every node', async () => {

@@ -13,11 +13,11 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-export function broadcastWorkload({ stream, topology: name }: WorkloadOptions): Workload {
+export function broadcastWorkload({ stream, topology: topologyName }: WorkloadOptions): Workload {
   let nextMessage = 0;
   return {
     setup: async (calls) => {
-      const request = { type: 'topology', topology: topology(name, [...calls.keys()]) };
+      const request = { type: 'topology', topology: topology(topologyName, [...calls.keys()]) };
       await Promise.all([...calls.values()].map((call) => call(request)));
     },
     session: (call) => ({
@@ -53,15 +53,15 @@ export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
 
 interface Element {
   readonly value: unknown;
-  attempted: boolean;
-  acknowledged: boolean;
+  wasAttempted: boolean;
+  wasAcknowledged: boolean;
   /** When the element was first known to be in the set: at its acknowledgement, or at the first read that returned it. */
-  knownMs: number;
+  knownAtMs: number;
   wasObserved: boolean;
   /** The start of the last read that missed the element after it was known. */
-  missedMs: number;
-  nodesMissingIt: string[];
-  duplicated: boolean;
+  lastMissedAtMs: number;
+  missingOnNodes: string[];
+  isDuplicated: boolean;
 }
 
 /**
@@ -86,13 +86,13 @@ function getOrAddElement(elements: Map<unknown, Element>, value: unknown): Eleme
   if (element === undefined) {
     element = {
       value,
-      attempted: false,
-      acknowledged: false,
-      knownMs: Number.POSITIVE_INFINITY,
+      wasAttempted: false,
+      wasAcknowledged: false,
+      knownAtMs: Number.POSITIVE_INFINITY,
       wasObserved: false,
-      missedMs: Number.NEGATIVE_INFINITY,
-      nodesMissingIt: [],
-      duplicated: false,
+      lastMissedAtMs: Number.NEGATIVE_INFINITY,
+      missingOnNodes: [],
+      isDuplicated: false,
     };
     elements.set(key, element);
   }
@@ -101,40 +101,40 @@ function getOrAddElement(elements: Map<unknown, Element>, value: unknown): Eleme
 
 function recordAdd(elements: Map<unknown, Element>, { value, outcome, completedMs }: Operation): void {
   const element = getOrAddElement(elements, value);
-  element.attempted = true;
+  element.wasAttempted = true;
   if (outcome !== 'ok') return;
-  element.acknowledged = true;
-  element.knownMs = Math.min(element.knownMs, completedMs);
+  element.wasAcknowledged = true;
+  element.knownAtMs = Math.min(element.knownAtMs, completedMs);
 }
 
 function recordSeen(elements: Map<unknown, Element>, read: Operation): void {
   const inThisRead = new Set<Element>();
   for (const value of read.result as unknown[]) {
     const element = getOrAddElement(elements, value);
-    if (inThisRead.has(element)) element.duplicated = true;
+    if (inThisRead.has(element)) element.isDuplicated = true;
     inThisRead.add(element);
     element.wasObserved = true;
-    element.knownMs = Math.min(element.knownMs, read.completedMs);
+    element.knownAtMs = Math.min(element.knownAtMs, read.completedMs);
   }
 }
 
 function recordMissed(elements: Map<unknown, Element>, read: Operation): void {
   const returnedElements = new Set((read.result as unknown[]).map((value) => getOrAddElement(elements, value)));
   for (const element of elements.values()) {
-    if (returnedElements.has(element) || element.knownMs > read.invokedMs) continue;
-    element.missedMs = Math.max(element.missedMs, read.invokedMs);
-    if (read.final) element.nodesMissingIt.push(read.node);
+    if (returnedElements.has(element) || element.knownAtMs > read.invokedMs) continue;
+    element.lastMissedAtMs = Math.max(element.lastMissedAtMs, read.invokedMs);
+    if (read.final) element.missingOnNodes.push(read.node);
   }
 }
 
 function summarize(elements: readonly Element[], reads: readonly Operation[]): Findings {
-  const knownElements = elements.filter((element) => element.acknowledged || element.wasObserved);
-  const lost = knownElements.filter((element) => element.nodesMissingIt.length > 0);
-  const phantomElements = elements.filter((element) => !element.attempted);
-  const duplicated = elements.filter((element) => element.duplicated);
+  const knownElements = elements.filter((element) => element.wasAcknowledged || element.wasObserved);
+  const lost = knownElements.filter((element) => element.missingOnNodes.length > 0);
+  const phantomElements = elements.filter((element) => !element.wasAttempted);
+  const duplicated = elements.filter((element) => element.isDuplicated);
   const finalReads = reads.filter((read) => read.final);
-  const stable = knownElements.filter((element) => element.nodesMissingIt.length === 0 && finalReads.length > 0);
-  const latencies = stable.map((element) => Math.max(0, element.missedMs - element.knownMs));
+  const stable = knownElements.filter((element) => element.missingOnNodes.length === 0 && finalReads.length > 0);
+  const latencies = stable.map((element) => Math.max(0, element.lastMissedAtMs - element.knownAtMs));
   const violations: string[] = [];
   if (lost.length > 0) violations.push(describeLost(lost));
   if (phantomElements.length > 0) {
@@ -148,7 +148,7 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
   else if (knownElements.length === 0) undecidedReasons.push('no element was ever added');
   return toFindings(violations, undecidedReasons, {
     attempted: elements.length - phantomElements.length,
-    acknowledged: elements.filter((element) => element.acknowledged).length,
+    acknowledged: elements.filter((element) => element.wasAcknowledged).length,
     stable: stable.length,
     stale: latencies.filter((latency) => latency > 0).length,
     lost: lost.length,
@@ -157,7 +157,7 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
 }
 
 function describeLost(lost: readonly Element[]): string {
-  const nodes = [...new Set(lost.flatMap((element) => element.nodesMissingIt))].sort();
+  const nodes = [...new Set(lost.flatMap((element) => element.missingOnNodes))].sort();
   const examples = formatExamples(lost.map(({ value }) => value));
   return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${examples}`;
 }

@@ -48,9 +48,11 @@ describe('registers', () => {
     const ring = [0, 1, 2, 3].map((key) => committed(['w', key, 9], ['r', (key + 1) % 4, 9]));
     expect(registerAnomalies(...ring)).toEqual(['G1c']);
     expect(registerAnomalies(...ring.slice(0, 3), committed(['w', 3, 9]))).toEqual([]);
-    const reads = (key: number, ...from: number[]) =>
-      committed(['w', key, 9], ...from.map((k) => ['r', k, 9] as const));
-    expect(registerAnomalies(reads(0), reads(1, 0), reads(2, 0), reads(3, 1, 2))).toEqual([]);
+    const writeThenRead = (key: number, ...readKeys: number[]) =>
+      committed(['w', key, 9], ...readKeys.map((k) => ['r', k, 9] as const));
+    expect(
+      registerAnomalies(writeThenRead(0), writeThenRead(1, 0), writeThenRead(2, 0), writeThenRead(3, 1, 2)),
+    ).toEqual([]);
   });
 
   test('finds values that were never written', () => {

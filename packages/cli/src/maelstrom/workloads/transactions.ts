@@ -4,6 +4,7 @@ import {
   type Call,
   type ConsistencyModel,
   type Findings,
+  InvalidReplyError,
   type Invocation,
   isArray,
   type Operation,
@@ -11,7 +12,6 @@ import {
   toFindings,
   type Workload,
   type WorkloadOptions,
-  WrongReply,
 } from './workload.ts';
 
 const DEFAULT_KEYS = 10;
@@ -21,16 +21,16 @@ const DEFAULT_WRITES_PER_KEY = 16;
 /** Small transactions on a few keys. Every write and append to a key has a unique value. */
 export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'append'): Workload {
   const { stream, keyCount, maxTransactionLength, maxWritesPerKey, consistencyModel } = options;
-  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key, used: 0 }));
+  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key, writeCount: 0 }));
   let nextKey = slots.length;
   const nextOperation = (): MicroOperation => {
     const slot = stream.pick(slots);
     if (stream.nextInt(2) === 0) return ['r', slot.key, null];
-    if (slot.used >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
+    if (slot.writeCount >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
       slot.key = nextKey++;
-      slot.used = 0;
+      slot.writeCount = 0;
     }
-    return [write, slot.key, ++slot.used];
+    return [write, slot.key, ++slot.writeCount];
   };
   const next = (): Invocation => {
     const length = 1 + stream.nextInt(maxTransactionLength ?? DEFAULT_LENGTH);
@@ -48,7 +48,7 @@ async function perform(call: Call, requested: readonly MicroOperation[]): Promis
   const completed = readField(reply, 'txn', isArray, 'an array');
   const mismatchIndex = requested.findIndex((operation, index) => !isCompletionOf(operation, completed[index]));
   if (mismatchIndex < 0 && completed.length === requested.length) return completed as MicroOperation[];
-  throw new WrongReply(
+  throw new InvalidReplyError(
     `answered the transaction ${canonicalJson(requested)} with ${canonicalJson(completed)}; expected the same operations in the same ` +
       'order, reads with their values, writes unchanged',
   );
@@ -64,7 +64,7 @@ function isCompletionOf(requested: MicroOperation, completed: unknown): boolean 
 
 export type MicroOperation = readonly [f: 'r' | 'w' | 'append', key: unknown, value: unknown];
 
-const SHOWN_ANOMALIES = 5;
+const MAX_SHOWN_ANOMALIES = 5;
 /** No isolation level allows a transaction to miss its own writes, or to see them too early. */
 const NEVER_ALLOWED = ['internal', 'future-read'];
 /** Anomalies whose name in the report differs from the checker's. */
@@ -81,7 +81,7 @@ export function checkTxnHistory(history: readonly Operation[], model: Consistenc
     counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
   }
   const reasons = forbidden
-    .slice(0, SHOWN_ANOMALIES)
+    .slice(0, MAX_SHOWN_ANOMALIES)
     .map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
   return toFindings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });
 }

@@ -47,7 +47,7 @@ export interface Workload {
 }
 
 /** The node sent a response that the workload does not allow, which is a failure of the node. */
-export class WrongReply extends Error {
+export class InvalidReplyError extends Error {
   override readonly name = 'InvalidReplyError';
 }
 
@@ -55,7 +55,7 @@ export class WrongReply extends Error {
 export function readField<T>(reply: Body, name: string, isValid: (value: unknown) => value is T, expected: string): T {
   const value = reply[name];
   if (isValid(value)) return value;
-  throw new WrongReply(`answered ${JSON.stringify(reply)}; expected "${name}" to be ${expected}`);
+  throw new InvalidReplyError(`answered ${JSON.stringify(reply)}; expected "${name}" to be ${expected}`);
 }
 
 export const isArray = (value: unknown): value is unknown[] => Array.isArray(value);
@@ -74,12 +74,14 @@ export function toFindings(
   return { result: 'valid', reasons: [], figures };
 }
 
-const SHOWN_EXAMPLES = 5;
+const MAX_SHOWN_EXAMPLES = 5;
 
 /** Formats a list such as "a, b, c, d, e, and 3 more", with at most five items. */
 export function formatExamples(items: readonly unknown[]): string {
-  const shown = items.slice(0, SHOWN_EXAMPLES).map((item) => (typeof item === 'string' ? item : JSON.stringify(item)));
-  return `${shown.join(', ')}${items.length > SHOWN_EXAMPLES ? `, and ${items.length - SHOWN_EXAMPLES} more` : ''}`;
+  const shown = items
+    .slice(0, MAX_SHOWN_EXAMPLES)
+    .map((item) => (typeof item === 'string' ? item : JSON.stringify(item)));
+  return `${shown.join(', ')}${items.length > MAX_SHOWN_EXAMPLES ? `, and ${items.length - MAX_SHOWN_EXAMPLES} more` : ''}`;
 }
 
 export interface Percentiles {

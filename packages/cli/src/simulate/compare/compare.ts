@@ -4,11 +4,11 @@ import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { CONTESTANTS, type Compared, type Contestant, comparing } from '@polder/core/simulation';
+import { CONTESTANTS, type Contestant, measureProtocol, type ProtocolMeasurements } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { drawGrowthChart } from './picture.ts';
+import { drawGrowthChart } from './growth-chart.ts';
 import { formatComparison } from './table.ts';
 
 export interface CompareFlags {
@@ -22,10 +22,10 @@ export async function compare(flags: CompareFlags, terminal: Terminal, signal: A
   const customContestants = flags.with === undefined ? [] : [await loadContestant(flags.with)];
   let currentStep = '';
   const progress = new ProgressLine(terminal, () => currentStep);
-  const results: Compared[] = [];
+  const results: ProtocolMeasurements[] = [];
   try {
     for (const contestant of [...CONTESTANTS, ...customContestants]) {
-      const steps = comparing(contestant);
+      const steps = measureProtocol(contestant);
       let step = steps.next();
       while (step.done !== true) {
         currentStep = `${contestant.name}: ${step.value}`;

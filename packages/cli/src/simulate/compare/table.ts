@@ -1,11 +1,11 @@
 /** Formats a comparison as a table: a row per metric and a column per protocol, with the papers' predictions. */
-import { type Compared, OBSERVED_US, TROUBLES } from '@polder/core/simulation';
+import { OBSERVED_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/simulation';
 
 /** Measured and expected numbers agree if they differ by less than a tenth. */
 const TOLERANCE = 0.1;
 
-export function formatComparison(results: readonly Compared[], markdown: boolean): string {
-  const rows: [string, (result: Compared) => string][] = [
+export function formatComparison(results: readonly ProtocolMeasurements[], markdown: boolean): string {
+  const rows: [string, (result: ProtocolMeasurements) => string][] = [
     ['members', ({ members }) => String(members)],
     ['tolerates', ({ theory }) => theory?.tolerates ?? '-'],
     [
@@ -17,7 +17,7 @@ export function formatComparison(results: readonly Compared[], markdown: boolean
     ['disk syncs per write', ({ commit }) => formatShort(commit.syncs)],
     ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
-    ...TROUBLES.map((fault): [string, (result: Compared) => string] => [
+    ...OUTAGE_FAULTS.map((fault): [string, (result: ProtocolMeasurements) => string] => [
       `longest outage when ${fault}`,
       ({ outagesUs }) => (outagesUs[fault] < OBSERVED_US ? formatMs(outagesUs[fault]) : 'never recovers'),
     ]),

@@ -1,5 +1,5 @@
 /** Distributes seeds to threads. A free thread gets the next few seeds. */
-import { addReports, type CampaignReport, type FoundViolation, traceable } from '@polder/core/simulation';
+import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread } from '../threads/worker-thread.ts';
 import type { CampaignProgress } from './resume-file.ts';
@@ -78,7 +78,7 @@ export class Campaign {
       // Other threads still finish their chunks, so the lowest failing seed is found regardless of the thread count.
       if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
-      for (const violation of traceable(report)) await onViolation(violation, thread);
+      for (const violation of reproducibleViolations(report)) await onViolation(violation, thread);
       // A job returns as soon as it finds a violation, so that a crash in a later seed cannot lose the finding.
       // Continue with the rest of its chunk.
       const remainder = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };

@@ -2,7 +2,7 @@
  * Formats the evidence of a search over many seeds: what it checked and covered, and any defects of the scenario
  * itself.
  */
-import { type CampaignReport, doubts, noveltyOf } from '@polder/core/simulation';
+import { type CampaignReport, noveltyOf, vacuityWarnings } from '@polder/core/simulation';
 import { formatCount } from '../duration.ts';
 
 const MAX_ROUTES_SHOWN = 20;
@@ -14,7 +14,7 @@ export function formatEvidence(report: CampaignReport): readonly string[] {
     ...(report.evidence === undefined ? [] : [formatRow('checked', report.evidence.judged.join('; ') || 'nothing')]),
     ...formatCoverageGrowth(report),
     ...(report.evidence?.blindSpots ?? []),
-    ...doubts(report),
+    ...vacuityWarnings(report),
     ...scenarioBugs.map(({ seed, sentence }) => `Seed ${seed} shows a bug in the scenario itself: ${sentence}`),
   ];
 }
@@ -23,7 +23,7 @@ export function formatEvidence(report: CampaignReport): readonly string[] {
 export function evidenceJson(report: CampaignReport): { readonly evidence?: object } {
   if (report.evidence === undefined) return {};
   const { judged, alterations, blindSpots } = report.evidence;
-  return { evidence: { judged, alterations, blindSpots, doubts: doubts(report), novelty: noveltyOf(report) } };
+  return { evidence: { judged, alterations, blindSpots, doubts: vacuityWarnings(report), novelty: noveltyOf(report) } };
 }
 
 function formatResponses({ responses = {} }: CampaignReport): readonly string[] {

@@ -58,18 +58,18 @@ export class Findings {
   /** Prints a violation and saves its trace, unless a lower seed has already shown the same violation. */
   async record(violation: FoundViolation, thread: WorkerThread, print: (line: string) => void): Promise<void> {
     const { seed, rule, sentence } = violation;
-    const name = this.#groupKey(violation);
-    if ((this.#lowestSeeds.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
-    this.#lowestSeeds.set(name, seed);
+    const groupKey = this.#groupKey(violation);
+    if ((this.#lowestSeeds.get(groupKey) ?? Number.POSITIVE_INFINITY) <= seed) return;
+    this.#lowestSeeds.set(groupKey, seed);
     print(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
     const trace = await this.#withThread(thread, (liveThread) =>
       liveThread.run<'record'>({ type: 'record', source, seed }),
     );
-    const previous = this.#savedTraces.get(name);
+    const previous = this.#savedTraces.get(groupKey);
     if (trace === null || (previous !== undefined && previous.violation.seed < seed)) return;
     this.#save(violation, trace);
-    this.#savedTraces.set(name, { violation, trace });
+    this.#savedTraces.set(groupKey, { violation, trace });
     // Delete the superseded trace. Threads find seeds in any order, and the final set of files must not depend on it.
     if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
   }
@@ -80,10 +80,10 @@ export class Findings {
    */
   async explain(violation: FoundViolation, thread: WorkerThread): Promise<WrittenFinding | 'gone' | null> {
     const { terminal } = this.#options;
-    const name = this.#groupKey(violation);
-    if (this.#savedTraces.get(name)?.violation.seed !== violation.seed) {
-      this.#lowestSeeds.delete(name);
-      this.#savedTraces.delete(name);
+    const groupKey = this.#groupKey(violation);
+    if (this.#savedTraces.get(groupKey)?.violation.seed !== violation.seed) {
+      this.#lowestSeeds.delete(groupKey);
+      this.#savedTraces.delete(groupKey);
       try {
         await this.record(violation, thread, () => {});
       } catch (error) {
@@ -91,7 +91,7 @@ export class Findings {
         throw error;
       }
     }
-    const trace = this.#savedTraces.get(name)?.trace ?? null;
+    const trace = this.#savedTraces.get(groupKey)?.trace ?? null;
     if (trace === null) return 'gone';
     const file = this.tracePath(violation);
     terminal.progress(

@@ -4,7 +4,7 @@ import {
   describeViolation,
   type FoundViolation,
   idleFaults,
-  unseen,
+  unreachedConditions,
 } from '@polder/core/simulation';
 import { formatCount, pluralize } from '../duration.ts';
 import { drawRun, formatFrames } from '../picture.ts';
@@ -27,7 +27,7 @@ export const MIN_SEEDS_FOR_COVERAGE = 100;
 
 /** Returns the expected events that never occurred, if the campaign had enough seeds. */
 export function findMissedExpectations(report: CampaignReport): readonly string[] {
-  return report.seeds >= MIN_SEEDS_FOR_COVERAGE ? unseen(report) : [];
+  return report.seeds >= MIN_SEEDS_FOR_COVERAGE ? unreachedConditions(report) : [];
 }
 
 export function formatHuntJson(result: HuntResult): string {
@@ -41,7 +41,7 @@ export function formatHuntJson(result: HuntResult): string {
     simulatedSeconds: simulatedUs / 1_000_000,
     realSeconds: Math.round(realSeconds * 1_000) / 1_000,
     sometimes,
-    unseen: unseen(report),
+    unseen: unreachedConditions(report),
     idleFaults: idleFaults(report),
     ...rest,
     ...evidenceJson(report),
@@ -56,7 +56,7 @@ export function formatHuntSummary(result: HuntResult): string {
   const { report, realSeconds, threads, interrupted } = result;
   const { events, simulatedUs, operations, frames, faults, counts } = report;
   const simulatedSeconds = simulatedUs / 1_000_000;
-  const damage = `${formatCount(frames.lost)} lost, ${formatCount(frames.duplicated)} duplicated, ${formatCount(frames.damaged)} damaged`;
+  const frameFaults = `${formatCount(frames.lost)} lost, ${formatCount(frames.duplicated)} duplicated, ${formatCount(frames.damaged)} damaged`;
   const { ok, fail, info } = operations;
   const rows: readonly (readonly [string, string])[] = [
     [
@@ -68,7 +68,7 @@ export function formatHuntSummary(result: HuntResult): string {
       `${formatCount(simulatedSeconds)} s in ${realSeconds.toFixed(1)} s${formatSpeed(simulatedSeconds, realSeconds)}`,
     ],
     ['operations', `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`],
-    ['frames', `${formatCount(frames.sent)} sent, ${damage}`],
+    ['frames', `${formatCount(frames.sent)} sent, ${frameFaults}`],
     ['faults', formatCounts(faults, FAULT_LABELS)],
     ['reached', formatCounts(counts)],
     ['stopped', `${pluralize(report.stopped, 'member')} halted before the end`],
@@ -164,7 +164,7 @@ export function formatProgress({ report, session, sessionMs, fraction }: HuntPro
     `${(session.seeds / seconds).toFixed(1)} seeds/s`,
     `${formatCount(session.events / seconds)} events/s`,
     `${formatCount(session.simulatedUs / 1_000_000 / seconds)}x real time`,
-    ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unseen(report).length}/${expectedEvents}`]),
+    ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unreachedConditions(report).length}/${expectedEvents}`]),
     report.violations.length === 0 ? 'no violation' : pluralize(report.violations.length, 'violation'),
   ];
   const progressPrefix = showBar
@@ -219,7 +219,7 @@ function formatExpectedEvents(report: CampaignReport): string[] {
     const count = report.sometimes[name] ?? 0;
     return `  ${name.padEnd(width)}  ${count === 0 ? 'never' : `in ${formatCount(count)} of ${pluralize(report.seeds, 'seed')}`}`;
   });
-  const missing = unseen(report);
+  const missing = unreachedConditions(report);
   if (missing.length === 0) return ['seen:', ...lines];
   const consequence =
     report.seeds >= MIN_SEEDS_FOR_COVERAGE

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { isAbsolute, relative } from 'node:path';
-import { addReports, type CampaignReport, type FoundViolation, traceable } from '@polder/core/simulation';
+import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
@@ -86,8 +86,8 @@ class Hunt {
   }
 
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {
-    const [first] = threads;
-    const { before, save } = await this.#loadProgress(first as WorkerThread);
+    const [firstThread] = threads;
+    const { earlierProgress, save } = await this.#loadProgress(firstThread as WorkerThread);
     const { from, seeds = Number.POSITIVE_INFINITY } = this.#part ?? this.#flags;
     const campaign = new Campaign({
       source: this.#source,
@@ -95,12 +95,12 @@ class Hunt {
       seeds,
       forMs: this.#flags.for ?? Number.POSITIVE_INFINITY,
       keepGoing: this.#flags.keepGoing ?? false,
-      earlierProgress: before,
+      earlierProgress,
       onChunk: save,
       onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => line.print(text)),
     });
     const line: ProgressLine = new ProgressLine(this.#terminal, (isTty) =>
-      formatProgress(measureProgress(campaign.progress, before, { ...this.#flags, seeds }), isTty),
+      formatProgress(measureProgress(campaign.progress, earlierProgress, { ...this.#flags, seeds }), isTty),
     );
     try {
       await campaign.run(threads);
@@ -112,11 +112,11 @@ class Hunt {
     if (failure === null) save(campaign.progress);
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
-    const earlierSeeds = new Set(before.report.violations.map(({ seed }) => seed));
+    const earlierSeeds = new Set(earlierProgress.report.violations.map(({ seed }) => seed));
     const findings = await this.#explainAll(
       this.#selectViolations(report, earlierSeeds),
       earlierSeeds,
-      first as WorkerThread,
+      firstThread as WorkerThread,
     );
     return {
       report,
@@ -131,7 +131,7 @@ class Hunt {
   /** Returns the progress from the --resume file, and a function that saves new progress. */
   async #loadProgress(
     thread: WorkerThread,
-  ): Promise<{ before: CampaignProgress; save: (progress: CampaignProgress) => void }> {
+  ): Promise<{ earlierProgress: CampaignProgress; save: (progress: CampaignProgress) => void }> {
     const { resume, from } = this.#flags;
     const part = this.#part;
     const saved = resume === undefined ? null : readResumeFile(resume);
@@ -145,14 +145,15 @@ class Hunt {
       if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
       throw error;
     }
-    const { empty, hash, canRewind } = description;
+    const { emptyReport, hash, canRewind } = description;
     this.#canRewind = canRewind;
-    const fresh: CampaignProgress = { done: [], report: empty, realMs: 0 };
-    if (path === undefined) return { before: fresh, save: () => {} };
+    const emptyProgress: CampaignProgress = { done: [], report: emptyReport, realMs: 0 };
+    if (path === undefined) return { earlierProgress: emptyProgress, save: () => {} };
     const identity = { scenario: toScenarioFlags(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
     if (saved !== null) assertSameCampaign(path, saved, identity);
-    const before = saved === null ? fresh : { ...saved, report: addReports(empty, saved.report) };
-    return { before, save: (progress) => writeResumeFile(path, identity, progress) };
+    const earlierProgress =
+      saved === null ? emptyProgress : { ...saved, report: addReports(emptyReport, saved.report) };
+    return { earlierProgress, save: (progress) => writeResumeFile(path, identity, progress) };
   }
 
   /**
@@ -160,7 +161,7 @@ class Hunt {
    * earlier session has already explained.
    */
   #selectViolations(report: CampaignReport, earlierSeeds: ReadonlySet<number>): readonly FoundViolation[] {
-    const violations = traceable(report);
+    const violations = reproducibleViolations(report);
     // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks
     // completion.
     const isUnexplained = (violation: FoundViolation): boolean => {
@@ -168,8 +169,8 @@ class Hunt {
       return !earlierSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
     if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);
-    const fresh = violations.filter(({ seed }) => !earlierSeeds.has(seed));
-    return [...fresh, ...violations.filter(isUnexplained)].slice(0, 1);
+    const newViolations = violations.filter(({ seed }) => !earlierSeeds.has(seed));
+    return [...newViolations, ...violations.filter(isUnexplained)].slice(0, 1);
   }
 
   async #explainAll(
@@ -196,12 +197,12 @@ class Hunt {
    * Handles a seed that no longer fails. If it failed in an earlier session, the code may have been fixed since;
    * otherwise the scenario is nondeterministic.
    */
-  #onNotReproduced({ seed, rule }: FoundViolation, isEarlier: boolean): void {
-    if (!isEarlier) {
-      const why = 'a scenario must use only the random numbers that it is given, and keep no state between seeds';
+  #onNotReproduced({ seed, rule }: FoundViolation, isFromEarlierSession: boolean): void {
+    if (!isFromEarlierSession) {
+      const advice = 'a scenario must use only the random numbers that it is given, and keep no state between seeds';
       throw new CommandError(
         ExitCode.unknown,
-        `Seed ${seed} had a violation that a second run did not reproduce: ${why}.`,
+        `Seed ${seed} had a violation that a second run did not reproduce: ${advice}.`,
       );
     }
     this.#terminal.progress(`Seed ${seed} violated "${rule}" in an earlier session, but passes with the current code.`);
@@ -216,14 +217,14 @@ class Hunt {
 
 function measureProgress(
   { report, realMs }: CampaignProgress,
-  before: CampaignProgress,
+  earlierProgress: CampaignProgress,
   flags: Pick<HuntFlags, 'for'> & { readonly seeds: number },
 ): HuntProgress {
-  const sessionMs = realMs - before.realMs;
+  const sessionMs = realMs - earlierProgress.realMs;
   const session = {
-    seeds: report.seeds - before.report.seeds,
-    events: report.events - before.report.events,
-    simulatedUs: report.simulatedUs - before.report.simulatedUs,
+    seeds: report.seeds - earlierProgress.report.seeds,
+    events: report.events - earlierProgress.report.events,
+    simulatedUs: report.simulatedUs - earlierProgress.report.simulatedUs,
   };
   const fraction = Math.max(report.seeds / flags.seeds, sessionMs / (flags.for ?? Number.POSITIVE_INFINITY));
   return { report, session, sessionMs, fraction };

@@ -18,8 +18,8 @@ test('the parts of a campaign cover each of its seeds exactly once', () => {
     fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, extra) => {
       const seeds = count + extra;
       const parts = Array.from({ length: count }, (_, i) => resolvePart({ index: i + 1, count }, { from, seeds }));
-      const run = parts.flatMap((part) => Array.from({ length: part.seeds }, (_, i) => part.from + i));
-      expect(run).toEqual(Array.from({ length: seeds }, (_, i) => from + i));
+      const coveredSeeds = parts.flatMap((part) => Array.from({ length: part.seeds }, (_, i) => part.from + i));
+      expect(coveredSeeds).toEqual(Array.from({ length: seeds }, (_, i) => from + i));
       expect(parts.every((part) => part.seeds > 0)).toBe(true);
     }),
   );
@@ -34,8 +34,8 @@ test('rejects parts that do not exist, and campaigns without a number of seeds',
   expect(() => resolvePart({ index: 1, count: 4 }, { from: 1, seeds: 3 })).toThrow('at least 4 seeds');
 });
 
-const WHOLE = { from: 1, seeds: 40 };
-const EMPTY: CampaignReport = { ...emptyReport(generalRaft().spec), sometimes: {} };
+const ALL_SEEDS = { from: 1, seeds: 40 };
+const EMPTY_REPORT: CampaignReport = { ...emptyReport(generalRaft().spec), sometimes: {} };
 
 interface PartOptions {
   readonly index: number;
@@ -53,21 +53,21 @@ function writePart({
   index,
   name = String(index),
   hash = 'abc',
-  whole = WHOLE,
+  whole = ALL_SEEDS,
   violations = [],
   ...overrides
 }: PartOptions): string {
   const path = join(directory, `part-${name}.json`);
   const part = resolvePart({ index, count: 4 }, whole);
   const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = overrides;
-  const report = { ...EMPTY, scenario, seeds, events: 100 * seeds, violations };
+  const report = { ...EMPTY_REPORT, scenario, seeds, events: 100 * seeds, violations };
   const done = [[part.from, part.from + seeds - 1]] as const;
   const identity = { scenario: `--scenario ${source}`, hash, hashOfSeed: 1, part };
   writeResumeFile(path, identity, { done, report, realMs: 1_000 });
   return path;
 }
 
-function merge(...paths: string[]): { code: number; report: Record<string, unknown>; said: string } {
+function merge(...paths: string[]): { code: number; report: Record<string, unknown>; stderr: string } {
   const [out, stderr]: string[][] = [[], []];
   const terminal = {
     data: (text: string) => void out?.push(text),
@@ -76,15 +76,13 @@ function merge(...paths: string[]): { code: number; report: Record<string, unkno
     style: (_: unknown, text: string) => text,
   };
   const code = mergeParts(paths, { json: true }, terminal);
-  return { code, report: JSON.parse(out?.join('') ?? ''), said: stderr?.join('\n') ?? '' };
+  return { code, report: JSON.parse(out?.join('') ?? ''), stderr: stderr?.join('\n') ?? '' };
 }
 
 test('merges the results of all parts, even if the scenario’s path differs', () => {
-  const {
-    code,
-    report,
-    said: stderr,
-  } = merge(...[3, 1, 4, 2].map((index) => writePart({ index, source: `/machine-${index}/a.ts` })));
+  const { code, report, stderr } = merge(
+    ...[3, 1, 4, 2].map((index) => writePart({ index, source: `/machine-${index}/a.ts` })),
+  );
   expect(report).toMatchObject({ seeds: 40, events: 4_000, violations: [], missing: [], foreign: [] });
   expect([code, stderr]).toEqual([0, '']);
 });
@@ -92,12 +90,12 @@ test('merges the results of all parts, even if the scenario’s path differs', (
 test('lists missing, unfinished and foreign parts, and exits with 2', () => {
   expect(merge(writePart({ index: 1 }), writePart({ index: 3 }))).toMatchObject({
     code: 2,
-    said: 'Missing: part 2, 4 of 4.',
+    stderr: 'Missing: part 2, 4 of 4.',
   });
   const firstThree = [1, 2, 3].map((index) => writePart({ index }));
   expect(merge(...firstThree, writePart({ index: 4, seeds: 7 }))).toMatchObject({
     code: 2,
-    said: 'Not finished: part 4 ran 7 of 10 seeds.',
+    stderr: 'Not finished: part 4 ran 7 of 10 seeds.',
   });
   for (const [overrides, reason] of [
     [{ scenario: 'paxos' }, 'it ran the scenario paxos, not raft'],
@@ -107,7 +105,7 @@ test('lists missing, unfinished and foreign parts, and exits with 2', () => {
       'it is one of 4 parts of --from 41 --seeds 40, not one of 4 parts of --from 1',
     ],
   ] as const) {
-    const { code, report, said: stderr } = merge(writePart({ index: 4, ...overrides }), ...firstThree);
+    const { code, report, stderr } = merge(writePart({ index: 4, ...overrides }), ...firstThree);
     expect(report).toMatchObject({ seeds: 30, missing: [4] });
     expect(stderr).toContain(reason);
     expect(code).toBe(2);
@@ -116,7 +114,7 @@ test('lists missing, unfinished and foreign parts, and exits with 2', () => {
 
 test('counts a part that ran twice only once', () => {
   const duplicate = writePart({ index: 2, name: '2-again', seeds: 4 });
-  const { code, report, said: stderr } = merge(duplicate, ...[1, 2, 3, 4].map((index) => writePart({ index })));
+  const { code, report, stderr } = merge(duplicate, ...[1, 2, 3, 4].map((index) => writePart({ index })));
   expect(report).toMatchObject({ seeds: 40, repeated: [duplicate] });
   expect(stderr).toContain('another file has the same part');
   expect(code).toBe(0);
@@ -130,7 +128,7 @@ test('a violation exits with 1, even if its part ended early and other parts are
     atUs: 1,
   });
   const failingPart = writePart({ index: 3, seeds: 5, violations: [violation(25)] });
-  const { code, report, said: stderr } = merge(failingPart, writePart({ index: 2, violations: [violation(12)] }));
+  const { code, report, stderr } = merge(failingPart, writePart({ index: 2, violations: [violation(12)] }));
   expect(report).toMatchObject({ violations: [{ seed: 12 }, { seed: 25 }], unfinished: [] });
   expect(stderr).toContain('polder hunt --scenario a.ts --seeds 1 --from 12');
   expect(code).toBe(1);
@@ -138,7 +136,7 @@ test('a violation exits with 1, even if its part ended early and other parts are
 
 test('shell-quotes the scenario flags in the command that reproduces a seed', () => {
   const violations = [{ seed: 3, rule: 'Election Safety', sentence: 'two leaders', atUs: 1 }];
-  const { said: stderr } = merge(writePart({ index: 1, source: 'my dir/$(id).ts --export two', violations }));
+  const { stderr } = merge(writePart({ index: 1, source: 'my dir/$(id).ts --export two', violations }));
   expect(stderr).toContain("polder hunt --scenario 'my dir/$(id).ts' --export two --seeds 1 --from 3");
 });
 
@@ -148,7 +146,7 @@ test('rejects files that are not the result of a part', () => {
   writeResumeFile(
     whole,
     { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 },
-    { done: [], report: EMPTY, realMs: 1 },
+    { done: [], report: EMPTY_REPORT, realMs: 1 },
   );
   expect(() => merge(whole)).toThrow('it is the progress of a whole campaign');
 });

@@ -22,8 +22,8 @@ export function buildReportPage({ trace, report, steps, hints }: ReportedRun): s
   if (template === null) return null;
   const { members, history, violation } = report;
   const name = `${trace.scenario}, seed ${trace.seed}`;
-  const told = { name, members, steps, history, violation, unplayed: [], broken: trace.violation };
-  const content = JSON.stringify({ shown: { told }, hints, link: '' });
+  const replayedRun = { name, members, steps, history, violation, unplayed: [], broken: trace.violation };
+  const content = JSON.stringify({ shown: { told: replayedRun }, hints, link: '' });
   // Base64 cannot close the script element that contains it.
   return template.replace(PLACEHOLDER, () => `${deflateSync(content).toString('base64')}</script>`);
 }

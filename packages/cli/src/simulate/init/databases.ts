@@ -23,7 +23,7 @@ export interface Databases extends Servers {
    */
   readonly setup: ((toSpecifier: (path: string) => string) => string) | null;
   /** Returns the manual steps that are left for the user. `setupFile` is the module that runs before the service. */
-  readonly todo: (setupFile: string) => string[];
+  readonly listManualSteps: (setupFile: string) => string[];
 }
 
 type Migrator = Pick<Databases, 'migrations' | 'setup'>;
@@ -66,7 +66,7 @@ export function findDatabases(project: Project): Databases {
   const { migrations, setup } = codeMigrator ?? sqlMigrator ?? { migrations: null, setup: null };
   const unsupported = postgres || sqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
   const seedScripts = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
-  const todo = (setupFile: string): string[] => [
+  const listManualSteps = (setupFile: string): string[] => [
     ...unsupported.map((name) => `The database of the package ${name} is not simulated.`),
     ...(migrations === null && (postgres || sqlite) ? [adviceWithoutMigrations(project, postgres, setupFile)] : []),
     ...(seedScripts.length > 0
@@ -82,7 +82,7 @@ export function findDatabases(project: Project): Databases {
     sql: postgres ? sql : null,
     migrations,
     setup,
-    todo,
+    listManualSteps,
   };
 }
 

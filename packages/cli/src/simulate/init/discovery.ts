@@ -16,7 +16,7 @@ export interface Discovery extends ProbeResult {
 
 export interface DiscoveryOptions {
   readonly project: Project;
-  readonly starts: readonly [StartCommand, ...StartCommand[]];
+  readonly startCommands: readonly [StartCommand, ...StartCommand[]];
   readonly databases: Databases;
   readonly setupFile: string | null;
   readonly signal: AbortSignal;
@@ -30,7 +30,7 @@ const FIRST_EPHEMERAL_PORT = 49_152;
 
 /** Returns the first start command that serves HTTP, or else the failure of the most likely one. */
 export async function discover(options: DiscoveryOptions): Promise<Discovery> {
-  const [best, ...others] = options.starts;
+  const [best, ...others] = options.startCommands;
   const first = await discoverWith(best, options);
   for (const start of first.exploration === null ? others : []) {
     const discovery = await discoverWith(start, options);

@@ -34,20 +34,20 @@ const MIN_SECRET_LENGTH = 6;
 const SECRET = 'a-secret-that-is-only-for-the-simulator';
 
 /** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */
-export function findEnvironment(project: Project, servers: Servers, fromScript: Variables): Environment {
+export function findEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
   const example = findExample(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
   const exampleVariables = example === undefined ? {} : readVariables(project, example);
   const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
-  const fillsBlanks = Object.keys(dotEnvVariables).some(
+  const dotEnvFillsBlanks = Object.keys(dotEnvVariables).some(
     (name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name),
   );
-  const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : fillsBlanks;
+  const needsDotEnv = example === undefined ? isLoadedByNode && project.has('.env') : dotEnvFillsBlanks;
   const files = [...(example === undefined ? [] : [example]), ...(needsDotEnv ? ['.env'] : [])];
   const inherited = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
   // The service may load `.env` itself, so the addresses in that file also need overrides.
-  const allVariables = { ...dotEnvVariables, ...inherited, ...fromScript };
-  const overrides = { ...fromScript };
+  const allVariables = { ...dotEnvVariables, ...inherited, ...scriptVariables };
+  const overrides = { ...scriptVariables };
   for (const [name, value] of Object.entries(allVariables)) {
     const isEmptySecret = value === '' && isSecret(name);
     const replacement = isEmptySecret ? SECRET : toSimulatedAddress(name, value, servers);

@@ -137,13 +137,16 @@ export class Explorer {
     return { port: this.#port, startupMs, login, routes: [...triedRoutes, ...this.#failedOriginals] };
   }
 
-  async #choosePort(listening: readonly number[]): Promise<boolean> {
-    for (const port of new Set([...this.#hints.ports.filter((each) => listening.includes(each)), ...listening])) {
+  async #choosePort(listeningPorts: readonly number[]): Promise<boolean> {
+    for (const port of new Set([
+      ...this.#hints.ports.filter((each) => listeningPorts.includes(each)),
+      ...listeningPorts,
+    ])) {
       this.#port = port;
       if ((await this.#send({ method: 'GET', path: UNKNOWN_PATH })).status !== null) return true;
     }
     // A plain server may never respond to a path that it does not know.
-    return listening.length > 0;
+    return listeningPorts.length > 0;
   }
 
   /** Returns the routes ordered so that resources are created first, then read, and deleted last. */

@@ -64,18 +64,18 @@ export async function init(
     if (!hasSetup && databases.setup !== null)
       create(setupName, generateSetup(databases.setup(toUrlLiteral), databases.postgres));
     terminal.progress(`Starting ${startCommands[0].file} in the simulator.`);
-    discovery = await discover({ project, starts: startCommands, databases, setupFile, signal });
+    discovery = await discover({ project, startCommands, databases, setupFile, signal });
   } catch (cause) {
     for (const name of createdFiles) rmSync(resolve(folder, name));
     throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
   }
   const exploration = discovery.exploration ?? guessExploration(discovery);
   writeFileSync(path, generateScenario({ ...discovery, databases, exploration, setupFile }, toUrlLiteral));
-  const missing = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
+  const missingPackages = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
   const todo = [
     ...listTodo(discovery),
-    ...databases.todo(setupName),
-    ...missing.map((name) => `The scenario imports ${name}: install that first.`),
+    ...databases.listManualSteps(setupName),
+    ...missingPackages.map((name) => `The scenario imports ${name}: install that first.`),
   ];
   const lines = [
     `Wrote ${createdFiles.join(' and ')} for:`,
@@ -91,7 +91,7 @@ export async function init(
     program: discovery.start.file,
     port: exploration.port,
     routes: discovery.exploration?.routes ?? [],
-    missing,
+    missing: missingPackages,
     started,
     todo,
   };

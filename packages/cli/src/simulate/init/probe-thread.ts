@@ -18,7 +18,7 @@ const EXPLORATION_US = seconds(3_600);
 
 async function run(request: ProbeRequest): Promise<ProbeResult> {
   const explorer = new Explorer(request.hints);
-  const unset = new Set<string>();
+  const unsetVariables = new Set<string>();
   let output: string[] = [];
   let explorationTask: Promise<unknown> | undefined;
   let exploration: Exploration | null = null;
@@ -39,7 +39,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
         return explorer.onPrint(stripVTControlCharacters(line));
       }
       const report: Report = JSON.parse(line.slice(prefixIndex + REPORT_PREFIX.length));
-      if (report.type === 'unset') unset.add(report.name);
+      if (report.type === 'unset') unsetVariables.add(report.name);
       else explorer.onReport(report);
     },
     operation: async (_, client) => {
@@ -68,7 +68,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
   return {
     exploration,
     failure: exploration === null ? failure : null,
-    unset: [...unset],
+    unset: [...unsetVariables],
     output: lines.slice(-OUTPUT_LINES),
   };
 }

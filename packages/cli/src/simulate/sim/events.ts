@@ -1,7 +1,7 @@
 /** The events that `polder sim` prints, by simulated time. Each becomes a line of JSON. */
 import type { Fault, RunReport } from '@polder/core/simulation';
 
-export interface MemberLine {
+export interface MemberStatusRow {
   readonly member: number;
   readonly state: 'up' | 'paused' | 'down';
   /** The member's role, or null if it is down. */
@@ -23,7 +23,7 @@ export type SimEvent =
   | { readonly type: 'elected'; readonly atUs: number; readonly member: number; readonly term: number }
   /** The member stopped itself, for example because its disk failed or the cluster removed it. */
   | { readonly type: 'stopped'; readonly atUs: number; readonly member: number; readonly why: string }
-  | { readonly type: 'status'; readonly atUs: number; readonly members: readonly MemberLine[] }
+  | { readonly type: 'status'; readonly atUs: number; readonly members: readonly MemberStatusRow[] }
   /** The end of the fault phase. The cluster must make progress from here on. */
   | { readonly type: 'healed'; readonly atUs: number }
   | { readonly type: 'violation'; readonly atUs: number; readonly rule: string; readonly sentence: string }

@@ -9,7 +9,7 @@ import {
   searchOf,
 } from '@polder/core/simulation';
 import type { BuiltIn } from '../scenarios.ts';
-import type { MemberLine, SimEvent, SimReport } from './events.ts';
+import type { MemberStatusRow, SimEvent, SimReport } from './events.ts';
 
 export const STATUS_EVERY_US = 5_000_000;
 
@@ -113,7 +113,7 @@ class Narrator {
     }
   }
 
-  #collectStatus(): MemberLine[] {
+  #collectStatus(): MemberStatusRow[] {
     return this.#simulation.ids.map((member) => {
       const { alive, paused } = this.#simulation.member(member);
       const status = this.#simulation.member(member).status();

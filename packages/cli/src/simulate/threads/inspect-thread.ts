@@ -144,7 +144,7 @@ class ThreadDebugger {
   readonly paused: Promise<readonly Frame[]>;
   readonly #session: Session;
   readonly #sessionId: string;
-  readonly #files = new Map<string, string>();
+  readonly #scriptUrls = new Map<string, string>();
   readonly #pending = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
   #lastId = 0;
 
@@ -155,7 +155,8 @@ class ThreadDebugger {
       session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
         if (params.sessionId !== sessionId) return;
         const message = JSON.parse(params.message);
-        if (message.method === 'Debugger.scriptParsed') this.#files.set(message.params.scriptId, message.params.url);
+        if (message.method === 'Debugger.scriptParsed')
+          this.#scriptUrls.set(message.params.scriptId, message.params.url);
         if (message.method === 'Debugger.paused') resolve(message.params.callFrames);
         this.#pending.get(message.id)?.(message.result ?? {});
       });
@@ -163,7 +164,7 @@ class ThreadDebugger {
   }
 
   scriptUrl(scriptId: string): string {
-    return this.#files.get(scriptId) ?? '';
+    return this.#scriptUrls.get(scriptId) ?? '';
   }
 
   /** Evaluates an expression in a frame of the paused thread, or at the top level. */

@@ -18,7 +18,7 @@ interface Jobs {
     readonly request: { readonly source: ScenarioSource; readonly hashOfSeed: number | null };
     readonly updates: never;
     readonly result: {
-      readonly empty: CampaignReport;
+      readonly emptyReport: CampaignReport;
       readonly hash: string;
       /** The number of members in the run of seed 1. */
       readonly members: number;
@@ -56,7 +56,7 @@ interface Jobs {
   /** Runs seeds until one catches the given injected bug (see `polder zoo`). */
   readonly detect: {
     readonly request: { readonly bug: string; readonly from: number; readonly seeds: number };
-    readonly updates: { readonly tried: number };
+    readonly updates: { readonly seedsTried: number };
     readonly result: DetectionResult;
   };
   /** Explains a seed that catches this bug. A run found by random search is first shrunk, for at most `forMs`. */

@@ -37,7 +37,7 @@ async function describeScenario({ source, hashOfSeed }: Job<'describe'>): Promis
   const hash = hashOfSeed === null ? '' : (await record(scenario, hashOfSeed)).hash;
   const { replicas } = scenario.spec.options;
   const { members, canBeSaved = true } = typeof replicas === 'function' ? replicas(1) : replicas;
-  return { empty: emptyReport(scenario.spec), hash, members, canRewind: canBeSaved };
+  return { emptyReport: emptyReport(scenario.spec), hash, members, canRewind: canBeSaved };
 }
 
 async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Result<'seeds'>> {
@@ -92,10 +92,10 @@ function tryBug(
 ): DetectionResult {
   const bug = findBug(id);
   const startedMs = performance.now();
-  const onSeed = (tried: number): boolean => {
-    emit({ tried });
+  const onSeed = (seedsTried: number): boolean => {
+    emit({ seedsTried });
     return true;
   };
-  const { caught, seeds: tried, seed, violation } = detect(bug, { from, seeds: count, onSeed });
-  return { caught, seeds: tried, seed, violation, seconds: (performance.now() - startedMs) / 1_000 };
+  const { caught, seeds: seedsTried, seed, violation } = detect(bug, { from, seeds: count, onSeed });
+  return { caught, seeds: seedsTried, seed, violation, seconds: (performance.now() - startedMs) / 1_000 };
 }

@@ -12,7 +12,7 @@ export class Interrupted extends Error {
 
 interface PendingJob {
   readonly id: number;
-  readonly update: (update: never) => void;
+  readonly onUpdate: (update: never) => void;
   readonly resolve: (answer: never) => void;
   readonly reject: (error: Error) => void;
 }
@@ -36,14 +36,17 @@ export class WorkerThread {
    * Throws `Interrupted` if the thread is terminated, or a `CommandError` if the job fails or a function of the user's
    * scenario does not return.
    */
-  run<Type extends JobType>(job: Job<Type>, update: (update: Update<Type>) => void = () => {}): Promise<Result<Type>> {
+  run<Type extends JobType>(
+    job: Job<Type>,
+    onUpdate: (update: Update<Type>) => void = () => {},
+  ): Promise<Result<Type>> {
     assert(this.#pending === null, 'a worker thread does one job at a time');
     if (this.#endReason !== null) return Promise.reject(this.#endReason);
     const id = ++this.#lastId;
     const jobFinished = new AbortController();
     if ('source' in job && job.source.type === 'file') this.#hangDetection = this.#watchForHang(jobFinished.signal);
     return new Promise<Result<Type>>((resolve, reject) => {
-      this.#pending = { id, update, resolve, reject };
+      this.#pending = { id, onUpdate, resolve, reject };
       this.#worker.postMessage({ id, job: job as Job } satisfies ToWorker);
     }).finally(() => jobFinished.abort());
   }
@@ -79,7 +82,7 @@ export class WorkerThread {
   /** An error thrown by the progress callback fails the job, not the process. */
   #reportProgress(pending: PendingJob, update: unknown): void {
     try {
-      pending.update(update as never);
+      pending.onUpdate(update as never);
     } catch (error) {
       this.#end(error as Error);
     }

@@ -10,7 +10,7 @@ import type { BugExplanation, DetectionResult } from '../threads/jobs.ts';
  * The maximum number of events shown for a hand-written fault schedule. It is higher than for a shrunk run, because
  * such a schedule only makes sense when all of its phases are shown.
  */
-const MAX_SCHEDULE_MOMENTS = 150;
+const MAX_SCHEDULE_EVENTS = 150;
 
 export type Trial = DetectionResult;
 
@@ -34,18 +34,18 @@ export interface Tally {
 }
 
 export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
-  const caught = trials.filter((trial) => trial.caught);
+  const successfulTrials = trials.filter((trial) => trial.caught);
   const emptyTally = {
     bug,
     starts,
     tried: trials.length,
-    caught: caught.length,
+    caught: successfulTrials.length,
     seedsToDetection: null,
     violation: null,
   };
   if (trials.length === 0) return { ...emptyTally, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
-  const fastest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
+  const fastest = successfulTrials.toSorted((a, b) => a.seeds - b.seeds)[0];
   return {
     ...emptyTally,
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
@@ -104,7 +104,7 @@ export function formatZooStory({ violation, seed }: Tally, explanation: BugExpla
     return formatShrunkRun(explanation, explanation.trace.violation ?? violation, seed);
   const { story } = explanation;
   const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
-  const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };
+  const run = { story, members, maxMoments: MAX_SCHEDULE_EVENTS, violation, history: [], faultTimes: [] };
   const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
   return [formatViolationHeading(violation, seed), note, '', drawRun(run)].join('\n');
 }

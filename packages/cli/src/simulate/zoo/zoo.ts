@@ -101,8 +101,8 @@ async function runTrials(
     for (let task = pendingTasks.shift(); task !== undefined; task = pendingTasks.shift()) {
       const { bug, from } = task;
       statusByThread.set(thread, bug);
-      const trial = await thread.run<'detect'>({ type: 'detect', bug, from, seeds }, ({ tried }) => {
-        statusByThread.set(thread, `${bug}: seed ${tried} of ${seeds}`);
+      const trial = await thread.run<'detect'>({ type: 'detect', bug, from, seeds }, ({ seedsTried }) => {
+        statusByThread.set(thread, `${bug}: seed ${seedsTried} of ${seeds}`);
       });
       trials.set(bug, [...(trials.get(bug) ?? []), trial]);
       completedCount++;

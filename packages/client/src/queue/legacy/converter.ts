@@ -28,7 +28,7 @@ const LANE_RANKS = [0, 1, 1, 2];
 const NORMAL_RANK = 1;
 
 /** A legacy job, with the operation that removes it from its layout. */
-export interface Convertible {
+export interface ConvertibleJob {
   readonly job: LegacyJob;
   readonly sortKey: string;
   readonly bytes: number;
@@ -43,7 +43,7 @@ export class LegacyConverter {
   readonly #cursors: readonly FolderCursor[];
   readonly #firstLayout: FirstLayout;
   /** When the second layout may have a ready job, by the wall clock. */
-  #readyMs = 0;
+  #nextReadyAtMs = 0;
   /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestMs = Number.POSITIVE_INFINITY;
   /**
@@ -52,7 +52,7 @@ export class LegacyConverter {
    */
   #barriers: string[] = [];
   /** The size of the largest job of the last batch. */
-  #jobBytes = MAX_BATCH_BYTES / 8;
+  #maxJobBytes = MAX_BATCH_BYTES / 8;
 
   /** `alarm` rings when there may be something to convert. */
   constructor(scope: WorkerScope, index: ReadyIndex, alarm: Alarm) {
@@ -65,7 +65,7 @@ export class LegacyConverter {
     const admission = startLegacyAdmission(scope);
     // Adjacent folders share a watch.
     for (const span of [{ from: wakeups, to: folderEnd(due) }, { prefix: high }, { from: low, to: folderEnd(next) }]) {
-      void watchPuts(scope, span, scope.registration.held.token, (change) => {
+      void watchPuts(scope, span, scope.registration.heldKey.token, (change) => {
         if (change === null || change.key.startsWith(wakeups)) admission.ring();
         if (change?.key.startsWith(wakeups) !== true)
           this.#expectReadyJobAt(change === null ? 0 : parseDueMs(extractSortKey(change.key)));
@@ -77,21 +77,21 @@ export class LegacyConverter {
   async convert(count: number): Promise<void> {
     const { clock } = this.#scope.context;
     this.#barriers = [];
-    if (this.#readyMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
+    if (this.#nextReadyAtMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
     await this.#firstLayout.loaded;
     if (this.#firstLayout.hasJobs) {
-      const front = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
+      const firstSortKey = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
       const frontMs = Math.min(
         clock.wallMs(),
         this.#oldestMs,
-        front === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(front),
+        firstSortKey === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(firstSortKey),
       );
       const batch = this.#firstLayout.take(count, frontMs);
       const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
       if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
       await this.#write(batch);
     }
-    this.#alarm.ringIn(this.#readyMs - clock.wallMs());
+    this.#alarm.ringIn(this.#nextReadyAtMs - clock.wallMs());
   }
 
   /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
@@ -103,16 +103,16 @@ export class LegacyConverter {
   }
 
   #expectReadyJobAt(ms: number): void {
-    this.#readyMs = Math.min(this.#readyMs, ms);
+    this.#nextReadyAtMs = Math.min(this.#nextReadyAtMs, ms);
     this.#alarm.ringIn(ms - this.#scope.context.clock.wallMs());
   }
 
-  async #readSecondLayout(count: number): Promise<Convertible[]> {
+  async #readSecondLayout(count: number): Promise<ConvertibleJob[]> {
     const { context, registration, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     // This is set before the read, so that a concurrent put is not missed.
-    this.#readyMs = toMs;
-    const limit = Math.min(MAX_PAGE, count * registration.size);
+    this.#nextReadyAtMs = toMs;
+    const limit = Math.min(MAX_PAGE, count * registration.workerCount);
     const pages = await readPages(
       context,
       signal,
@@ -122,15 +122,15 @@ export class LegacyConverter {
     const candidates = pages.flatMap(({ entries }, laneIndex) =>
       entries.map(({ key }) => ({ key, sortKey: extractSortKey(key), rank: LANE_RANKS[laneIndex] ?? 0 })),
     );
-    this.#readyMs = Math.min(this.#readyMs, ...candidates.map(({ sortKey }) => parseDueMs(sortKey)));
+    this.#nextReadyAtMs = Math.min(this.#nextReadyAtMs, ...candidates.map(({ sortKey }) => parseDueMs(sortKey)));
     const readyJobs = candidates.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
     this.#oldestMs = Math.min(
       ...readyJobs.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
-      Number(ownerRank(sortKey, registration.size) !== registration.rank);
+      Number(ownerRank(sortKey, registration.workerCount) !== registration.rank);
     readyJobs.sort((a, b) => a.rank - b.rank || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1));
-    const selectedJobs = readyJobs.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#jobBytes)));
+    const selectedJobs = readyJobs.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#maxJobBytes)));
     if (selectedJobs.length === 0) return [];
     if (readyJobs.length > selectedJobs.length || pages.some(({ more }) => more)) {
       this.#barriers.push(
@@ -141,13 +141,13 @@ export class LegacyConverter {
       );
     }
     const reads = selectedJobs.map(({ key }) => get(key));
-    const read = await readAtomically(context, signal, reads);
-    const stored = read.flatMap(({ entries }) => entries);
-    this.#jobBytes = Math.max(1, ...stored.map(({ bytes }) => bytes.length));
+    const results = await readAtomically(context, signal, reads);
+    const stored = results.flatMap(({ entries }) => entries);
+    this.#maxJobBytes = Math.max(1, ...stored.map(({ bytes }) => bytes.length));
     return stored.map(toConvertible);
   }
 
-  async #write(jobs: Convertible[]): Promise<void> {
+  async #write(jobs: ConvertibleJob[]): Promise<void> {
     const { context, keys, signal } = this.#scope;
     while (jobs.length > 0) {
       const batch = takeBatch(jobs, ({ bytes }) => bytes).map((job) => this.#convert(job));
@@ -162,7 +162,7 @@ export class LegacyConverter {
   }
 
   /** The returned `entry` is null if the job is not ready after the conversion. */
-  #convert({ job, sortKey, conditions, removal }: Convertible): {
+  #convert({ job, sortKey, conditions, removal }: ConvertibleJob): {
     readonly operation: Operation;
     readonly entry: JobEntry | null;
   } {
@@ -172,13 +172,13 @@ export class LegacyConverter {
       const join = keys.legacy.joinGroup(sortKey, job.key, JSON.stringify(job));
       return { operation: when(conditions, [removal, ...join]), entry: null };
     }
-    const { entry: created, payload } = createJob(
+    const { entry: baseEntry, payload } = createJob(
       keys,
       { ...fields, turn, sortKey, json: JSON.stringify(value ?? null) },
       false,
     );
     const entry: JobEntry = {
-      ...created,
+      ...baseEntry,
       // Legacy keys contain the full group name, never a hashed one.
       group: job.key === undefined ? undefined : encodeURIComponent(job.key),
       turn,
@@ -202,7 +202,7 @@ function toOrderKey(rank: number, sortKey: string): string {
   return `${rank}${sortKey}`;
 }
 
-function toConvertible(stored: Entry): Convertible {
+function toConvertible(stored: Entry): ConvertibleJob {
   const { key, bytes } = stored;
   const job = parseLegacyJob(stored);
   return {

@@ -2,7 +2,7 @@
  * The keys of a queue written by release 5e5c253c, with their values and lease TTLs in seconds (0 for no lease). It has
  * jobs that are ready, delayed, awaiting a retry, dead-lettered and running.
  */
-export const RELEASED_QUEUE: readonly (readonly [key: string, value: string, ttlSeconds: number])[] = [
+export const FIRST_LAYOUT: readonly (readonly [key: string, value: string, ttlSeconds: number])[] = [
   ['queues/mail/failed/given%20up', '{"value":"given up","error":"no such address"}', 0],
   ['queues/mail/ids/0f02ubi0tmc4pv16zzs38', '12permb1oc4f4d1xndysp', 600],
   ['queues/mail/ids/A%2F17', '0d2wvqv0kwaljw1ht9ez6', 90000],

@@ -4,7 +4,7 @@ import { bytes } from '../../store/operations.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { RELEASED_QUEUE } from './first-layout.fixture.ts';
+import { FIRST_LAYOUT } from './first-layout.fixture.ts';
 
 const SECOND = 1_000;
 const DAY = 86_400 * SECOND;
@@ -14,20 +14,20 @@ let clock = new VirtualClock();
 afterEach(() => clock.stop());
 
 /** Returns a server with a queue in the first layout, and the lease of the legacy worker that runs one of its jobs. */
-function startLegacyServer(): { readonly server: VirtualServer; readonly claim: bigint } {
+function startLegacyServer(): { readonly server: VirtualServer; readonly claimLease: bigint } {
   clock = new VirtualClock();
   const server = new VirtualServer(clock);
-  let [lease, claim] = [0n, 0n];
-  for (const [key, value, ttlSeconds] of RELEASED_QUEUE) {
+  let [lease, claimLease] = [0n, 0n];
+  for (const [key, value, ttlSeconds] of FIRST_LAYOUT) {
     if (ttlSeconds > 0) server.execute({ type: 'leaseGrant', id: ++lease, ttlSeconds });
-    if (key.endsWith('/claim')) claim = lease;
+    if (key.endsWith('/claim')) claimLease = lease;
     server.execute({ type: 'put', key: bytes(key), value: bytes(value), lease: ttlSeconds > 0 ? lease : 0n });
   }
-  return { server, claim };
+  return { server, claimLease };
 }
 
 test('workers run legacy jobs when they are due, even while a legacy worker runs', async () => {
-  const { server, claim } = startLegacyServer();
+  const { server, claimLease } = startLegacyServer();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];
   const started = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
@@ -40,7 +40,7 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   }
   for (let minute = 0; minute < 10; minute++) {
     for (let heartbeat = 0; heartbeat < 12; heartbeat++) {
-      server.keepAlive(claim);
+      server.keepAlive(claimLease);
       await clock.sleep(5 * SECOND);
     }
     if (minute === 0) {

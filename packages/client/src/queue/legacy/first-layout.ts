@@ -15,7 +15,7 @@ import type { WorkerScope } from '../duty.ts';
 import { parseObject } from '../entries.ts';
 import { formatTime } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
-import type { Convertible } from './converter.ts';
+import type { ConvertibleJob } from './converter.ts';
 import { type LegacyJob, parseValue } from './format.ts';
 
 const TICK_MS = 60_000;
@@ -78,7 +78,7 @@ export class FirstLayout {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#scope = scope;
     this.loaded = promise;
-    void listAndWatch(context, { prefix: keys.legacy.first }, { signal, isBackground: true }, (state) => {
+    void listAndWatch(context, { prefix: keys.legacy.firstLayoutJobs }, { signal, isBackground: true }, (state) => {
       this.#state = state;
       this.#hasChanged = true;
       resolve();
@@ -91,17 +91,17 @@ export class FirstLayout {
   }
 
   /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `frontMs` or later. */
-  take(count: number, frontMs: number): Convertible[] {
+  take(count: number, frontMs: number): ConvertibleJob[] {
     const { context, keys, sortKeys } = this.#scope;
-    const batch: Convertible[] = [];
+    const batch: ConvertibleJob[] = [];
     while (batch.length < count) {
       if (this.#unvisitedPrefixes.length === 0 && this.#hasChanged && batch.length === 0) {
-        this.#unvisitedPrefixes = firstLayoutPrefixes(keys.legacy.first, this.#state.values()).reverse();
+        this.#unvisitedPrefixes = firstLayoutPrefixes(keys.legacy.firstLayoutJobs, this.#state.values()).reverse();
         this.#hasChanged = false;
       }
       const prefix = this.#unvisitedPrefixes.pop();
       if (prefix === undefined) break;
-      const parsedJob = parseFirstLayoutJob(keys.legacy.first, prefix, this.#state);
+      const parsedJob = parseFirstLayoutJob(keys.legacy.firstLayoutJobs, prefix, this.#state);
       if (parsedJob === null || parsedJob.isClaimed || parsedJob.waitMs === null) continue;
       const { job, value, waitMs, conditions } = parsedJob;
       // `+` sorts before the separators of all other sort keys.

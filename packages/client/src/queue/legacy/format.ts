@@ -35,7 +35,7 @@ export class LegacyKeys {
   readonly workers: string;
   readonly claims: string;
   /** The jobs of the first layout (`first-layout.ts`). */
-  readonly first: string;
+  readonly firstLayoutJobs: string;
 
   /** `root` is the queue's folder, which contains the encoded name. */
   constructor(name: string, root: string) {
@@ -47,11 +47,11 @@ export class LegacyKeys {
     this.wakeups = `${root}calls/`;
     this.workers = `${root}workers/`;
     this.claims = `${root}taken/`;
-    this.first = `queues/${name}/jobs/`;
+    this.firstLayoutJobs = `queues/${name}/jobs/`;
   }
 
   get folders(): readonly string[] {
-    return [...this.lanes, this.backlog, this.wakeups, this.workers, this.claims, this.first];
+    return [...this.lanes, this.backlog, this.wakeups, this.workers, this.claims, this.firstLayoutJobs];
   }
 
   /** The folders in which jobs wait for a worker or for their due time. */
@@ -64,14 +64,14 @@ export class LegacyKeys {
     return { from: this.workers, to: `${this.workers}g` };
   }
 
-  waiting({ turn, priority }: Pick<LegacyJob, 'turn' | 'priority'>, sortKey: string): string {
+  waitingKey({ turn, priority }: Pick<LegacyJob, 'turn' | 'priority'>, sortKey: string): string {
     return `${this[priority ?? (turn === undefined ? 'due' : 'next')]}${sortKey}`;
   }
 
   /** Stores a job that has no slot. `text` is the JSON of a `LegacyJob`. */
   add(sortKey: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
     // A delayed job joins its group when it is due.
-    if (key === undefined || parseDueMs(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];
+    if (key === undefined || parseDueMs(sortKey) > 0) return [put(this.waitingKey({ priority }, sortKey), text)];
     return this.joinGroup(sortKey, key, text);
   }
 

@@ -72,7 +72,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     if (inUse.length < atOnce) {
       hasFreeSlot = inUse.push(sortKey) < atOnce && backlogPage.more;
       conditions.push(isUnchanged(nextEntry.key, nextEntry));
-      operations.push(del(nextEntry.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
+      operations.push(del(nextEntry.key), put(legacy.waitingKey(job, sortKey), JSON.stringify(job)));
       // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
       if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.

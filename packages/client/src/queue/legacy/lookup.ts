@@ -7,7 +7,7 @@ import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
 import type { JobView, Removal, WaitingJob } from '../lookup.ts';
-import { extractSortKey, formatTime, isNoLater, type SortKeyGenerator } from '../sort-keys.ts';
+import { extractSortKey, formatTime, isDueNoLater, type SortKeyGenerator } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
 import { type LegacyClaimList, type LegacyJob, parseLegacyJob } from './format.ts';
@@ -27,7 +27,7 @@ export class LegacyLookup {
   /** May read all waiting jobs of the second layout, which has no index by id. */
   async findWaiting(id: string, nowMs: number): Promise<WaitingJob | null> {
     const { ids, legacy } = this.#keys;
-    const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.first}${encodeURIComponent(id)}/`);
+    const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.firstLayoutJobs}${encodeURIComponent(id)}/`);
     if (firstLayoutJob !== undefined && !firstLayoutJob.isClaimed) {
       return this.#toWaitingJob(firstLayoutView(firstLayoutJob, nowMs), firstLayoutJob.job, {
         conditions: firstLayoutJob.conditions,
@@ -64,7 +64,7 @@ export class LegacyLookup {
    * are ready or delayed.
    */
   async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
-    const { lanes, backlog: backlogFolder, first } = this.#keys.legacy;
+    const { lanes, backlog: backlogFolder, firstLayoutJobs: first } = this.#keys.legacy;
     const list = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
@@ -82,7 +82,7 @@ export class LegacyLookup {
   }
 
   async running(): Promise<JobView[]> {
-    const { claims, first } = this.#keys.legacy;
+    const { claims, firstLayoutJobs: first } = this.#keys.legacy;
     const [{ entries }, firstLayoutJobs] = await Promise.all([
       this.#store.range({ prefix: claims }),
       this.#readFirstLayout(first),
@@ -100,8 +100,8 @@ export class LegacyLookup {
       const sortKey = this.#sortKeys.create(afterMs);
       // As in the current layout, a job whose backoff is cut short keeps its slot.
       const operations =
-        job.turn !== undefined && isNoLater(sortKey, view.sortKey)
-          ? [del(legacy.waiting(job, view.sortKey)), put(legacy.waiting(job, sortKey), JSON.stringify(job))]
+        job.turn !== undefined && isDueNoLater(sortKey, view.sortKey)
+          ? [del(legacy.waitingKey(job, view.sortKey)), put(legacy.waitingKey(job, sortKey), JSON.stringify(job))]
           : [...removal.operations, ...legacy.add(sortKey, job, JSON.stringify({ ...job, turn: undefined }))];
       return { conditions: removal.conditions, operations };
     };
@@ -109,7 +109,7 @@ export class LegacyLookup {
   }
 
   async #readFirstLayout(prefix: string): Promise<FirstLayoutJob[]> {
-    const folder = this.#keys.legacy.first;
+    const folder = this.#keys.legacy.firstLayoutJobs;
     const state = new Map<string, Entry>();
     for await (const stored of this.#scan(prefix)) state.set(stored.key, stored);
     return firstLayoutPrefixes(folder, state.values()).flatMap(

@@ -25,7 +25,7 @@ export async function requeueLegacyClaims(
     const { attempt = 0, crashes = 0 } = job;
     if (!markers.has(markerKey(list.key, position))) {
       operations.push(
-        put(legacy.waiting(job, sortKey), JSON.stringify({ ...job, attempt: attempt + 1, crashes: crashes + 1 })),
+        put(legacy.waitingKey(job, sortKey), JSON.stringify({ ...job, attempt: attempt + 1, crashes: crashes + 1 })),
       );
     } else if (await hasLeakedSlot(scope, job, revision)) operations.push(...legacy.releaseSlot(job));
   }
@@ -48,7 +48,7 @@ async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: numbe
   if (slots?.text.split(',').includes(turn) !== true) return false;
   const readPage = (span: Span, limit: number): Promise<RangeResult> =>
     retryUntilAnswered(context, signal, () => context.store.range(span, { signal, revision, limit }));
-  for (const folder of [`${keys.data}${encodeName(id)}/`, keys.legacy.waiting(job, '')]) {
+  for (const folder of [`${keys.data}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
     for await (const stored of scanFolder(readPage, folder))
       if (parseObject<LegacyJob>(stored)?.turn === turn) return false;
   }

@@ -47,13 +47,13 @@ const patterns = fc
  * Returns the local time of each minute in the three days around one of the zone's transitions. For a zone without
  * transitions, uses three arbitrary days.
  */
-function minutesAroundChange(timeZone: string, year: number, which: number) {
+function minutesAroundTransition(timeZone: string, year: number, transitionIndex: number) {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
   const localAt = (ms: number): number => Date.parse(`${format.format(ms)}Z`);
   const days = Array.from({ length: 365 }, (_, day) => Date.UTC(year, 0, 1 + day));
-  const changes = days.filter((ms) => localAt(ms + DAY) - localAt(ms) !== DAY);
-  const candidates = changes.length > 0 ? changes : days;
-  const startMs = (candidates[which % candidates.length] ?? 0) - DAY;
+  const transitionDays = days.filter((ms) => localAt(ms + DAY) - localAt(ms) !== DAY);
+  const candidates = transitionDays.length > 0 ? transitionDays : days;
+  const startMs = (candidates[transitionIndex % candidates.length] ?? 0) - DAY;
   return Array.from({ length: 3 * 1_440 }, (_, minute) => startMs + minute * MINUTE).map((ms) => ({
     ms,
     localMs: localAt(ms),
@@ -65,12 +65,12 @@ test('the due times of random patterns in random zones match a minute-by-minute 
   const cases = fc.record({
     timeZone: zones,
     year: fc.integer({ min: 1990, max: 2035 }),
-    which: fc.nat(364),
+    transitionIndex: fc.nat(364),
     patterns: fc.array(patterns, { minLength: 8, maxLength: 8 }),
     queryMinutes: fc.array(fc.integer({ min: 1_440, max: 2 * 1_440 }), { minLength: 5, maxLength: 5 }),
   });
-  const property = fc.property(cases, ({ timeZone, year, which, patterns, queryMinutes }) => {
-    const minutes = minutesAroundChange(timeZone, year, which);
+  const property = fc.property(cases, ({ timeZone, year, transitionIndex, patterns, queryMinutes }) => {
+    const minutes = minutesAroundTransition(timeZone, year, transitionIndex);
     const [startMs, endMs] = [minutes[0]?.ms ?? 0, minutes.at(-1)?.ms ?? 0];
     const jumps = minutes.filter(
       ({ localMs }, index) => index > 0 && localMs - (minutes[index - 1]?.localMs ?? 0) !== MINUTE,

@@ -13,16 +13,16 @@ const MAX_CLOCK_SKEW_MS = 3_600_000;
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
   // Croner's own time zone support handles daylight saving time only for patterns with one run a day.
-  const timeAfter = (ms: number): number => {
+  const nextRunAfter = (ms: number): number => {
     const localMs = localTimeAfter(cron, zone.latestLocalTime(ms));
     return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
   };
   return {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,
     startsImmediately: false,
-    nextInMs: (nowMs) => timeAfter(nowMs) - nowMs,
+    nextInMs: (nowMs) => nextRunAfter(nowMs) - nowMs,
     waitUntilDue: async (lastMs, clock, signal) => {
-      const dueMs = timeAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
+      const dueMs = nextRunAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
       // Keep sleeping until the due time has passed, because a run that started slightly early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
         await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);

@@ -5,13 +5,13 @@ import type { Clock } from '../../support/clock.ts';
 import { milliseconds } from '../../support/duration.ts';
 import { misused } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import { checkFunction, checkOptions, is } from '../../support/options.ts';
+import { checkFunction, checkOptions, requireType } from '../../support/options.ts';
 import { campaign } from '../election.ts';
 import { checkName } from '../shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered } from '../shared/context.ts';
 import { errorText } from '../shared/error-text.ts';
 import { DEFAULT_TTL_MS } from '../shared/leases.ts';
-import { notify, TrackedSignal } from '../shared/user-callbacks.ts';
+import { callListenerSafely, TrackedSignal } from '../shared/user-callbacks.ts';
 import { type Ownership } from '../shared/waiter.ts';
 
 /** The initial backoff after a failed run. The backoff is capped at the time until the next run. */
@@ -41,8 +41,8 @@ export async function schedule(
   checkName(name, 'A schedule');
   checkFunction(work, 'The second argument of schedule');
   checkOptions('schedule', options, ['every', 'signal', 'ttl', 'onError'], {
-    cron: is('string'),
-    timeZone: is('string'),
+    cron: requireType('string'),
+    timeZone: requireType('string'),
   });
   const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warn(name, error) } = options;
   const ttlMs = milliseconds(ttl, 'The option ttl of schedule');
@@ -55,7 +55,7 @@ export async function schedule(
       await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
       if (runner.failure === null) return;
       const { error } = runner.failure;
-      notify('onError of schedule', () => onError(error));
+      callListenerSafely('onError of schedule', () => onError(error));
       // During the backoff another process can take over, in case the failure is local to this one.
       await runner.backOff(stopController.signal);
     }

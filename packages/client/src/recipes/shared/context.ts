@@ -28,7 +28,7 @@ export function asLongRunning(context: RecipeContext): RecipeContext {
 }
 
 /** Registers `work`, so that the store's `close` waits up to 2 s for it. */
-export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
+export function trackPendingWork<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
   const settled = work.then(
     () => void pendingWork.delete(settled),
     () => void pendingWork.delete(settled),

@@ -17,7 +17,7 @@ export class HeldKey {
   readonly #releaseController = new AbortController();
   #isDeleted = false;
   /** Whether `signal` is final: it was aborted, or the owner has started to release the key. */
-  #isSettled = false;
+  #isSignalFinal = false;
 
   constructor(name: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
     this.token = createRevision;
@@ -25,7 +25,7 @@ export class HeldKey {
     this.#key = name;
     this.#lease = lease;
     // Reading `lease.lost.aborted` makes the lease check its expiry against the clock.
-    this.signal = checkedSignal(this.#abortController, () => void (this.#isSettled || lease.lost.aborted));
+    this.signal = checkedSignal(this.#abortController, () => void (this.#isSignalFinal || lease.lost.aborted));
     for (const source of [lease.lost, ...abortSources]) {
       const onAbort = (): void => this.#abort(source?.reason);
       source?.addEventListener('abort', onAbort, { once: true, signal: this.#releaseController.signal });
@@ -46,7 +46,7 @@ export class HeldKey {
   }
 
   /** Aborted when the owner has released or lost the key. */
-  get released(): AbortSignal {
+  get releaseSignal(): AbortSignal {
     return this.#releaseController.signal;
   }
 
@@ -59,18 +59,18 @@ export class HeldKey {
 
   /** Must be called before the owner deletes the key, so that the deletion does not abort `signal`. */
   beginRelease(): void {
-    this.#isSettled = true;
+    this.#isSignalFinal = true;
   }
 
   onReleased(): void {
-    this.#isSettled = true;
+    this.#isSignalFinal = true;
     this.#releaseController.abort();
   }
 
   #abort(reason: unknown): void {
-    if (this.#isSettled) return;
+    if (this.#isSignalFinal) return;
     // Set the flag first, because reading `signal.aborted` would otherwise call this method again.
-    this.#isSettled = true;
+    this.#isSignalFinal = true;
     this.#abortController.abort(reason);
     // A lost key needs no release.
     if (this.isLost) this.#releaseController.abort();

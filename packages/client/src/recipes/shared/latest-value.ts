@@ -12,8 +12,8 @@ export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   }
 
   /** Ends the iteration, with an error if one is given. A pending value is delivered first. */
-  end(end: { readonly error?: unknown } = {}): void {
-    this.#termination ??= end;
+  end(termination: { readonly error?: unknown } = {}): void {
+    this.#termination ??= termination;
     this.#wakeUp.notify();
   }
 

@@ -1,6 +1,6 @@
 /** Grants and revokes the leases of recipes, with retries. */
 import type { Lease } from '../../store/types.ts';
-import { isRetryable, type RecipeContext, retryUntilAnswered, track, unlessAborted } from './context.ts';
+import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork, unlessAborted } from './context.ts';
 
 export const DEFAULT_TTL_MS = 10_000;
 
@@ -40,7 +40,7 @@ export async function closeLease(context: RecipeContext, lease: Lease): Promise<
 }
 
 export function revokeInBackground(context: RecipeContext, lease: Lease): void {
-  void track(context, revoke(lease));
+  void trackPendingWork(context, revoke(lease));
 }
 
 async function revoke(lease: Lease): Promise<void> {

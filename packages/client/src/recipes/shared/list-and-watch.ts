@@ -14,7 +14,7 @@ const PAGE_SIZE = 1_000;
 export type State = ReadonlyMap<string, Entry>;
 
 /** `changedKeys` lists the keys that differ from the previous state. It is null after a full read. */
-export type OnState = (state: State, revision: number, changed: readonly string[] | null) => void;
+export type OnState = (state: State, revision: number, changedKeys: readonly string[] | null) => void;
 
 interface KnownState {
   readonly state: Map<string, Entry>;
@@ -25,7 +25,7 @@ interface ListAndWatchOptions {
   readonly signal: AbortSignal;
   readonly isBackground?: boolean;
   /** A state that the caller has just read, which saves the first listing. */
-  readonly known?: KnownState;
+  readonly initialState?: KnownState;
 }
 
 /**
@@ -36,12 +36,12 @@ interface ListAndWatchOptions {
 export async function listAndWatch(
   context: RecipeContext,
   span: Span,
-  { signal, isBackground, known }: ListAndWatchOptions,
+  { signal, isBackground, initialState }: ListAndWatchOptions,
   onState: OnState,
 ): Promise<void> {
   const { store, clock } = context;
   const backoff = new Backoff(clock);
-  let initial = known;
+  let initial = initialState;
   while (!signal.aborted) {
     try {
       const { state, revision } = initial ?? (await readAll(context, span, signal));
@@ -55,10 +55,10 @@ export async function listAndWatch(
           if (each.type === 'put') state.set(each.key, each.entry);
           else state.delete(each.key);
         }
-        const changed = changes.map(({ key }) => key);
+        const changedKeys = changes.map(({ key }) => key);
         changes = [];
         backoff.reset();
-        onState(state, change.revision, changed);
+        onState(state, change.revision, changedKeys);
       }
     } catch (error) {
       if (signal.aborted) return;

@@ -42,14 +42,14 @@ test.each([
   ['a scheduled run', 'close', startSchedule],
   ['a scheduled run', 'its signal', startSchedule],
 ])('%s that returns early because of %s runs again, unless it never accessed its signal', async (_, cause, start) => {
-  for (const takesSignal of [true, false]) {
+  for (const accessesSignal of [true, false]) {
     server = new VirtualServer(clock);
     const [first, second, stop] = [connect(), connect(), new AbortController()];
     await first.queue('a').add(1);
     let runs = 0;
     const work: Work = async (context) => {
       runs++;
-      await clock.sleep(1_000, takesSignal ? context.signal : undefined);
+      await clock.sleep(1_000, accessesSignal ? context.signal : undefined);
     };
     const running = start(first, work, stop.signal).catch(() => undefined);
     await clock.sleep(500);
@@ -57,7 +57,7 @@ test.each([
     await running;
     void start(second, work, new AbortController().signal).catch(() => undefined);
     await clock.sleep(MINUTE);
-    expect(runs).toBe(takesSignal ? 2 : 1);
+    expect(runs).toBe(accessesSignal ? 2 : 1);
   }
 });
 

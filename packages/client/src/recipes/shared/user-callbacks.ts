@@ -25,7 +25,7 @@ export class TrackedSignal {
 }
 
 /** Calls a listener in a later microtask. If it throws or rejects, a process warning is emitted. */
-export function notify(option: string, listener: () => unknown): void {
+export function callListenerSafely(option: string, listener: () => unknown): void {
   Promise.resolve()
     .then(listener)
     .catch((error: unknown) => warnCallbackFailed(option, error));

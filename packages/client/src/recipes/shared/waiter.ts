@@ -8,7 +8,7 @@ import { get, key, put } from '../../store/operations.ts';
 import type { Entry, Held, Lease, RangeResult } from '../../store/types.ts';
 import { ClientError, misused } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import { abortError, type RecipeContext, retryUntilAnswered, track } from './context.ts';
+import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
 import { listAndWatch, type State, singleKeySpan, waitForDeletion } from './list-and-watch.ts';
@@ -29,7 +29,7 @@ export interface AcquireOptions {
    */
   readonly sharesPrefix?: boolean | undefined;
   /** When this signal is aborted, so is the signal of the resulting `Ownership`. */
-  readonly until?: AbortSignal | undefined;
+  readonly ownershipSignal?: AbortSignal | undefined;
 }
 
 /**
@@ -44,7 +44,8 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     try {
       const waiterEntry = await new Waiter(context, name, lease, options).waitUntilFirst(waitController.signal);
       // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
-      if (waiterEntry !== null && !lease.lost.aborted) return new Ownership(context, waiterEntry, lease, options.until);
+      if (waiterEntry !== null && !lease.lost.aborted)
+        return new Ownership(context, waiterEntry, lease, options.ownershipSignal);
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
       if (signal.aborted || !isLeaseLost) {
@@ -134,15 +135,15 @@ export class Ownership extends HeldKey implements Held {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 
-  constructor(context: RecipeContext, waiterEntry: WaiterEntry, lease: Lease, until?: AbortSignal) {
-    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closing, until]);
+  constructor(context: RecipeContext, waiterEntry: WaiterEntry, lease: Lease, ownershipSignal?: AbortSignal) {
+    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closing, ownershipSignal]);
     this.#context = context;
     this.#lease = lease;
     void this.#watch(waiterEntry);
     const released = new Promise<void>((resolve) => {
-      this.released.addEventListener('abort', () => resolve(), { once: true });
+      this.releaseSignal.addEventListener('abort', () => resolve(), { once: true });
     });
-    void track(context, released);
+    void trackPendingWork(context, released);
   }
 
   async release(): Promise<void> {
@@ -161,8 +162,8 @@ export class Ownership extends HeldKey implements Held {
     const onState = (state: State): void => {
       if (!isStillOwned(state)) this.onDeleted();
     };
-    const known = { state: new Map([[key, entry]]), revision };
-    const options = { signal: this.released, isBackground: true, known };
+    const initialState = { state: new Map([[key, entry]]), revision };
+    const options = { signal: this.releaseSignal, isBackground: true, initialState };
     await listAndWatch(this.#context, singleKeySpan(key), options, onState).catch(() => undefined);
   }
 }

@@ -36,8 +36,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
   },
   {
     id: 'client-watch-resumes-inside-a-revision',
-    breaks:
-      'a program resumes a watch at the next revision before it has seen all changes of the current revision',
+    breaks: 'a program resumes a watch at the next revision before it has seen all changes of the current revision',
     source: 'docs/CLIENT.md, `isLast`',
     injection: { store: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
@@ -245,12 +244,12 @@ async function* markEveryChangeLast(changes: AsyncIterable<Change>): AsyncGenera
 
 async function* watchSkippingCompaction(
   store: BasicStore,
-  ...[which, options]: Parameters<BasicStore['watch']>
+  ...[keyOrSpan, options]: Parameters<BasicStore['watch']>
 ): AsyncGenerator<Change, void, void> {
   let from = options?.from;
   for (;;) {
     try {
-      return yield* store.watch(which, { ...options, from });
+      return yield* store.watch(keyOrSpan, { ...options, from });
     } catch (error) {
       if (!(error instanceof ClientError) || error.from === undefined) throw error;
       from = error.from;

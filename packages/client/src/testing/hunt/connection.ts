@@ -52,7 +52,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       close: () => undefined,
     } as unknown as Failover;
     const { clock } = this.#process;
-    const store = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
+    const store = new TransportStore(new GrpcTransport({ clock, members, streams: members, batcherClass: null }));
     const watch = store.watch.bind(store);
     // Forces background watches, because a foreground watch holds a real timer until its loop ends.
     store.watch = (keyOrSpan, options) => watch(keyOrSpan, { ...options, isBackground: true });
@@ -115,8 +115,8 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     const hasEnd = rangeEnd.length > 1 || rangeEnd[0] !== 0;
     const keyOrSpan = rangeEnd.length === 0 ? key : { from: key, ...(hasEnd ? { to: rangeEnd } : {}) };
     const brokenSignal = this.#breakController.signal;
-    const ended = new LinkedController(signal, brokenSignal);
-    const options = { fromRevision: Number(startRevision), previous: prevKv, signal: ended.signal };
+    const streamController = new LinkedController(signal, brokenSignal);
+    const options = { fromRevision: Number(startRevision), previous: prevKv, signal: streamController.signal };
     try {
       let events: Event[] = [];
       for await (const event of this.#process.watch(keyOrSpan, options)) {
@@ -134,7 +134,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
         compactRevision: BigInt(fromRevision),
       });
     } finally {
-      ended.release();
+      streamController.release();
     }
     if (brokenSignal.aborted) throw new GrpcError(GrpcCode.unavailable, 'the connection broke');
   }

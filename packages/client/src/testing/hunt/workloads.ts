@@ -17,7 +17,7 @@ const ignore = (): undefined => undefined;
 class ExclusionChecker {
   readonly #world: World;
   readonly #name: string;
-  readonly #held = new Set<Held>();
+  readonly #holders = new Set<Held>();
   #lastToken = 0;
 
   constructor(world: World, name: string) {
@@ -34,58 +34,65 @@ class ExclusionChecker {
   }
 
   /** Works for a while without checking the signal, as many programs do, and then writes. */
-  async use(held: Held, { store, clock }: Client): Promise<void> {
-    const { revoked } = this.#world;
-    if (held.signal.aborted) {
-      this.#world.violate('Valid lease', `${this.#name}: ${held.token} became the holder after its lease was lost`);
+  async holdAndWrite(ownership: Held, { store, clock }: Client): Promise<void> {
+    const { revokedTokens } = this.#world;
+    if (ownership.signal.aborted) {
+      this.#world.violate(
+        'Valid lease',
+        `${this.#name}: ${ownership.token} became the holder after its lease was lost`,
+      );
     }
-    for (const other of this.#held) {
-      if (other.signal.aborted || revoked.has(other.token) || revoked.has(held.token)) continue;
-      this.#world.violate('One holder', `${this.#name}: ${held.token} is the holder, but ${other.token} also acts as the holder`);
+    for (const other of this.#holders) {
+      if (other.signal.aborted || revokedTokens.has(other.token) || revokedTokens.has(ownership.token)) continue;
+      this.#world.violate(
+        'One holder',
+        `${this.#name}: ${ownership.token} is the holder, but ${other.token} also acts as the holder`,
+      );
     }
-    this.#held.add(held);
+    this.#holders.add(ownership);
     await clock.sleep(this.#world.randomBelow(4_000));
-    await store.txn([held.held], [put(`written/${this.#name}`, String(held.token))]).catch(ignore);
-    this.#held.delete(held);
+    await store.txn([ownership.held], [put(`written/${this.#name}`, String(ownership.token))]).catch(ignore);
+    this.#holders.delete(ownership);
   }
 }
 
 export const lock: Workload = async (world) => {
-  const holders = new ExclusionChecker(world, 'index');
-  const use = async (client: Client): Promise<void> => {
+  const checker = new ExclusionChecker(world, 'index');
+  const contend = async (client: Client): Promise<void> => {
     // One more round follows the last fault, to detect a lock that nobody can acquire any more.
     for (let isLast = false; !isLast; ) {
       isLast = world.haveFaultsEnded;
-      const held = await client.store.lock('index', { ttl: '5s' });
-      await holders.use(held, client);
-      await held.release().catch(ignore);
+      const heldLock = await client.store.lock('index', { ttl: '5s' });
+      await checker.holdAndWrite(heldLock, client);
+      await heldLock.release().catch(ignore);
     }
   };
   // The first client competes twice, because the lock must also exclude callers in the same process.
-  await Promise.all([...world.clients, ...world.clients.slice(0, 1)].map(use));
+  await Promise.all([...world.clients, ...world.clients.slice(0, 1)].map(contend));
 };
 
 export const election: Workload = async (world) => {
-  const holders = new ExclusionChecker(world, 'cron');
+  const checker = new ExclusionChecker(world, 'cron');
   const stop = new AbortController();
   const observe = async ({ store }: Client): Promise<void> => {
-    let newest = 0;
+    let newestToken = 0;
     for await (const leader of store.leader('cron', { signal: stop.signal })) {
       if (leader === null) continue;
-      if (leader.token < newest) world.violate('Order of terms', `leader ${leader.token} was shown after ${newest}`);
-      newest = leader.token;
+      if (leader.token < newestToken)
+        world.violate('Order of terms', `leader ${leader.token} was shown after ${newestToken}`);
+      newestToken = leader.token;
     }
   };
-  const observing = world.clients.slice(0, 1).map(observe);
+  const observerTasks = world.clients.slice(0, 1).map(observe);
   const campaign = async (client: Client): Promise<void> => {
     for (let isLast = false; !isLast; ) {
       isLast = world.haveFaultsEnded;
-      await client.store.lead('cron', (term) => holders.use(term, client), { ttl: '5s' });
+      await client.store.lead('cron', (term) => checker.holdAndWrite(term, client), { ttl: '5s' });
     }
   };
   await Promise.all(world.clients.map(campaign));
   stop.abort();
-  await Promise.all(observing);
+  await Promise.all(observerTasks);
 };
 
 export const registry: Workload = async (world) => {
@@ -96,32 +103,33 @@ export const registry: Workload = async (world) => {
     if (change.type === 'put') storedServices.set(change.key, change.entry.text);
     else storedServices.delete(change.key);
   });
-  const seen: ReadonlyMap<string, Entry>[] = world.clients.map(() => new Map());
-  const following = world.clients.map(async ({ store }, clientIndex) => {
+  const servicesByClient: ReadonlyMap<string, Entry>[] = world.clients.map(() => new Map());
+  const followTasks = world.clients.map(async ({ store }, clientIndex) => {
     for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stop.signal }))
-      seen[clientIndex] = services;
+      servicesByClient[clientIndex] = services;
   });
-  const registering = world.clients.map(async ({ store, clock }, clientIndex) => {
+  const registerTasks = world.clients.map(async ({ store, clock }, clientIndex) => {
     for (let round = 0; ; round++) {
-      const found = await store.register('api', `${clientIndex}-${round % 3}`, round).catch(ignore);
-      if (found === undefined) continue;
-      if (world.haveFaultsEnded) return found;
+      const registration = await store.register('api', `${clientIndex}-${round % 3}`, round).catch(ignore);
+      if (registration === undefined) continue;
+      if (world.haveFaultsEnded) return registration;
       await clock.sleep(world.randomBelow(8_000));
-      await found.update(`${round} again`).catch(ignore);
+      await registration.update(`${round} again`).catch(ignore);
       await clock.sleep(world.randomBelow(8_000));
-      await found.close().catch(ignore);
+      await registration.close().catch(ignore);
     }
   });
-  const registered = await Promise.all(registering);
+  const registrations = await Promise.all(registerTasks);
   await settle(world);
   const expected = formatEntries(storedServices);
-  if (storedServices.size !== world.clients.length) world.violate('Registration', `the only registered services are ${expected}`);
-  for (const [clientIndex, services] of seen.entries()) {
+  if (storedServices.size !== world.clients.length)
+    world.violate('Registration', `the only registered services are ${expected}`);
+  for (const [clientIndex, services] of servicesByClient.entries()) {
     const actual = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
     if (actual !== expected) world.violate('Registry', `process ${clientIndex} sees ${actual} instead of ${expected}`);
   }
   stop.abort();
-  await Promise.all([...following, ...registered.map((each) => each.close())]);
+  await Promise.all([...followTasks, ...registrations.map((each) => each.close())]);
 };
 
 function formatEntries(entries: ReadonlyMap<string, string>): string {
@@ -144,34 +152,34 @@ class OutcomeCounter {
     }
   }
 
-  check(world: World, name: string, found: number): void {
-    if (found >= this.#appliedCount && found <= this.#appliedCount + this.#unknownCount) return;
+  check(world: World, name: string, actualCount: number): void {
+    if (actualCount >= this.#appliedCount && actualCount <= this.#appliedCount + this.#unknownCount) return;
     const reported = `${this.#appliedCount} were applied and ${this.#unknownCount} may have been`;
-    world.violate('Once', `${name}: ${found} changes happened, but callers were told that ${reported}`);
+    world.violate('Once', `${name}: ${actualCount} changes happened, but callers were told that ${reported}`);
   }
 }
 
 export const value: Workload = async (world) => {
-  const applied = new OutcomeCounter();
+  const outcomes = new OutcomeCounter();
   const options = { parse: Number, initial: 0 };
   const open = async ({ store }: Client) => {
     for (;;) {
-      const found = await store.value('config', options).catch(ignore);
-      if (found !== undefined) return found;
+      const watchedValue = await store.value('config', options).catch(ignore);
+      if (watchedValue !== undefined) return watchedValue;
     }
   };
   const values = await Promise.all(world.clients.map(open));
   await Promise.all(
     values.map(async (each, clientIndex) => {
       while (!world.haveFaultsEnded) {
-        await applied.count(each.update((now) => now + 1));
+        await outcomes.count(each.update((current) => current + 1));
         await world.clients[clientIndex]?.clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
   await settle(world);
   const count = await readNumber(world, 'config');
-  applied.check(world, 'config', count);
+  outcomes.check(world, 'config', count);
   for (const [clientIndex, each] of values.entries()) {
     if (each.value !== count)
       world.violate('Newest value', `process ${clientIndex} shows ${each.value} instead of ${count}`);
@@ -180,7 +188,7 @@ export const value: Workload = async (world) => {
 };
 
 export const transact: Workload = async (world) => {
-  const applied = new OutcomeCounter();
+  const outcomes = new OutcomeCounter();
   const balances = new Map<string, number>();
   world.onChange((change) => {
     if (change.key.startsWith('accounts/') && change.type === 'put') {
@@ -203,13 +211,13 @@ export const transact: Workload = async (world) => {
   await Promise.all(
     world.clients.map(async ({ store, clock }) => {
       while (!world.haveFaultsEnded) {
-        await applied.count(transfer(store));
+        await outcomes.count(transfer(store));
         await clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
   await settle(world);
-  applied.check(world, 'accounts', await readNumber(world, 'accounts/ann'));
+  outcomes.check(world, 'accounts', await readNumber(world, 'accounts/ann'));
 };
 
 /** Waits until every process has caught up. Some may still be paused, which also stops their clocks. */
@@ -228,7 +236,7 @@ export const watch: Workload = async (world) => {
     if (change.key.startsWith('log/')) history.push(formatChange(change));
   });
   const from = world.revision + 1;
-  const logs = world.clients.map((client) => followLog(world, client, from));
+  const stopFunctions = world.clients.map((client) => followLog(world, client, from));
   await Promise.all(
     world.clients.map(async ({ store, clock }, clientIndex) => {
       for (let round = 0; !world.haveFaultsEnded; round++) {
@@ -241,16 +249,16 @@ export const watch: Workload = async (world) => {
     }),
   );
   await settle(world);
-  for (const [clientIndex, log] of logs.entries()) {
-    const { seen, gaps } = log();
-    const isKnown = (text: string): boolean =>
+  for (const [clientIndex, stopFollowing] of stopFunctions.entries()) {
+    const { seenChanges, gaps } = stopFollowing();
+    const isOutsideGaps = (text: string): boolean =>
       !gaps.some(([first, end]) => parseRevision(text) >= first && parseRevision(text) < end);
-    const [expected, found] = [history.filter(isKnown), seen.filter(isKnown)];
-    const first = expected.findIndex((text, index) => text !== found[index]);
-    if (first < 0 && expected.length === found.length) continue;
+    const [expected, actual] = [history.filter(isOutsideGaps), seenChanges.filter(isOutsideGaps)];
+    const mismatchIndex = expected.findIndex((text, index) => text !== actual[index]);
+    if (mismatchIndex < 0 && expected.length === actual.length) continue;
     const [expectedChange, actualChange] = [
-      expected[first] ?? 'nothing more',
-      found[first] ?? found[expected.length] ?? 'nothing',
+      expected[mismatchIndex] ?? 'nothing more',
+      actual[mismatchIndex] ?? actual[expected.length] ?? 'nothing',
     ];
     world.violate(
       'Each change once',
@@ -260,7 +268,7 @@ export const watch: Workload = async (world) => {
 };
 
 interface Log {
-  readonly seen: readonly string[];
+  readonly seenChanges: readonly string[];
   /** Revisions that were compacted before the watch could report them: [first, end). */
   readonly gaps: readonly (readonly [number, number])[];
 }
@@ -270,7 +278,7 @@ interface Log {
  * function that stops following and reports the changes seen.
  */
 function followLog(world: World, { store, clock }: Client, from: number): () => Log {
-  const seen: string[] = [];
+  const seenChanges: string[] = [];
   const gaps: [number, number][] = [];
   const stop = new AbortController();
   const run = async (): Promise<void> => {
@@ -281,7 +289,7 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
         for await (const change of store.watch({ prefix: 'log/' }, { from: next, signal: stop.signal })) {
           changes.push(formatChange(change));
           if (change.isLast) {
-            seen.push(...changes.splice(0));
+            seenChanges.push(...changes.splice(0));
             next = change.revision + 1;
           }
           if (!world.haveFaultsEnded && world.randomBelow(1) < 0.1) break;
@@ -298,7 +306,7 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
   run().catch((error: unknown) => world.violate('Watch', `the watch failed: ${String(error)}`));
   return () => {
     stop.abort();
-    return { seen, gaps };
+    return { seenChanges, gaps };
   };
 }
 

@@ -46,13 +46,13 @@ export class World {
   /**
    * Creation revisions of keys whose lease an operator has revoked. The owners notice the revocation a moment later.
    */
-  readonly revoked = new Set<number>();
+  readonly revokedTokens = new Set<number>();
   readonly #environment: Environment;
   readonly #server: VirtualServer;
   readonly #listeners: ((change: Change) => void)[] = [];
   readonly #faultsEnded = Promise.withResolvers<void>();
   #haveFaultsEnded = false;
-  #electedMs = 0;
+  #leaderlessUntilMs = 0;
 
   constructor(environment: Environment, injection: BugInjection) {
     this.#environment = environment;
@@ -110,23 +110,23 @@ export class World {
 
   #chooseFault(): Fault {
     if (this.#haveFaultsEnded) return 'none';
-    if (this.clock.monotonicMs() < this.#electedMs) return 'refused';
+    if (this.clock.monotonicMs() < this.#leaderlessUntilMs) return 'refused';
     return this.clock.random() < 0.08 ? (FAULTS[Math.floor(this.clock.random() * FAULTS.length)] as Fault) : 'none';
   }
 
   async #injectClientFaults(process: VirtualProcess, connection: VirtualConnection): Promise<void> {
     // Waits a random time of up to `maxMs`, and resolves with whether the fault phase has ended.
-    const isOver = async (maxMs: number): Promise<boolean> => {
+    const waitForFaultPhaseEnd = async (maxMs: number): Promise<boolean> => {
       await Promise.race([this.clock.sleep(this.randomBelow(maxMs)), this.faultsEnded]);
       return this.#haveFaultsEnded;
     };
-    while (!(await isOver(2 * FAULT_INTERVAL_MS))) {
+    while (!(await waitForFaultPhaseEnd(2 * FAULT_INTERVAL_MS))) {
       const kind = this.clock.random();
       if (kind < 0.3) {
         process.pause(this.randomBelow(MAX_FAULT_MS));
       } else if (kind < 0.6) {
         process.cut();
-        await isOver(MAX_FAULT_MS);
+        await waitForFaultPhaseEnd(MAX_FAULT_MS);
         process.heal();
         connection.break();
       } else if (kind < 0.7) {
@@ -146,7 +146,7 @@ export class World {
       if (this.#haveFaultsEnded) return;
       const kind = this.clock.random();
       if (kind < 0.3) {
-        this.#electedMs = this.clock.monotonicMs() + this.randomBelow(MAX_ELECTION_MS);
+        this.#leaderlessUntilMs = this.clock.monotonicMs() + this.randomBelow(MAX_ELECTION_MS);
         this.#server.changeLeader();
         for (const connection of connections) connection.break();
       } else if (kind < 0.8) {
@@ -166,7 +166,7 @@ export class World {
     const leased = result.response.kvs.filter(({ lease }) => lease !== 0n);
     const chosen = leased[Math.floor(this.randomBelow(leased.length))];
     if (chosen === undefined) return;
-    for (const { lease, createRevision } of leased) if (lease === chosen.lease) this.revoked.add(createRevision);
+    for (const { lease, createRevision } of leased) if (lease === chosen.lease) this.revokedTokens.add(createRevision);
     this.#server.execute({ type: 'leaseRevoke', id: chosen.lease });
   }
 

@@ -12,16 +12,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BUGS } from '@polder/core/simulation';
 import { formatTable } from '@polder/test-support/markdown';
-import { mentionsId, root, text, titles, walk } from '@polder/test-support/tree';
+import { extractTestTitles, listRepositoryPaths, mentionsId, readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { PITFALLS } from '../../../../../test/repository/pitfalls.ts';
 import { RECIPE_BUGS } from './bugs.ts';
 import { QUEUE_BUGS } from './queue/bugs.ts';
 
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
-const MEASURED = '2026-12-22';
+const MEASURED_ON = '2026-12-22';
 /** The README's label for each way of catching a bug. */
-const NAMES = { general: 'general', directed: 'directed', seed: 'own system' };
+const DETECTION_LABELS = { general: 'general', directed: 'directed', seed: 'own system' };
 const ids = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
 
 interface Result {
@@ -35,22 +35,22 @@ interface Result {
  */
 function loadResults(): Map<string, string[]> {
   const file = process.env['POLDER_ZOO'];
-  const listed = [...text(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
+  const listed = [...readRepoFile(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
   const { bugs } = file === undefined ? { bugs: [] } : (JSON.parse(readFileSync(file, 'utf8')) as { bugs: Result[] });
   return new Map([
-    ...listed.map(([, id = '', ...found]): [string, string[]] => [id, found]),
+    ...listed.map(([, id = '', ...cells]): [string, string[]] => [id, cells]),
     ...bugs.map((bug): [string, string[]] => [bug.id, [`${bug.seedsToDetection}`, bug.rule]]),
   ]);
 }
 
 function buildRows(): string[][] {
-  const found = loadResults();
+  const results = loadResults();
   const row = ({ id, breaks }: { id: string; breaks: string }, caughtBy: string): string[] => {
-    expect(found.has(id), `${id} has no result: run the zoo as described at the top of this file`).toBe(true);
-    return [`\`${id}\``, breaks, caughtBy, ...(found.get(id) ?? [])];
+    expect(results.has(id), `${id} has no result: run the zoo as described at the top of this file`).toBe(true);
+    return [`\`${id}\``, breaks, caughtBy, ...(results.get(id) ?? [])];
   };
   const rowsForRule = (rule?: string) =>
-    BUGS.filter(({ pitfalls }) => pitfalls[0] === rule).map((bug) => row(bug, NAMES[bug.caughtBy.type]));
+    BUGS.filter(({ pitfalls }) => pitfalls[0] === rule).map((bug) => row(bug, DETECTION_LABELS[bug.caughtBy.type]));
   return [
     ...PITFALLS.flatMap(({ title, rules }) => [
       [`**${title}**`],
@@ -59,9 +59,9 @@ function buildRows(): string[][] {
     ['**Bugs without a rule**'],
     ...rowsForRule(undefined),
     ['**Bugs of clients**'],
-    ...RECIPE_BUGS.map((bug) => row(bug, NAMES.general)),
+    ...RECIPE_BUGS.map((bug) => row(bug, DETECTION_LABELS.general)),
     ['**Bugs of the job queue**'],
-    ...QUEUE_BUGS.map((bug) => row(bug, NAMES.general)),
+    ...QUEUE_BUGS.map((bug) => row(bug, DETECTION_LABELS.general)),
   ];
 }
 
@@ -73,15 +73,17 @@ test('each family’s rules are numbered consecutively, and bugs refer only to e
 });
 
 test.each(PITFALLS)('each rule of $title appears in a test title', ({ testedIn, rules }) => {
-  const files = walk().filter((path) => path.endsWith('.test.ts') && testedIn.some((at) => path.startsWith(`${at}/`)));
-  const all = files.flatMap((path) => titles(text(path)));
-  expect(Object.keys(rules).filter((id) => !all.some((title) => mentionsId(title, id)))).toEqual([]);
+  const files = listRepositoryPaths().filter(
+    (path) => path.endsWith('.test.ts') && testedIn.some((directory) => path.startsWith(`${directory}/`)),
+  );
+  const testTitles = files.flatMap((path) => extractTestTitles(readRepoFile(path)));
+  expect(Object.keys(rules).filter((id) => !testTitles.some((title) => mentionsId(title, id)))).toEqual([]);
 });
 
 test(`${PAGE} has every rule and every injected bug (if not, run: npm run commands)`, async () => {
-  const count = (type: keyof typeof NAMES) => BUGS.filter(({ caughtBy }) => caughtBy.type === type).length;
-  const real = BUGS.length - count('seed');
-  const share = `${Math.round((100 * count('general')) / real)} %`;
+  const count = (type: keyof typeof DETECTION_LABELS) => BUGS.filter(({ caughtBy }) => caughtBy.type === type).length;
+  const productionBugCount = BUGS.length - count('seed');
+  const share = `${Math.round((100 * count('general')) / productionBugCount)} %`;
   const page = `# The zoo: rules and injected bugs
 
 The zoo holds ${BUGS.length} injected bugs in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
@@ -101,7 +103,7 @@ All ${BUGS.length} are caught:
 | directed | ${count('directed')} | Random search seldom finds it, so a schedule was written for it. \`polder zoo --bug\` prints the reason |
 | own system | ${count('seed')} | It is in a small example store or a small example Raft, not in the code of real members |
 
-So the general searches catch ${share} of the ${real} bugs in the code of real members. **The searches were tuned on these bugs**, so this
+So the general searches catch ${share} of the ${productionBugCount} bugs in the code of real members. **The searches were tuned on these bugs**, so this
 figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs the search's first edition, which has no large values,
 hanging disks or repairs.
 
@@ -128,7 +130,7 @@ POLDER_BUG=client-lost-job-is-finished npm run hunt:client -- --seeds 1000
 ## Rules and bugs
 
 Each rule is followed by the bugs that break it. For each rule there is a test with its id in the title, and comments in the code say
-"zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED}); other seeds give other numbers. \`npm run commands\` generates this
+"zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED_ON}); other seeds give other numbers. \`npm run commands\` generates this
 page from [the rules](../../../../../../test/repository/pitfalls.ts) and the bugs.
 
 ${formatTable(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], buildRows())}

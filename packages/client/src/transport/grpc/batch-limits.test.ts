@@ -13,11 +13,11 @@ async function measureBatchSizes(puts: readonly (readonly [key: string, valueByt
     sizes.push(TxnRequest.decode(message).success.length);
     return TxnResponse.encode({ header: HEADER, succeeded: true, responses: [] }).finish();
   };
-  const batches = new Batcher({ call } as unknown as Calls);
+  const batcher = new Batcher({ call } as unknown as Calls);
   await Promise.all(
     puts.map(([key, valueBytes]) => {
       const value = { ...PutRequest.decode(EMPTY), key: Buffer.from(key), value: new Uint8Array(valueBytes) };
-      return batches.add({ $case: 'requestPut', value }, {});
+      return batcher.add({ $case: 'requestPut', value }, {});
     }),
   );
   return sizes;

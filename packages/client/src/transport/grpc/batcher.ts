@@ -5,7 +5,7 @@ import { afterReading } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { RequestOptions } from '../../store/types.ts';
-import { timeLimit } from '../../support/duration.ts';
+import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../../support/error.ts';
 import { abortError, type Calls, TIMEOUT_MS } from '../remote/calls.ts';
 import { revisionOf } from '../remote/wire.ts';
@@ -13,7 +13,7 @@ import { revisionOf } from '../remote/wire.ts';
 /** etcd's default limit on operations, and a size safely below its limit for requests. */
 const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 /** Errors that one request can cause, but that fail the whole batch. */
 const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
@@ -43,14 +43,14 @@ interface QueuedCall {
 export class Batcher {
   readonly #calls: Calls;
   #queue: QueuedCall[] = [];
-  readonly #pending = new Set<Batch>();
+  readonly #batchesInFlight = new Set<Batch>();
 
   constructor(calls: Calls) {
     this.#calls = calls;
   }
 
   add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: RequestOptions): Promise<BatchedResponse> {
-    const timeoutMs = timeLimit(timeout, 'The option timeout');
+    const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         clearTimeout(timer);
@@ -94,8 +94,8 @@ export class Batcher {
 
   async #send(batch: Batch): Promise<void> {
     // Writes to the same key keep their order.
-    const earlierBatches = [...this.#pending].filter((earlier) => earlier.overlaps(batch));
-    this.#pending.add(batch);
+    const earlierBatches = [...this.#batchesInFlight].filter((earlier) => earlier.overlaps(batch));
+    this.#batchesInFlight.add(batch);
     await Promise.all(earlierBatches.map(({ done }) => done));
     const calls = batch.calls.filter(({ isSettled }) => !isSettled);
     try {
@@ -103,7 +103,7 @@ export class Batcher {
     } catch (error) {
       await this.#onFailure(calls, error);
     }
-    this.#pending.delete(batch);
+    this.#batchesInFlight.delete(batch);
     batch.end();
   }
 
@@ -183,7 +183,7 @@ function isWrite({ request }: QueuedCall): boolean {
 
 function keyRange({ request }: QueuedCall): KeyRange {
   if (request.$case === 'requestDeleteRange' || request.$case === 'requestRange') return request.value;
-  if (request.$case === 'requestPut') return { key: request.value.key, rangeEnd: NONE };
+  if (request.$case === 'requestPut') return { key: request.value.key, rangeEnd: EMPTY_BYTES };
   throw new Error('transactions are not part of a batch');
 }
 

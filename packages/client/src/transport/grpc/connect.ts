@@ -2,7 +2,7 @@ import { withRecipes } from '../../recipes/index.ts';
 import { TransportStore } from '../../store/basic-store.ts';
 import type { BasicStore, RemoteStore } from '../../store/types.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
-import { checkOptions, is } from '../../support/options.ts';
+import { checkOptions, requireType } from '../../support/options.ts';
 import type { ConnectOptions } from '../remote/connect-options.ts';
 import { waitForFirstConnection } from '../remote/first-connection.ts';
 import { checkSchemes, Endpoints } from './endpoints.ts';
@@ -16,29 +16,32 @@ import { listMembers, memberStatuses } from './members.ts';
  * is down.
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
-  const calls = await openCalls(endpoints, options, systemClock);
-  const { members, status } = calls;
-  return { ...withRecipes(calls), members, status };
+  const basicStore = await connectBasicStore(endpoints, options, systemClock);
+  const { members, status } = basicStore;
+  return { ...withRecipes(basicStore), members, status };
 }
 
 /** Like `connect`, but without the recipes. */
-export async function openCalls(
+export async function connectBasicStore(
   endpoints: readonly string[],
   options: ConnectOptions,
   clock: Clock,
 ): Promise<BasicStore & Pick<RemoteStore, 'members' | 'status'>> {
   checkOptions('connect', options, ['signal', 'timeout', 'tls', 'user', 'prefix', 'onConnection'], {
-    batch: is('boolean'),
+    batch: requireType('boolean'),
   });
   const { tls, user, prefix, batch = false, onConnection } = options;
   const random = (): number => clock.random();
-  const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
-  checkSchemes(shared.endpoints, tls !== undefined);
-  const batches = batch ? (await import('./batcher.ts')).Batcher : null;
+  const failoverOptions = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
+  checkSchemes(failoverOptions.endpoints, tls !== undefined);
+  const batcherClass = batch ? (await import('./batcher.ts')).Batcher : null;
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
-  const members = new Failover({ ...shared, onConnection: (event) => queueMicrotask(() => onConnection?.(event)) });
-  const streams = new Failover(shared);
-  const transport = new GrpcTransport({ clock, members, streams, batches });
+  const members = new Failover({
+    ...failoverOptions,
+    onConnection: (event) => queueMicrotask(() => onConnection?.(event)),
+  });
+  const streams = new Failover(failoverOptions);
+  const transport = new GrpcTransport({ clock, members, streams, batcherClass });
   try {
     await waitForFirstConnection(members, options);
   } catch (error) {

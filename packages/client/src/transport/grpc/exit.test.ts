@@ -14,15 +14,15 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-function run(...words: string[]) {
-  const program = spawn(process.execPath, [PROGRAM, server.proxy.address, ...words], {
+function run(...args: string[]) {
+  const program = spawn(process.execPath, [PROGRAM, server.proxy.address, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  let printed = '';
+  let output = '';
   program.stdout.on('data', (text: Buffer) => {
-    printed += text.toString();
+    output += text.toString();
   });
-  return { ended: once(program, 'close'), printed: () => printed };
+  return { ended: once(program, 'close'), printed: () => output };
 }
 
 it('leases and registrations do not keep a process alive', async () => {
@@ -36,11 +36,11 @@ it('a loop over a watch keeps a process alive', async () => {
   await expect.poll(printed).toBe('ready\n');
   await using store = await connect([server.proxy.address], { timeout: '60s' });
   // Writes repeatedly, because the first write may precede the watch.
-  let isOver = false;
+  let hasExited = false;
   void ended.then(() => {
-    isOver = true;
+    hasExited = true;
   });
-  while (!isOver) await store.put('awaited', '', { timeout: '60s' });
+  while (!hasExited) await store.put('awaited', '', { timeout: '60s' });
   expect(await ended).toEqual([0, null]);
   expect(printed()).toBe('ready\nawaited\n');
 });

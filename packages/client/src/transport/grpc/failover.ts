@@ -48,14 +48,14 @@ interface DialRound {
   readonly dialing: ReadonlySet<string>;
   readonly dial: (endpoint: Endpoint) => Promise<void>;
   /** Aborts when an attempt has succeeded. */
-  readonly found: AbortSignal;
+  readonly connectedSignal: AbortSignal;
 }
 
 export class Failover {
   /** The last connection error of each member, by address. */
   readonly #failures = new Map<string, ClientError>();
   readonly #options: FailoverOptions;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   readonly #connections = new Set<MemberConnection>();
   readonly #waiters = new Set<Waiter>();
   #current: MemberConnection | null = null;
@@ -135,7 +135,7 @@ export class Failover {
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
     for (const connection of this.#connections) connection.close();
     this.#connections.clear();
     this.#current = null;
@@ -159,18 +159,18 @@ export class Failover {
   }
 
   async #reconnect(): Promise<void> {
-    if (this.#isReconnecting || this.#closed.signal.aborted) return;
+    if (this.#isReconnecting || this.#closeController.signal.aborted) return;
     this.#isReconnecting = true;
     const backoff = new Backoff(this.#options.clock);
-    while (!this.#closed.signal.aborted) {
-      const found = await this.#dialAny();
-      if (found !== null) {
-        this.#adopt(found);
+    while (!this.#closeController.signal.aborted) {
+      const connection = await this.#dialAny();
+      if (connection !== null) {
+        this.#adopt(connection);
         break;
       }
       const permanentError = this.#permanentFailure();
       if (permanentError !== null) for (const { reject } of this.#waiters) reject(permanentError);
-      await backoff.wait(this.#closed.signal, true);
+      await backoff.wait(this.#closeController.signal, true);
     }
     this.#isReconnecting = false;
   }
@@ -178,14 +178,14 @@ export class Failover {
   /** Dials the members in order. Each dial starts when the previous one has failed or `DIAL_STAGGER_MS` has passed. */
   async #dialAny(): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
-    const found = new AbortController();
+    const connectedController = new AbortController();
     const attempts: Promise<MemberConnection>[] = [];
     const dialing = new Set<string>();
     /** Resolves when the attempt has succeeded or failed. */
     const dial = async (endpoint: Endpoint): Promise<void> => {
       const attempt = this.#dial(endpoint).then((connection) => {
-        if (found.signal.aborted) connection.close();
-        found.abort();
+        if (connectedController.signal.aborted) connection.close();
+        connectedController.abort();
         return connection;
       });
       attempts.push(attempt);
@@ -195,10 +195,10 @@ export class Failover {
     };
     const members = endpoints.inDialOrder();
     for (const endpoint of members) {
-      await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, found.signal, true)]);
-      if (found.signal.aborted) break;
+      await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, connectedController.signal, true)]);
+      if (connectedController.signal.aborted) break;
     }
-    await this.#redialLeaderless({ members, attempts, dialing, dial, found: found.signal });
+    await this.#redialLeaderless({ members, attempts, dialing, dial, connectedSignal: connectedController.signal });
     return Promise.any(attempts).catch(() => null);
   }
 
@@ -206,13 +206,16 @@ export class Failover {
    * Redials the members that had no leader while other dials are pending. An unresponsive member takes seconds to time
    * out, which a short lease cannot afford, and the others may elect a leader meanwhile.
    */
-  async #redialLeaderless({ members, attempts, dialing, dial, found }: DialRound): Promise<void> {
+  async #redialLeaderless({ members, attempts, dialing, dial, connectedSignal }: DialRound): Promise<void> {
     const isLeaderless = ({ address }: Endpoint): boolean =>
       !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
     const allSettled = Promise.allSettled(attempts).then(() => true);
-    while (dialing.size > 0 && !found.aborted) {
-      const isOver = await Promise.race([allSettled, this.#options.clock.sleep(DIAL_STAGGER_MS, found, true)]);
-      if (isOver === true || found.aborted || this.#closed.signal.aborted) return;
+    while (dialing.size > 0 && !connectedSignal.aborted) {
+      const haveAllSettled = await Promise.race([
+        allSettled,
+        this.#options.clock.sleep(DIAL_STAGGER_MS, connectedSignal, true),
+      ]);
+      if (haveAllSettled === true || connectedSignal.aborted || this.#closeController.signal.aborted) return;
       for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
     }
   }
@@ -244,7 +247,7 @@ export class Failover {
   }
 
   #adopt(connection: MemberConnection): void {
-    if (this.#closed.signal.aborted) return connection.close();
+    if (this.#closeController.signal.aborted) return connection.close();
     const { endpoints } = this.#options;
     const { endpoint, clusterId } = connection;
     this.#clusterId = clusterId;
@@ -271,7 +274,7 @@ export class Failover {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
-      await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closed.signal, true);
+      await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closeController.signal, true);
       await connection.refresh(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
     }
   }
@@ -279,18 +282,18 @@ export class Failover {
   /** Returns the error that no retry can fix, or null if a later attempt may succeed. */
   #permanentFailure(): ClientError | null {
     const failures = [...this.#failures.values()];
-    const wrongUser = failures.find(({ code }) => code === 'Unauthenticated');
-    if (wrongUser !== undefined) return wrongUser;
+    const authFailure = failures.find(({ code }) => code === 'Unauthenticated');
+    if (authFailure !== undefined) return authFailure;
     // A member without a leader may soon have one.
-    const isReached = failures.some(({ code }) => code === 'NoLeader');
-    if (this.#options.waitForReady === false && !isReached) return this.problem;
-    const isCertain = ({ code, cause }: ClientError): boolean =>
+    const isAnyMemberReachable = failures.some(({ code }) => code === 'NoLeader');
+    if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.problem;
+    const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>
       code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeUntrusted);
-    return failures.every(isCertain) ? (failures[0] ?? null) : null;
+    return failures.every(isDefiniteTlsFailure) ? (failures[0] ?? null) : null;
   }
 
   #report(type: ConnectionEvent['type'], { address }: Endpoint, reason?: string): void {
-    if (this.#closed.signal.aborted) return;
+    if (this.#closeController.signal.aborted) return;
     this.#options.onConnection?.({ type, endpoint: address, ...(reason === undefined ? {} : { reason }) });
   }
 }

@@ -15,7 +15,7 @@ export interface GrpcTransportOptions {
   /** Separate connections for watches and leases, so that large responses cannot delay them (head-of-line blocking). */
   readonly streams: Failover;
   /** The class that batches requests, or null to send each on its own. */
-  readonly batches: typeof Batcher | null;
+  readonly batcherClass: typeof Batcher | null;
 }
 
 export class GrpcTransport extends RemoteTransport {
@@ -23,14 +23,14 @@ export class GrpcTransport extends RemoteTransport {
   readonly #streams: Failover;
   /** Sends lease requests over `streams`. */
   readonly #streamCalls: Calls;
-  readonly #batches: Batcher | null;
+  readonly #batcher: Batcher | null;
 
-  constructor({ clock, members, streams, batches: BatcherClass }: GrpcTransportOptions) {
+  constructor({ clock, members, streams, batcherClass: BatcherClass }: GrpcTransportOptions) {
     super({ clock, members, streams, messages: protobufMessages });
     this.#clock = clock;
     this.#streams = streams;
     this.#streamCalls = new Calls(streams, clock, this.closed);
-    this.#batches = BatcherClass === null ? null : new BatcherClass(this.calls);
+    this.#batcher = BatcherClass === null ? null : new BatcherClass(this.calls);
   }
 
   override async call(
@@ -40,8 +40,8 @@ export class GrpcTransport extends RemoteTransport {
     const isUnbatchable =
       request.type === 'txn' ||
       (request.type === 'range' && (options.allowStale === true || request.revision !== undefined));
-    if (this.#batches === null || isUnbatchable) return super.call(request, options);
-    const { response, revision } = await this.#batches.add(requestToWire(request), options);
+    if (this.#batcher === null || isUnbatchable) return super.call(request, options);
+    const { response, revision } = await this.#batcher.add(requestToWire(request), options);
     return responseFromWire(response?.value ?? {}, revision);
   }
 

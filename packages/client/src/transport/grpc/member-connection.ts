@@ -22,7 +22,7 @@ const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
 /** The metadata that requires a leader. Without it, a leaderless member accepts writes that it can never commit. */
 const NEEDS_LEADER = { hasleader: 'true' };
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
 
 type Metadata = Readonly<Record<string, string>>;
@@ -53,7 +53,7 @@ export class MemberConnection {
   addresses: readonly string[] = [];
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
-  readonly #anonymous: Metadata;
+  readonly #anonymousMetadata: Metadata;
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
   #isRetired = false;
@@ -62,7 +62,7 @@ export class MemberConnection {
     this.endpoint = options.endpoint;
     this.#grpc = grpc;
     this.#options = options;
-    this.#anonymous = options.needsLeader === false ? {} : NEEDS_LEADER;
+    this.#anonymousMetadata = options.needsLeader === false ? {} : NEEDS_LEADER;
     grpc.unref();
   }
 
@@ -170,13 +170,15 @@ export class MemberConnection {
    * log in. It opens a watch, whose response has the cluster id even if the watch is rejected.
    */
   async #checkCluster(clusterId: bigint): Promise<void> {
-    const value = { ...WatchCreateRequest.decode(NONE), key: FIRST_KEY };
+    const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
-    const limit = new AbortController();
-    const timer = setTimeout(() => limit.abort(), CONNECT_TIMEOUT_MS);
+    const timeoutController = new AbortController();
+    const timer = setTimeout(() => timeoutController.abort(), CONNECT_TIMEOUT_MS);
     let [text, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
-      for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, { signal: limit.signal })) {
+      for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
+        signal: timeoutController.signal,
+      })) {
         if (WatchResponse.decode(response).header?.clusterId === clusterId) return;
         text = 'it belongs to another cluster';
         break;
@@ -195,8 +197,12 @@ export class MemberConnection {
    * authentication.
    */
   async #checkAccess(): Promise<void> {
-    const request = RangeRequest.encode({ ...RangeRequest.decode(NONE), key: FIRST_KEY, serializable: true }).finish();
-    const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymous };
+    const request = RangeRequest.encode({
+      ...RangeRequest.decode(EMPTY_BYTES),
+      key: FIRST_KEY,
+      serializable: true,
+    }).finish();
+    const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymousMetadata };
     await this.#grpc.call('/etcdserverpb.KV/Range', request, limits).catch((error: unknown) => {
       // A permission error means that the server has identified the user by the client certificate.
       if (!(error instanceof GrpcError && classifyFailure(error).code === 'PermissionDenied')) throw error;
@@ -250,15 +256,15 @@ export class MemberConnection {
 
   async #logIn(): Promise<Metadata> {
     const { user } = this.#options;
-    if (user === undefined) return this.#anonymous;
+    if (user === undefined) return this.#anonymousMetadata;
     const request = AuthenticateRequest.encode({ name: user.name, password: user.password }).finish();
-    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymous };
+    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymousMetadata };
     try {
       const response = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, limits);
-      return { ...this.#anonymous, token: AuthenticateResponse.decode(response).token };
+      return { ...this.#anonymousMetadata, token: AuthenticateResponse.decode(response).token };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      if (isAuthDisabled(error)) return this.#anonymous;
+      if (isAuthDisabled(error)) return this.#anonymousMetadata;
       this.#login = null;
       // The request that needed this login was never sent.
       if (classifyFailure(error).isRejected) throw error;

@@ -28,7 +28,7 @@ test('connect fails without dialling if the tls callback throws', async () => {
     code: 'NotTrusted',
     message: expect.stringContaining('cannot read client.pem'),
   });
-  expect(server.connections).toBe(0);
+  expect(server.connectionCount).toBe(0);
 });
 
 test('a watch that the server finds invalid fails instead of reconnecting', async () => {

@@ -9,7 +9,7 @@ import { Calls, MAX_LOGINS } from '../remote/calls.ts';
 import type { Connection, Connections } from '../remote/connections.ts';
 import { Batcher } from './batcher.ts';
 
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 const LONG_TIMEOUT = { timeout: '60s' };
 const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
 
@@ -37,7 +37,7 @@ function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
 describe('a write', () => {
   test('fails with Unauthenticated if it is rejected after each new login', async () => {
     const { calls, counts } = createCalls(() => Promise.reject(new GrpcError(GrpcCode.unauthenticated, 'expired')));
-    const error = await failureOf(calls.call('write', '/a/b', NONE, LONG_TIMEOUT));
+    const error = await failureOf(calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT));
     expect(error).toMatchObject({ code: 'Unauthenticated', outcome: 'notApplied' });
     expect(counts).toEqual({ sent: 1 + MAX_LOGINS, failovers: 0 });
   });
@@ -47,23 +47,23 @@ describe('a write', () => {
       if (counts.sent < 3) throw new GrpcError(GrpcCode.resourceExhausted, 'rate limited');
       return Uint8Array.of(7);
     });
-    expect(await calls.call('write', '/a/b', NONE, LONG_TIMEOUT)).toEqual(Uint8Array.of(7));
+    expect(await calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT)).toEqual(Uint8Array.of(7));
     expect(counts).toEqual({ sent: 3, failovers: 0 });
   });
 
   test('rethrows an unexpected transport error without a retry', async () => {
     const bug = new TypeError('not a function');
     const { calls, counts } = createCalls(() => Promise.reject(bug));
-    await expect(calls.call('write', '/a/b', NONE, LONG_TIMEOUT)).rejects.toBe(bug);
+    await expect(calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT)).rejects.toBe(bug);
     expect(counts.sent).toBe(1);
   });
 });
 
 describe('batches', () => {
   const put = (key: string) =>
-    ({ $case: 'requestPut', value: { ...PutRequest.decode(NONE), key: Buffer.from(key) } }) as const;
+    ({ $case: 'requestPut', value: { ...PutRequest.decode(EMPTY_BYTES), key: Buffer.from(key) } }) as const;
   const deleteRange = (key: string, end: string) => {
-    const value = { ...DeleteRangeRequest.decode(NONE), key: Buffer.from(key), rangeEnd: Buffer.from(end) };
+    const value = { ...DeleteRangeRequest.decode(EMPTY_BYTES), key: Buffer.from(key), rangeEnd: Buffer.from(end) };
     return { $case: 'requestDeleteRange', value } as const;
   };
 
@@ -78,7 +78,7 @@ describe('batches', () => {
       sizes.push(TxnRequest.decode(request).success.length);
       firstSent.resolve();
       await released.promise;
-      return TxnResponse.encode(TxnResponse.decode(NONE)).finish();
+      return TxnResponse.encode(TxnResponse.decode(EMPTY_BYTES)).finish();
     });
     return { batches: new Batcher(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
   }

@@ -10,7 +10,7 @@ import type { BasicStore, Change } from '../../store/types.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
 import { type OpenWatch, ScriptedServer } from '../../testing/scripted-server.ts';
 import type { ConnectionEvent } from '../remote/connect-options.ts';
-import { openCalls } from './connect.ts';
+import { connectBasicStore } from './connect.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
@@ -19,7 +19,7 @@ let store: BasicStore;
 
 beforeEach(async () => {
   server = await ScriptedServer.start(3);
-  store = await openCalls([server.address], LONG_TIMEOUT, systemClock);
+  store = await connectBasicStore([server.address], LONG_TIMEOUT, systemClock);
 });
 afterEach(async () => {
   await store.close();
@@ -37,7 +37,7 @@ function createPutEvent(revision: number) {
   return { type: EventType.PUT, kv, prevKv: undefined };
 }
 
-function next(changes: AsyncIterator<Change>): Promise<number> {
+function nextRevision(changes: AsyncIterator<Change>): Promise<number> {
   return changes.next().then(({ value }: IteratorResult<Change, unknown>) => (value as Change).revision);
 }
 
@@ -45,7 +45,7 @@ const noLeaderError = (): GrpcError => new GrpcError(GrpcCode.unavailable, 'etcd
 
 it('an idle watch resumes from the last progress notification, so an earlier compaction is harmless', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
-  const change = next(changes);
+  const change = nextRevision(changes);
   const first = await waitForWatch(1);
   server.revision = 500;
   first.send({});
@@ -59,12 +59,12 @@ it('an idle watch resumes from the last progress notification, so an earlier com
 
 it('drops changes that were already reported, in case the new member is behind', async () => {
   const changes = store.watch('a', { from: 11 })[Symbol.asyncIterator]();
-  const change = next(changes);
+  const change = nextRevision(changes);
   const first = await waitForWatch(1);
   server.revision = 12;
   first.send({ events: [createPutEvent(11), createPutEvent(12)] });
-  expect([await change, await next(changes)]).toEqual([11, 12]);
-  const third = next(changes);
+  expect([await change, await nextRevision(changes)]).toEqual([11, 12]);
+  const third = nextRevision(changes);
   first.fail(noLeaderError());
   (await waitForWatch(2)).send({ events: [createPutEvent(11), createPutEvent(12), createPutEvent(13)] });
   expect(await third).toBe(13);
@@ -73,7 +73,7 @@ it('drops changes that were already reported, in case the new member is behind',
 it('a progress notification from a lagging member does not rewind the watch', async () => {
   server.revision = 12;
   const changes = store.watch('a', { from: 13 })[Symbol.asyncIterator]();
-  const change = next(changes);
+  const change = nextRevision(changes);
   const watch = await waitForWatch(1);
   server.revision = 10;
   watch.send({});
@@ -84,7 +84,7 @@ it('a progress notification from a lagging member does not rewind the watch', as
 
 it('accepts a timeout beyond the maximum timer delay', async () => {
   const monthTimeout = { timeout: '30d' };
-  const other = await openCalls([server.address], monthTimeout, systemClock);
+  const other = await connectBasicStore([server.address], monthTimeout, systemClock);
   await other.get('a', monthTimeout);
   await other.close();
 });
@@ -97,10 +97,10 @@ it('returns every entry of a large response, in order', async () => {
 });
 
 it('opens another connection when the server accepts no more streams', async () => {
-  const before = server.connections;
+  const connectionsBefore = server.connectionCount;
   const watches = Array.from({ length: 7 }, () => store.watch('a', { from: 11 })[Symbol.asyncIterator]().next());
   await waitForWatch(7);
-  expect(server.connections - before).toBeGreaterThanOrEqual(3);
+  expect(server.connectionCount - connectionsBefore).toBeGreaterThanOrEqual(3);
   for (const watch of server.watches) watch.send({ events: [createPutEvent(11)] });
   expect(await Promise.all(watches)).toHaveLength(7);
 });
@@ -111,7 +111,7 @@ const fastClock: Clock = { ...systemClock, sleep: (ms, ...more) => systemClock.s
 it('discovers the addresses of new members while connected', async () => {
   const successor = await ScriptedServer.start();
   const first = await ScriptedServer.start();
-  const client = await openCalls([first.address], LONG_TIMEOUT, fastClock);
+  const client = await connectBasicStore([first.address], LONG_TIMEOUT, fastClock);
   first.addresses = [`http://${successor.address}`];
   await expect.poll(() => first.memberListResponses).toBeGreaterThan(1);
   await first.close();
@@ -125,7 +125,7 @@ it('sends no password to an advertised address at which another cluster responds
   foreign.clusterId = 2n;
   first.addresses = [`http://${foreign.address}`, `http://${successor.address}`];
   const user = { name: 'ann', password: 'secret' };
-  const client = await openCalls([first.address], { ...LONG_TIMEOUT, user }, fastClock);
+  const client = await connectBasicStore([first.address], { ...LONG_TIMEOUT, user }, fastClock);
   const statuses = await client.status();
   expect(statuses.find(({ endpoint }) => endpoint === foreign.address)).toMatchObject({
     problem: 'it belongs to another cluster',
@@ -143,38 +143,39 @@ it('replaces an idle connection that a router has silently dropped, before a wri
   const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
   const events: string[] = [];
   const onConnection = ({ type }: ConnectionEvent): void => void events.push(type);
-  const idle = await openCalls([proxy.address], { ...LONG_TIMEOUT, onConnection }, fastClock);
+  const idleClient = await connectBasicStore([proxy.address], { ...LONG_TIMEOUT, onConnection }, fastClock);
   proxy.blackhole();
   await expect.poll(() => events.slice(0, 3)).toEqual(['up', 'down', 'up']);
-  await idle.close();
+  await idleClient.close();
   await proxy.close();
 });
 
 it('connects as soon as an election is over, without waiting for the unresponsive old leader', async () => {
   let dials = 0;
-  const silent = createServer((socket) => {
+  const silentServer = createServer((socket) => {
     dials++;
     socket.on('error', () => undefined).resume();
   });
-  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  await once(silentServer.listen(0, '127.0.0.1'), 'listening');
   server.leaderlessResponses = 3;
   // The attempt to connect to the silent member never times out. Only the client's clock runs.
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const clock: Clock = { ...systemClock, sleep: (ms) => sleep(ms > 1_000 ? 60_000 : 1, undefined, { ref: false }) };
-  const other = await openCalls(
-    [`127.0.0.1:${(silent.address() as AddressInfo).port}`, server.address],
+  const other = await connectBasicStore(
+    [`127.0.0.1:${(silentServer.address() as AddressInfo).port}`, server.address],
     LONG_TIMEOUT,
     clock,
   );
   expect(server.leaderlessResponses).toBeLessThan(0);
   expect(dials).toBeLessThanOrEqual(1);
   await other.close();
-  silent.close();
+  silentServer.close();
 });
 
 it('reads the revision once for watches that begin together', async () => {
-  const watch = (key: string): void => void next(store.watch(key)[Symbol.asyncIterator]()).catch(() => undefined);
+  const watch = (key: string): void =>
+    void nextRevision(store.watch(key)[Symbol.asyncIterator]()).catch(() => undefined);
   // Opens the connection for watches, which reads a key too.
   watch('a');
   await waitForWatch(1);

@@ -39,11 +39,11 @@ function toCertificates({ certFile, keyFile }: IssuedFiles): Certificates {
 }
 
 it('authenticates with a client certificate, and calls the tls callback for each connection', async () => {
-  const issued = await authority.issue('mine');
+  const issuedFiles = await authority.issue('mine');
   let tlsCalls = 0;
   const tls = async (): Promise<Certificates> => {
     tlsCalls++;
-    return toCertificates(issued);
+    return toCertificates(issuedFiles);
   };
   await using store = await connect([address], { timeout: '3s', tls });
   await store.put('a', '1', LONG_TIMEOUT);
@@ -54,13 +54,13 @@ it('authenticates with a client certificate, and calls the tls callback for each
 });
 
 it('fails with NotTrusted if either side does not trust the other', async () => {
-  const stranger = await TestAuthority.create(directory, 'stranger');
-  const foreign = await stranger.issue('foreign');
+  const untrustedAuthority = await TestAuthority.create(directory, 'stranger');
+  const untrustedFiles = await untrustedAuthority.issue('foreign');
   const trustedCertificates = toCertificates(await authority.issue('trusted'));
   const untrustedConfigs = [
-    { ...trustedCertificates, ca: readPem(stranger.caFile) },
+    { ...trustedCertificates, ca: readPem(untrustedAuthority.caFile) },
     { ca: trustedCertificates.ca },
-    toCertificates(foreign),
+    toCertificates(untrustedFiles),
   ];
   for (const tls of untrustedConfigs) {
     expect(await failureOf(connect([address], { timeout: '3s', tls }))).toMatchObject({ code: 'NotTrusted' });

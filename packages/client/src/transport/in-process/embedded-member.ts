@@ -78,7 +78,7 @@ export interface EmbeddedMember {
     options: CallOptions & { readonly local?: boolean },
   ): Promise<MemberResult>;
   watch(
-    which: Bytes | { readonly from: Bytes; readonly to?: Bytes },
+    keyOrSpan: Bytes | { readonly from: Bytes; readonly to?: Bytes },
     options: { readonly fromRevision?: number; readonly previous?: boolean; readonly signal?: AbortSignal },
   ): AsyncIterable<MemberEvent>;
   /** Renews a lease. Resolves with its TTL in seconds, or 0 if there is no such lease. */

@@ -20,12 +20,12 @@ async function collectChanges(
 describe('the store of a member in this process', () => {
   test('adds its prefix to keys, and hides it', async () => {
     const member = await startTrackedMember();
-    const [shop, all] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
-    await all.put('shoo', 'before');
-    await all.put('shop0', 'after');
+    const [shop, unprefixed] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
+    await unprefixed.put('shoo', 'before');
+    await unprefixed.put('shop0', 'after');
     const { revision } = await shop.put('a', '1');
     await shop.put('b', '2');
-    expect((await all.get('shop/a')).entry).toMatchObject({ key: 'shop/a', text: '1', revision, lease: 0n });
+    expect((await unprefixed.get('shop/a')).entry).toMatchObject({ key: 'shop/a', text: '1', revision, lease: 0n });
     const listKeys = async (span: Parameters<Store['range']>[0]) =>
       (await shop.range(span)).entries.map(({ key }) => key);
     expect(await listKeys({ prefix: '' })).toEqual(['a', 'b']);
@@ -40,7 +40,7 @@ describe('the store of a member in this process', () => {
     expect(response).toMatchObject({ succeeded: true, read: [{ entries: [{ text: '3' }, { text: '2' }] }] });
     expect(await shop.get('a', { revision })).toMatchObject({ entry: { text: '1' } });
     expect(await shop.delete({ prefix: '' })).toMatchObject({ deleted: 2 });
-    expect((await all.range({ prefix: '' })).entries.map(({ key }) => key)).toEqual(['shoo', 'shop0']);
+    expect((await unprefixed.range({ prefix: '' })).entries.map(({ key }) => key)).toEqual(['shoo', 'shop0']);
   });
 
   test('rejects invalid arguments', async () => {
@@ -124,15 +124,15 @@ describe('the store of a member in this process', () => {
       leader,
       followers: [follower],
     } = await startCluster();
-    const held = await inProcess(leader).lock('index', { ttl: '2s' });
+    const lock = await inProcess(leader).lock('index', { ttl: '2s' });
     const next = inProcess(follower).lock('index');
     network.cut(leader.name);
     // Uses a listener, because reading `signal.aborted` would itself check the clock.
     let isAborted = false;
-    held.signal.addEventListener('abort', () => {
+    lock.signal.addEventListener('abort', () => {
       isAborted = true;
     });
-    expect((await next).token).toBeGreaterThan(held.token);
+    expect((await next).token).toBeGreaterThan(lock.token);
     expect(isAborted).toBe(true);
   });
 
@@ -142,13 +142,13 @@ describe('the store of a member in this process', () => {
       followers: [follower],
     } = await startCluster();
     const store = inProcess(follower);
-    const held = await store.lock('index', { ttl: '30s' });
+    const lock = await store.lock('index', { ttl: '30s' });
     const watching = collectChanges(store, 2, { from: (await store.get('any')).revision + 1 });
     await store.put('before', '', { timeout: '60s' });
     await leader.close({ handOver: false });
     await store.put('after', '', { timeout: '60s' });
     expect((await watching).map((change) => change.key)).toEqual(['before', 'after']);
-    expect((await store.txn([held.held], [], [], { timeout: '60s' })).succeeded).toBe(true);
-    expect(held.signal.aborted).toBe(false);
+    expect((await store.txn([lock.held], [], [], { timeout: '60s' })).succeeded).toBe(true);
+    expect(lock.signal.aborted).toBe(false);
   });
 });

@@ -17,7 +17,7 @@ import type { BasicStore, Change, Lease, RequestOptions, Store } from '../../sto
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { type Clock, Moment, systemClock } from '../../support/clock.ts';
 import { milliseconds } from '../../support/duration.ts';
-import { ClientError, type ErrorCode, type Outcome, storeClosed, wrongArgument } from '../../support/error.ts';
+import { ClientError, type ErrorCode, type Outcome, storeClosedError, wrongArgument } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
 import type {
@@ -68,7 +68,7 @@ interface CallLimits {
 class MemberTransport implements Transport {
   readonly #member: EmbeddedMember;
   readonly #clock: Clock;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
 
   constructor(member: EmbeddedMember, clock: Clock) {
     this.#member = member;
@@ -76,7 +76,7 @@ class MemberTransport implements Transport {
   }
 
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   call(
@@ -95,18 +95,18 @@ class MemberTransport implements Transport {
     { key, rangeEnd }: KeyRange,
     { from, previous, signal, prefixBytes }: Parameters<Transport['watch']>[1],
   ): AsyncIterable<Change> {
-    const ended = new LinkedController(this.#closed.signal, signal);
-    if (ended.signal.aborted) return this.#toChanges([], prefixBytes, ended, signal);
+    const watchController = new LinkedController(this.#closeController.signal, signal);
+    if (watchController.signal.aborted) return this.#toChanges([], prefixBytes, watchController, signal);
     try {
       // The watch opens now, not when iteration starts, so that no change after this call is missed.
       const events = this.#member.watch(toWatchTarget(key, rangeEnd), {
-        signal: ended.signal,
+        signal: watchController.signal,
         ...(from === undefined ? {} : { fromRevision: from }),
         ...(previous === undefined ? {} : { previous }),
       });
-      return this.#toChanges(events, prefixBytes, ended, signal);
+      return this.#toChanges(events, prefixBytes, watchController, signal);
     } catch (error) {
-      ended.release();
+      watchController.release();
       throw toClientError(error, 'read');
     }
   }
@@ -132,7 +132,7 @@ class MemberTransport implements Transport {
   }
 
   close(): void {
-    this.#closed.abort(storeClosed());
+    this.#closeController.abort(storeClosedError());
   }
 
   #propose(request: MemberRequest): (limits: CallLimits) => Promise<MemberResult> {
@@ -150,7 +150,7 @@ class MemberTransport implements Transport {
     const startedAt = new Moment(this.#clock);
     const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
-      if (this.#closed.signal.aborted) throw storeClosed();
+      if (this.#closeController.signal.aborted) throw storeClosedError();
       const remainingMs = Math.max(0, timeoutMs - startedAt.elapsedMs());
       try {
         const result = await attempt({ timeoutMs: remainingMs, ...(signal === undefined ? {} : { signal }) });
@@ -170,21 +170,21 @@ class MemberTransport implements Transport {
   async *#toChanges(
     events: AsyncIterable<MemberEvent> | readonly [],
     prefixBytes: number,
-    ended: LinkedController,
+    watchController: LinkedController,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<Change, void, void> {
     try {
       for await (const event of events) {
         yield toChange(event, prefixBytes);
-        if (ended.signal.aborted) break;
+        if (watchController.signal.aborted) break;
       }
     } catch (error) {
-      if (!ended.signal.aborted) throw toClientError(error, 'read');
+      if (!watchController.signal.aborted) throw toClientError(error, 'read');
     } finally {
-      ended.release();
+      watchController.release();
     }
     // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
-    if (signal?.aborted !== true && this.#closed.signal.aborted) throw storeClosed();
+    if (signal?.aborted !== true && this.#closeController.signal.aborted) throw storeClosedError();
   }
 }
 

@@ -24,13 +24,13 @@ const write = (gateway: Gateway, timeoutMs = 60_000) =>
 test("a proxy's error page marks the member as unreachable, and leaves the outcome unknown", async () => {
   const gateway = await startGateway((_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'));
   await expect(write(gateway)).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
-  expect(gateway.isLost).toBe(true);
+  expect(gateway.isUnreachable).toBe(true);
 });
 
 test('a write without a response times out, and marks the member as unreachable', async () => {
   const gateway = await startGateway(() => undefined);
   await expect(write(gateway, 1)).rejects.toMatchObject({ code: GrpcCode.deadlineExceeded, neverSent: false });
-  expect(gateway.isLost).toBe(true);
+  expect(gateway.isUnreachable).toBe(true);
 });
 
 test('a write whose login fails is never sent, and the next write logs in again', async () => {

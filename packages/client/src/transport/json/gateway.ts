@@ -23,7 +23,7 @@ export class Gateway implements Connection {
    * Whether a request went unanswered. `fetch` exposes no connection that could close, so the member must be probed
    * before it is used again.
    */
-  isLost = false;
+  isUnreachable = false;
   readonly #user: User | undefined;
   #login: Promise<Headers> | null = null;
 
@@ -51,21 +51,21 @@ export class Gateway implements Connection {
 
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
     const headers = await this.#headers();
-    const ended = new LinkedController(signal);
+    const streamController = new LinkedController(signal);
     const probe = setInterval(
-      () => void this.check(PROBE_INTERVAL_MS).catch((error) => ended.abort(error)),
+      () => void this.check(PROBE_INTERVAL_MS).catch((error) => streamController.abort(error)),
       PROBE_INTERVAL_MS,
     );
     try {
-      const response = await this.#fetch(toGatewayPath(method), message, headers, ended.signal);
+      const response = await this.#fetch(toGatewayPath(method), message, headers, streamController.signal);
       if (response.body !== null) yield* readLines(response.body.getReader());
     } catch (error) {
       if (signal.aborted) return;
       throw this.#toGrpcError(error);
     } finally {
       clearInterval(probe);
-      ended.release();
-      ended.abort();
+      streamController.release();
+      streamController.abort();
     }
   }
 
@@ -112,16 +112,16 @@ export class Gateway implements Connection {
     headers: Headers,
     { timeoutMs, headersTimeoutMs, signal }: CallLimits & { readonly headersTimeoutMs: number },
   ): Promise<Uint8Array> {
-    const ended = new LinkedController(signal);
-    const endAfter = (ms: number, code: number, text: string) =>
+    const requestController = new LinkedController(signal);
+    const abortAfter = (ms: number, code: number, text: string) =>
       setTimeout(() => {
-        this.isLost = true;
-        ended.abort(new GrpcError(code, text));
+        this.isUnreachable = true;
+        requestController.abort(new GrpcError(code, text));
       }, ms);
-    const deadline = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
-    const headersDeadline = endAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
+    const deadline = abortAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
+    const headersDeadline = abortAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
     try {
-      const response = await this.#fetch(path, message, headers, ended.signal);
+      const response = await this.#fetch(path, message, headers, requestController.signal);
       clearTimeout(headersDeadline);
       return new Uint8Array(await response.arrayBuffer());
     } catch (error) {
@@ -129,7 +129,7 @@ export class Gateway implements Connection {
     } finally {
       clearTimeout(deadline);
       clearTimeout(headersDeadline);
-      ended.release();
+      requestController.release();
     }
   }
 
@@ -145,14 +145,14 @@ export class Gateway implements Connection {
     if (response.ok) return response;
     const rejection = parseErrorBody(await response.text());
     if (rejection !== null) throw rejection;
-    this.isLost = true;
+    this.isUnreachable = true;
     throw new GrpcError(GrpcCode.unavailable, `${this.url} responded with status ${response.status}`);
   }
 
   /** Browsers do not tell pages why a request failed. */
   #toGrpcError(cause: unknown): GrpcError {
     if (cause instanceof GrpcError) return cause;
-    this.isLost = true;
+    this.isUnreachable = true;
     const text = `no response from ${this.url}: perhaps it is down, or does not allow this page (--cors)`;
     return new GrpcError(GrpcCode.unavailable, text, { cause });
   }

@@ -18,7 +18,7 @@ export class Gateways implements Connections {
   readonly lastErrors = new Map<string, string>();
   readonly #members: readonly Gateway[];
   readonly #clock: Clock;
-  #ready: Gateway | null = null;
+  #currentGateway: Gateway | null = null;
   #problem: ClientError | null = null;
   #search: Promise<void> | null = null;
 
@@ -29,7 +29,7 @@ export class Gateways implements Connections {
   }
 
   get ready(): Gateway | null {
-    return this.#ready?.isLost === false ? this.#ready : null;
+    return this.#currentGateway?.isUnreachable === false ? this.#currentGateway : null;
   }
 
   get problem(): ClientError | null {
@@ -52,7 +52,7 @@ export class Gateways implements Connections {
   }
 
   failOver(gateway: Gateway): void {
-    if (this.#ready === gateway) this.#ready = null;
+    if (this.#currentGateway === gateway) this.#currentGateway = null;
   }
 
   close(): void {}
@@ -60,12 +60,12 @@ export class Gateways implements Connections {
   /** Probes all members in parallel, and picks the first healthy one. */
   async #findHealthyMember(): Promise<void> {
     this.#problem = null;
-    this.#ready = null;
+    this.#currentGateway = null;
     const probes = this.#members.map(async (member) => {
       try {
         await member.check();
-        member.isLost = false;
-        this.#ready ??= member;
+        member.isUnreachable = false;
+        this.#currentGateway ??= member;
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
         const { code, isRejected, text } = classifyFailure(error);

@@ -16,16 +16,16 @@ import type { Messages } from '../remote/wire.ts';
 /** A JSON object in a response. */
 type Json = Readonly<Record<string, unknown>>;
 
-const TEXT = new TextDecoder();
+const TEXT_DECODER = new TextDecoder();
 /** Bytes per `String.fromCharCode` call, within every browser's limit on arguments. */
-const CHUNK = 8_192;
+const CHUNK_BYTES = 8_192;
 
 export function encodeJson(message: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(toJson(message)));
 }
 
 export function decodeJson(response: Uint8Array): Json {
-  return JSON.parse(TEXT.decode(response)) as Json;
+  return JSON.parse(TEXT_DECODER.decode(response)) as Json;
 }
 
 /**
@@ -38,17 +38,17 @@ function toJson(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(toJson);
   if (typeof value !== 'object' || value === null) return value;
   const fields = Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
-    const { $case, value: chosen } = (field ?? {}) as { readonly $case?: string; readonly value?: unknown };
-    return [$case === undefined ? [name, toJson(field)] : [$case, toJson(chosen)]];
+    const { $case, value: oneofValue } = (field ?? {}) as { readonly $case?: string; readonly value?: unknown };
+    return [$case === undefined ? [name, toJson(field)] : [$case, toJson(oneofValue)]];
   });
   return Object.fromEntries(fields);
 }
 
 function toBase64(bytes: Uint8Array): string {
   let text = '';
-  for (let offset = 0; offset < bytes.length; offset += CHUNK) {
+  for (let offset = 0; offset < bytes.length; offset += CHUNK_BYTES) {
     // Spreading the bytes would take several times as long.
-    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(offset, offset + CHUNK));
+    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(offset, offset + CHUNK_BYTES));
   }
   return btoa(text);
 }

@@ -6,7 +6,7 @@
 import type { RequestOptions } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { timeLimit } from '../../support/duration.ts';
+import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type Outcome } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
@@ -24,23 +24,23 @@ export type CallType = 'read' | 'write';
 export class Calls {
   readonly #members: Connections;
   readonly #clock: Clock;
-  readonly #closed: AbortSignal;
-  readonly #beforeWrites = new Set<Promise<unknown>>();
+  readonly #closeSignal: AbortSignal;
+  readonly #writeBarriers = new Set<Promise<unknown>>();
 
   /** `closed` is aborted when the store is closed. */
   constructor(members: Connections, clock: Clock, closed: AbortSignal) {
     this.#members = members;
     this.#clock = clock;
-    this.#closed = closed;
+    this.#closeSignal = closed;
   }
 
   /** Holds back all writes until `barrier` has settled. */
-  holdWritesUntil(done: Promise<unknown>): void {
-    const settled: Promise<unknown> = done.then(
-      () => this.#beforeWrites.delete(settled),
-      () => this.#beforeWrites.delete(settled),
+  holdWritesUntil(barrier: Promise<unknown>): void {
+    const settled: Promise<unknown> = barrier.then(
+      () => this.#writeBarriers.delete(settled),
+      () => this.#writeBarriers.delete(settled),
     );
-    this.#beforeWrites.add(settled);
+    this.#writeBarriers.add(settled);
   }
 
   /** Creates the error for a request that timed out. */
@@ -59,9 +59,10 @@ export class Calls {
     { timeout = TIMEOUT_MS, signal }: RequestOptions,
     trace: CallTrace | undefined,
   ): Promise<Uint8Array> {
-    const timeoutMs = timeLimit(timeout, 'The option timeout');
-    const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closed);
-    if (type === 'write' && this.#beforeWrites.size > 0) await call.withDeadline(() => Promise.all(this.#beforeWrites));
+    const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
+    const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closeSignal);
+    if (type === 'write' && this.#writeBarriers.size > 0)
+      await call.withDeadline(() => Promise.all(this.#writeBarriers));
     return call.run(method, message, trace);
   }
 }
@@ -72,7 +73,7 @@ class Call {
   readonly #signal: AbortSignal | undefined;
   readonly #members: Connections;
   readonly #clock: Clock;
-  readonly #closed: AbortSignal;
+  readonly #closeSignal: AbortSignal;
   readonly #startedMs: number;
   readonly #backoff: Backoff;
   #logins = 0;
@@ -92,14 +93,14 @@ class Call {
     this.#signal = signal;
     this.#members = members;
     this.#clock = clock;
-    this.#closed = closed;
+    this.#closeSignal = closed;
     this.#backoff = new Backoff(clock, BACKOFF);
     this.#startedMs = clock.monotonicMs();
   }
 
   async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
-      const connection = this.#members.ready ?? (await this.withDeadline((limit) => this.#members.connection(limit)));
+      const connection = this.#members.ready ?? (await this.withDeadline((signal) => this.#members.connection(signal)));
       this.#throwIfEnded('notApplied');
       trace?.onAttempt(connection.endpoint);
       try {
@@ -135,26 +136,26 @@ class Call {
   }
 
   /** Waits for `task` until the call times out or is aborted. No request is in flight meanwhile. */
-  async withDeadline<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
-    const limit = new LinkedController(this.#signal, this.#closed);
+  async withDeadline<T>(task: (limit: AbortSignal) => Promise<T>): Promise<T> {
+    const deadline = new LinkedController(this.#signal, this.#closeSignal);
     const aborted = new Promise<never>((_, reject) => {
-      limit.signal.addEventListener('abort', () => reject(limit.signal.reason), { once: true });
+      deadline.signal.addEventListener('abort', () => reject(deadline.signal.reason), { once: true });
     });
-    const timer = setTimeout(() => limit.abort(), Math.max(0, this.#remainingMs()));
+    const timer = setTimeout(() => deadline.abort(), Math.max(0, this.#remainingMs()));
     try {
-      return await Promise.race([done(limit.signal), aborted]);
+      return await Promise.race([task(deadline.signal), aborted]);
     } catch (error) {
       this.#throwIfEnded('notApplied');
-      throw limit.signal.aborted ? this.#timeoutError('notApplied') : error;
+      throw deadline.signal.aborted ? this.#timeoutError('notApplied') : error;
     } finally {
       clearTimeout(timer);
-      limit.release();
+      deadline.release();
     }
   }
 
   /** Throws if the store is closed, the caller has aborted, or the timeout has expired. */
   #throwIfEnded(outcome: Outcome): void {
-    if (this.#closed.aborted)
+    if (this.#closeSignal.aborted)
       throw new ClientError('Closed', outcome, `The store was closed. ${describeOutcome(outcome)}`);
     if (this.#signal?.aborted === true) throw abortError(this.#signal, outcome);
     if (this.#remainingMs() <= 0) throw this.#timeoutError(outcome);

@@ -1,5 +1,5 @@
 import type { RequestOptions } from '../../store/types.ts';
-import { timeLimit } from '../../support/duration.ts';
+import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Connections } from './connections.ts';
@@ -16,11 +16,11 @@ export async function waitForFirstConnection(
   members: Members,
   { timeout = TIMEOUT_MS, signal }: RequestOptions,
 ): Promise<void> {
-  const timeoutMs = timeLimit(timeout, 'The option timeout of connect');
-  const limit = new LinkedController(signal);
-  const timer = setTimeout(() => limit.abort(), timeoutMs);
+  const timeoutMs = toTimeoutMs(timeout, 'The option timeout of connect');
+  const deadline = new LinkedController(signal);
+  const timer = setTimeout(() => deadline.abort(), timeoutMs);
   try {
-    await members.connection(limit.signal);
+    await members.connection(deadline.signal);
   } catch (cause) {
     if (signal?.aborted === true) {
       throw new ClientError('Aborted', 'notApplied', 'The attempt to connect was aborted.', { cause: signal.reason });
@@ -31,6 +31,6 @@ export async function waitForFirstConnection(
     throw new ClientError(problem?.code ?? 'NoAnswer', 'notApplied', text, { cause, endpoints });
   } finally {
     clearTimeout(timer);
-    limit.release();
+    deadline.release();
   }
 }

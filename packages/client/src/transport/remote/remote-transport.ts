@@ -11,7 +11,7 @@ import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change, Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { MAX_TIMER_MS } from '../../support/duration.ts';
-import { storeClosed } from '../../support/error.ts';
+import { storeClosedError } from '../../support/error.ts';
 import { Calls } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';
@@ -38,7 +38,7 @@ export interface RemoteTransportOptions {
 export abstract class RemoteTransport implements Transport {
   readonly calls: Calls;
   readonly #options: RemoteTransportOptions;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   /** The pending revision read. All watches that are opened before it is sent share it. */
   #sharedRead: Promise<StorePosition> | null = null;
 
@@ -48,7 +48,7 @@ export abstract class RemoteTransport implements Transport {
   }
 
   get closed(): AbortSignal {
-    return this.#closed.signal;
+    return this.#closeController.signal;
   }
 
   async call(
@@ -79,7 +79,7 @@ export abstract class RemoteTransport implements Transport {
   abstract lease(options: LeaseOptions): Promise<Lease>;
 
   close(): void {
-    this.#closed.abort(storeClosed());
+    this.#closeController.abort(storeClosedError());
     this.#options.members.close();
     this.#options.streams.close();
   }

@@ -23,7 +23,7 @@ const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
 /** The interval of a timer that never fires. It keeps the process alive while the watch is open. */
 const NEVER_MS = 2 ** 31 - 1;
 
-export interface WatchedRange {
+export interface WatchParameters {
   readonly range: KeyRange;
   /** Length of the store's prefix, which the program does not see. */
   readonly prefixBytes: number;
@@ -49,18 +49,18 @@ export interface WatchedRange {
   readonly fromCompacted?: boolean;
 }
 
-export async function* watchChanges(watched: WatchedRange): AsyncGenerator<Change, void, void> {
-  const { signal, closed, isBackground } = watched;
-  const ended = new LinkedController(signal, closed);
+export async function* watchChanges(parameters: WatchParameters): AsyncGenerator<Change, void, void> {
+  const { signal, closed, isBackground } = parameters;
+  const watchController = new LinkedController(signal, closed);
   const keepAliveTimer = isBackground ? null : setInterval(() => undefined, NEVER_MS);
   try {
-    const from = await Promise.race([watched.from, untilAborted(ended.signal)]);
-    yield* new Watch(watched, ended.signal).changes(from);
+    const from = await Promise.race([parameters.from, untilAborted(watchController.signal)]);
+    yield* new Watch(parameters, watchController.signal).changes(from);
   } catch (error) {
-    if (!ended.signal.aborted) throw error;
+    if (!watchController.signal.aborted) throw error;
   } finally {
     if (keepAliveTimer !== null) clearInterval(keepAliveTimer);
-    ended.release();
+    watchController.release();
   }
   // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
   if (signal?.aborted !== true && closed.aborted) throw closed.reason;
@@ -74,8 +74,8 @@ function untilAborted(signal: AbortSignal): Promise<never> {
 }
 
 class Watch {
-  readonly #watched: WatchedRange;
-  readonly #ended: AbortSignal;
+  readonly #parameters: WatchParameters;
+  readonly #stopSignal: AbortSignal;
   /** All changes before this revision were reported. */
   #nextRevision = 1;
   #clusterId: bigint;
@@ -86,35 +86,35 @@ class Watch {
    */
   #overlap: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */
-  #isChecked: boolean;
+  #isStartVerified: boolean;
   /** Number of authentication and permission errors since the last response. */
   #authFailures = 0;
 
-  constructor(watched: WatchedRange, ended: AbortSignal) {
-    this.#watched = watched;
-    this.#ended = ended;
-    this.#backoff = new Backoff(watched.clock, BACKOFF);
-    this.#clusterId = watched.clusterId;
-    this.#overlap = watched.fromCompacted === true ? 0 : 1;
-    this.#isChecked = typeof watched.from !== 'number';
+  constructor(parameters: WatchParameters, stopSignal: AbortSignal) {
+    this.#parameters = parameters;
+    this.#stopSignal = stopSignal;
+    this.#backoff = new Backoff(parameters.clock, BACKOFF);
+    this.#clusterId = parameters.clusterId;
+    this.#overlap = parameters.fromCompacted === true ? 0 : 1;
+    this.#isStartVerified = typeof parameters.from !== 'number';
   }
 
   async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
-    const { streams } = this.#watched;
+    const { streams } = this.#parameters;
     if (typeof from === 'number') this.#nextRevision = from;
     else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
-    while (!this.#ended.aborted) {
-      const connection = await streams.connection(this.#ended);
+    while (!this.#stopSignal.aborted) {
+      const connection = await streams.connection(this.#stopSignal);
       try {
-        if (!this.#isChecked) await this.#checkHistory(connection);
-        this.#isChecked = false;
+        if (!this.#isStartVerified) await this.#checkHistory(connection);
+        this.#isStartVerified = false;
         yield* this.#changesFrom(connection);
         // The server ended the stream without an error.
       } catch (error) {
-        if (error instanceof ClientError || this.#ended.aborted) throw error;
+        if (error instanceof ClientError || this.#stopSignal.aborted) throw error;
         this.#onFailure(connection, error);
       }
-      await this.#backoff.wait(this.#ended, true);
+      await this.#backoff.wait(this.#stopSignal, true);
     }
   }
 
@@ -127,7 +127,7 @@ class Watch {
       return connection.invalidateToken();
     }
     if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
-      return this.#watched.streams.failOver(connection, text);
+      return this.#parameters.streams.failOver(connection, text);
     }
     throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
   }
@@ -137,8 +137,8 @@ class Watch {
    * look like an idle one. The read is linearizable, because this member may merely lag behind.
    */
   async #checkHistory(connection: Connection): Promise<void> {
-    const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#ended };
-    const { messages, range } = this.#watched;
+    const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#stopSignal };
+    const { messages, range } = this.#parameters;
     const request = messages.Range.encode(revisionRequest(range));
     const response = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
     this.#checkCluster(response.header?.clusterId);
@@ -156,8 +156,8 @@ class Watch {
   }
 
   async *#changesFrom(connection: Connection): AsyncGenerator<Change, void, void> {
-    for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#request(), this.#ended)) {
-      const response = this.#watched.messages.Watch.decode(bytes);
+    for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal)) {
+      const response = this.#parameters.messages.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
       this.#checkCluster(response.header?.clusterId);
       if (response.created) continue;
@@ -173,28 +173,28 @@ class Watch {
 
   /** Yields the events of a response, which always has all events of each of its revisions. */
   *#report(events: readonly Event[]): Generator<Change, void, void> {
-    for (const [at, event] of events.entries()) {
+    for (const [index, event] of events.entries()) {
       const revision = Number(event.kv?.modRevision);
       if (revision < this.#nextRevision) continue;
-      const isLast = events[at + 1]?.kv?.modRevision !== event.kv?.modRevision;
+      const isLast = events[index + 1]?.kv?.modRevision !== event.kv?.modRevision;
       if (isLast) this.#nextRevision = revision + 1;
-      yield this.#change(event, revision, isLast);
+      yield this.#toChange(event, revision, isLast);
     }
   }
 
-  #change({ type, kv, prevKv }: Event, revision: number, isLast: boolean): Change {
+  #toChange({ type, kv, prevKv }: Event, revision: number, isLast: boolean): Change {
     if (kv === undefined) throw new GrpcError(GrpcCode.internal, 'the server sent an event without a key');
     const event = { key: kv.key, revision, isLast, previous: prevKv ?? null };
-    return toChange(type === EventType.DELETE ? event : { ...event, kv }, this.#watched.prefixBytes);
+    return toChange(type === EventType.DELETE ? event : { ...event, kv }, this.#parameters.prefixBytes);
   }
 
-  #request(): Uint8Array {
-    return this.#watched.messages.Watch.encode({
-      ...this.#watched.range,
+  #encodeRequest(): Uint8Array {
+    return this.#parameters.messages.Watch.encode({
+      ...this.#parameters.range,
       startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlap)),
       progressNotify: true,
       filters: [],
-      prevKv: this.#watched.previous,
+      prevKv: this.#parameters.previous,
       watchId: 0n,
       fragment: false,
     });

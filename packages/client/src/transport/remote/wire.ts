@@ -97,7 +97,7 @@ export function requestToWire(request: StoreRequest, allowStale = false): WireRe
     case 'range':
       return { $case: 'requestRange', value: rangeRequest(request, allowStale) };
     case 'deleteRange': {
-      const { key, rangeEnd = NONE } = request;
+      const { key, rangeEnd = EMPTY_BYTES } = request;
       return { $case: 'requestDeleteRange', value: { key, rangeEnd, prevKv: false } };
     }
     case 'txn': {
@@ -109,12 +109,12 @@ export function requestToWire(request: StoreRequest, allowStale = false): WireRe
   }
 }
 
-const NONE = new Uint8Array(0);
+const EMPTY_BYTES = new Uint8Array(0);
 
 function rangeRequest(
   {
     key,
-    rangeEnd = NONE,
+    rangeEnd = EMPTY_BYTES,
     limit = 0,
     revision = 0,
     keysOnly = false,

@@ -11,13 +11,13 @@ import { type EventLog, LOG } from './event-log.ts';
 export function directCauses(log: EventLog, reference: EventReference): EventId[] {
   checkArgument(LOG, log, 'log', 'directCauses(log, event)');
   const event = log.idOf(reference);
-  const own = log.processSlotOf(event);
+  const ownSlot = log.processSlotOf(event);
   const sequence = log.sequenceOf(event);
-  const previous = sequence === 1 ? null : (log.eventsOf(own)[sequence - 2] as number);
+  const previous = sequence === 1 ? null : (log.eventsOf(ownSlot)[sequence - 2] as number);
   const candidates: EventId[] = [];
   for (let slot = 0; slot < log.slots; slot++) {
     const count = log.countOf(event, slot);
-    if (slot === own || count === 0 || (previous !== null && log.countOf(previous, slot) === count)) continue;
+    if (slot === ownSlot || count === 0 || (previous !== null && log.countOf(previous, slot) === count)) continue;
     candidates.push(defined(log.eventsOf(slot)[count - 1], 'a clock counts events of the log only'));
   }
   if (candidates.length < 2) return candidates;
@@ -33,14 +33,14 @@ export function shortestChain(log: EventLog, first: EventReference, last: EventR
   const [from, to] = [log.idOf(first), log.idOf(last)];
   if (from === to) return [from];
   if (!log.happensBefore(from, to)) return null;
-  const next = new Map<EventId, EventId>();
+  const successors = new Map<EventId, EventId>();
   let frontier: EventId[] = [to];
-  while (!next.has(from)) {
+  while (!successors.has(from)) {
     const nextFrontier: EventId[] = [];
     for (const event of frontier) {
       for (const cause of directPredecessors(log, event)) {
-        if (next.has(cause) || (cause !== from && !log.happensBefore(from, cause))) continue;
-        next.set(cause, event);
+        if (successors.has(cause) || (cause !== from && !log.happensBefore(from, cause))) continue;
+        successors.set(cause, event);
         nextFrontier.push(cause);
       }
     }
@@ -48,13 +48,15 @@ export function shortestChain(log: EventLog, first: EventReference, last: EventR
   }
   const chain: EventId[] = [from];
   for (let event = from; event !== to; chain.push(event))
-    event = defined(next.get(event), 'the chain leads to its end');
+    event = defined(successors.get(event), 'the chain leads to its end');
   return chain;
 }
 
 /** Returns the previous event of the same process, and the direct causes on other processes. */
 export function directPredecessors(log: EventLog, event: EventId): EventId[] {
-  const own = log.eventsOf(log.processSlotOf(event));
+  const processEvents = log.eventsOf(log.processSlotOf(event));
   const sequence = log.sequenceOf(event);
-  return sequence === 1 ? directCauses(log, event) : [own[sequence - 2] as number, ...directCauses(log, event)];
+  return sequence === 1
+    ? directCauses(log, event)
+    : [processEvents[sequence - 2] as number, ...directCauses(log, event)];
 }

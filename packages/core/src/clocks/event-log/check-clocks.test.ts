@@ -13,14 +13,14 @@ function event(process: string, counts: Counts): LoggedEvent {
 }
 
 function findProblem(events: readonly LoggedEvent[]): ClockProblem | null {
-  const built = buildEventLog(events);
-  return built.type === 'malformed' ? built.problem : null;
+  const result = buildEventLog(events);
+  return result.type === 'malformed' ? result.problem : null;
 }
 
 /** Reference implementation: checks the clock rules by brute force, for each pair of events. */
 function isValid(events: readonly LoggedEvent[]): boolean {
   const ownCount = (e: LoggedEvent): number => e.clock.get(e.process);
-  const at = (process: string, count: number): LoggedEvent | undefined =>
+  const findEvent = (process: string, count: number): LoggedEvent | undefined =>
     events.find((e) => e.process === process && ownCount(e) === count);
   const isBeforeOrEqual = (a: LoggedEvent, b: LoggedEvent): boolean =>
     ['before', 'equal'].includes(a.clock.compare(b.clock));
@@ -32,11 +32,11 @@ function isValid(events: readonly LoggedEvent[]): boolean {
       siblings.some((each) => each !== e && ownCount(each) === ownCount(e))
     )
       return false;
-    const previous = at(e.process, ownCount(e) - 1);
+    const previous = findEvent(e.process, ownCount(e) - 1);
     if (previous !== undefined && !isBeforeOrEqual(previous, e)) return false;
     return e.clock.entries().every(([process, count]) => {
       if (process === e.process) return true;
-      const cause = at(process, count);
+      const cause = findEvent(process, count);
       return cause !== undefined && isBeforeOrEqual(cause, e) && cause.clock.get(e.process) < ownCount(e);
     });
   });
@@ -60,69 +60,78 @@ describe('clock validation', () => {
       process: fc.constantFrom('a', '__proto__', '10', 'z'),
       count: fc.nat(6),
     });
-    let malformed = 0;
+    let malformedCount = 0;
     fc.assert(
       fc.property(randomRun, fc.array(change, { minLength: 1, maxLength: 2 }), (run, changes) => {
         const events = [...run.events];
         for (const { where, process, count } of changes) {
-          const at = where % events.length;
-          const before = events[at] as LoggedEvent;
-          const counts = new Map(before.clock.entries()).set(process, count);
-          events[at] = { ...before, clock: VectorClock.from(counts) };
+          const index = where % events.length;
+          const original = events[index] as LoggedEvent;
+          const counts = new Map(original.clock.entries()).set(process, count);
+          events[index] = { ...original, clock: VectorClock.from(counts) };
         }
         const valid = isValid(events);
-        if (!valid) malformed++;
+        if (!valid) malformedCount++;
         expect(findProblem(events) === null).toBe(valid);
       }),
       { numRuns: 500 },
     );
-    expect(malformed).toBeGreaterThan(100);
+    expect(malformedCount).toBeGreaterThan(100);
   });
 });
 
 describe('diagnosis of the first bad line and its expected clock', () => {
   test('an event missing from its own clock is reported, with the expected clock (CL3, C4)', () => {
     fc.assert(
-      fc.property(randomRun, fc.nat(), (run, where) => {
+      fc.property(randomRun, fc.nat(), (run, eventChoice) => {
         const events = [...run.events];
-        const at = where % events.length;
-        const good = events[at] as LoggedEvent;
-        events[at] = { ...good, clock: VectorClock.from(good.clock.entries().filter(([id]) => id !== good.process)) };
+        const index = eventChoice % events.length;
+        const original = events[index] as LoggedEvent;
+        events[index] = {
+          ...original,
+          clock: VectorClock.from(original.clock.entries().filter(([id]) => id !== original.process)),
+        };
         const problem = findProblem(events);
-        expect(problem?.event).toBe(at);
+        expect(problem?.event).toBe(index);
         expect(problem?.reason).toContain('does not count the event itself');
-        expect(problem?.expected.toString()).toBe(good.clock.toString());
+        expect(problem?.expected.toString()).toBe(original.clock.toString());
       }),
     );
   });
 
   test('a too-low clock entry is blamed on its own event, not on later events that copied it (CL3, C4)', () => {
     fc.assert(
-      fc.property(randomRun, fc.nat(), fc.nat(), (run, where, which) => {
+      fc.property(randomRun, fc.nat(), fc.nat(), (run, eventChoice, entryChoice) => {
         const events = [...run.events];
-        const at = where % events.length;
-        const good = events[at] as LoggedEvent;
-        const others = good.clock.entries().filter(([id]) => id !== good.process);
-        const [id, count] = others[which % Math.max(1, others.length)] ?? ['', 0];
+        const index = eventChoice % events.length;
+        const original = events[index] as LoggedEvent;
+        const others = original.clock.entries().filter(([id]) => id !== original.process);
+        const [id, count] = others[entryChoice % Math.max(1, others.length)] ?? ['', 0];
         if (count === 0) return;
-        events[at] = { ...good, clock: VectorClock.from(new Map(good.clock.entries()).set(id, count - 1)) };
+        events[index] = { ...original, clock: VectorClock.from(new Map(original.clock.entries()).set(id, count - 1)) };
         const problem = findProblem(events);
         if (problem === null) return;
-        expect(problem.event).toBe(at);
+        expect(problem.event).toBe(index);
         expect(problem.expected.get(id)).toBeGreaterThan(count - 1);
       }),
     );
   });
 
-  const cases: { title: string; events: [string, Counts][]; at: number; says: string; expected: string }[] = [
+  const cases: {
+    title: string;
+    events: [string, Counts][];
+    blamedEvent: number;
+    expectedReason: string;
+    expected: string;
+  }[] = [
     {
       title: 'C4: a first event whose count is not 1',
       events: [
         ['a', { a: 2 }],
         ['a', { a: 3 }],
       ],
-      at: 0,
-      says: 'the first event of "a" counts 2, not 1',
+      blamedEvent: 0,
+      expectedReason: 'the first event of "a" counts 2, not 1',
       expected: '{"a":1}',
     },
     {
@@ -133,8 +142,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 2 }],
         ['a', { a: 4 }],
       ],
-      at: 3,
-      says: '"a" goes from 2 to 4: a line is missing before this one',
+      blamedEvent: 3,
+      expectedReason: '"a" goes from 2 to 4: a line is missing before this one',
       expected: '{"a":3}',
     },
     {
@@ -143,8 +152,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1 }],
         ['a', { a: 1 }],
       ],
-      at: 1,
-      says: 'two events of "a" count 1',
+      blamedEvent: 1,
+      expectedReason: 'two events of "a" count 1',
       expected: '{"a":2}',
     },
     {
@@ -153,8 +162,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1 }],
         ['a', { a: 2, z: 1 }],
       ],
-      at: 1,
-      says: 'it counts 1 events of "z", which has none in this log',
+      blamedEvent: 1,
+      expectedReason: 'it counts 1 events of "z", which has none in this log',
       expected: '{"a":2}',
     },
     {
@@ -164,8 +173,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1, b: 1 }],
         ['a', { a: 2, b: 7 }],
       ],
-      at: 2,
-      says: 'it counts 7 events of "b", which has only 1 in this log',
+      blamedEvent: 2,
+      expectedReason: 'it counts 7 events of "b", which has only 1 in this log',
       expected: '{"a":2,"b":1}',
     },
     {
@@ -176,8 +185,9 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 2 }],
         ['a', { a: 3, b: 1 }],
       ],
-      at: 2,
-      says: 'its clock goes backwards: it counts 0 events of "b", but the previous event of its process counts 1',
+      blamedEvent: 2,
+      expectedReason:
+        'its clock goes backwards: it counts 0 events of "b", but the previous event of its process counts 1',
       expected: '{"a":2,"b":1}',
     },
     {
@@ -187,8 +197,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['b', { b: 1, c: 1 }],
         ['a', { a: 1, b: 1 }],
       ],
-      at: 2,
-      says: 'it counts 0 events of "c", but one of its causes counts 1',
+      blamedEvent: 2,
+      expectedReason: 'it counts 0 events of "c", but one of its causes counts 1',
       expected: '{"a":1,"b":1,"c":1}',
     },
     {
@@ -197,8 +207,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1, b: 1 }],
         ['b', { b: 1, a: 1 }],
       ],
-      at: 0,
-      says: 'it counts event 1 of "b", which itself counts this event',
+      blamedEvent: 0,
+      expectedReason: 'it counts event 1 of "b", which itself counts this event',
       expected: '{"a":1}',
     },
     {
@@ -208,19 +218,21 @@ describe('diagnosis of the first bad line and its expected clock', () => {
         ['a', { a: 1 }],
         ['a', { a: 2, z: 3 }],
       ],
-      at: 2,
-      says: 'it counts 3 events of "z"',
+      blamedEvent: 2,
+      expectedReason: 'it counts 3 events of "z"',
       expected: '{"a":2}',
     },
   ];
-  test.each(cases)('$title (CL4)', ({ events, at, says, expected }) => {
+  test.each(cases)('$title (CL4)', ({ events, blamedEvent, expectedReason, expected }) => {
     const problem = findProblem(events.map(([process, counts]) => event(process, counts)));
-    expect(problem?.reason).toContain(says);
-    expect(problem?.event).toBe(at);
-    expect(problem?.process).toBe(events[at]?.[0]);
-    expect(problem?.found.toString()).toBe(VectorClock.from(Object.entries(events[at]?.[1] as Counts)).toString());
+    expect(problem?.reason).toContain(expectedReason);
+    expect(problem?.event).toBe(blamedEvent);
+    expect(problem?.process).toBe(events[blamedEvent]?.[0]);
+    expect(problem?.found.toString()).toBe(
+      VectorClock.from(Object.entries(events[blamedEvent]?.[1] as Counts)).toString(),
+    );
     expect(problem?.expected.toString()).toBe(expected);
-    const logged = new Set(events.map(([process]) => process));
-    expect(problem?.absent).toBe(says.includes('"z"') && !logged.has('z') ? 'z' : null);
+    const loggedProcesses = new Set(events.map(([process]) => process));
+    expect(problem?.absent).toBe(expectedReason.includes('"z"') && !loggedProcesses.has('z') ? 'z' : null);
   });
 });

@@ -29,13 +29,13 @@ test('gives the same result as JSON.parse, whatever clock it read before, with o
       const texts = clocks.map((each) =>
         spaced ? JSON.stringify(each).replaceAll('":', '" : ') : JSON.stringify(each),
       );
-      const read = scan(...texts);
-      if (read === null) {
+      const counts = scan(...texts);
+      if (counts === null) {
         expect(texts.at(-1)).toMatch(/\\|[\u007f-\u009f]|""/);
         return;
       }
       const parsed = Object.entries(JSON.parse(texts.at(-1) as string) as Record<string, number>);
-      expect(new Map(Object.entries(read))).toEqual(new Map(parsed.filter(([, count]) => count !== 0)));
+      expect(new Map(Object.entries(counts))).toEqual(new Map(parsed.filter(([, count]) => count !== 0)));
     }),
     { numRuns: 500 },
   );
@@ -49,12 +49,12 @@ test('never accepts input that JSON.parse would reject or read differently (SC2)
       fc.nat(valid.length),
       fc.constantFrom('', '"', '0', '-', '.', ',', '{', '}', ':', '\\', ' ', 'e', '\n'),
       fc.boolean(),
-      (at, text, replace) => {
-        const changed = valid.slice(0, at) + text + valid.slice(replace ? at + 1 : at);
-        const read = scan(valid, changed);
-        if (read === null) return;
-        const parsed = JSON.parse(changed) as Record<string, number>;
-        expect(new Map(Object.entries(read))).toEqual(
+      (offset, text, replace) => {
+        const mutatedJson = valid.slice(0, offset) + text + valid.slice(replace ? offset + 1 : offset);
+        const counts = scan(valid, mutatedJson);
+        if (counts === null) return;
+        const parsed = JSON.parse(mutatedJson) as Record<string, number>;
+        expect(new Map(Object.entries(counts))).toEqual(
           new Map(Object.entries(parsed).filter(([, count]) => count !== 0)),
         );
       },

@@ -7,8 +7,8 @@ const COMMA = 0x2c;
 const ZERO = 0x30;
 const NINE = 0x39;
 const COLON = 0x3a;
-const OPEN = 0x7b;
-const CLOSE = 0x7d;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
 const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
 
 /**
@@ -33,9 +33,9 @@ export class ClockScanner {
   scan(event: EventId, json: string): boolean {
     this.#json = json;
     this.#offset = 0;
-    if (!this.#consume(OPEN)) return false;
+    if (!this.#consume(OPEN_BRACE)) return false;
     let entryCount = 0;
-    if (!this.#consume(CLOSE)) {
+    if (!this.#consume(CLOSE_BRACE)) {
       do {
         const slot = this.#readId(entryCount);
         if (slot < 0 || !this.#consume(COLON)) return false;
@@ -44,7 +44,7 @@ export class ClockScanner {
         this.#slots[entryCount] = slot;
         this.#counts[entryCount++] = count;
       } while (this.#consume(COMMA));
-      if (!this.#consume(CLOSE)) return false;
+      if (!this.#consume(CLOSE_BRACE)) return false;
     }
     if (this.#offset !== json.length) return false;
     for (let position = 0; position < entryCount; position++) {

@@ -18,12 +18,14 @@ interface Finding {
  * look wrong, and these must not be reported.
  */
 export function diagnose(table: EventTable): ClockProblem {
-  const orders = table.processes.map((_, slot) => sortProcessEvents(table, slot));
-  const firstMiscounts = orders.map((events, slot) => events.find((event, i) => table.count(event, slot) !== i + 1));
+  const eventsByProcess = table.processes.map((_, slot) => sortProcessEvents(table, slot));
+  const firstMiscounts = eventsByProcess.map((events, slot) =>
+    events.find((event, i) => table.count(event, slot) !== i + 1),
+  );
   const findings = new Map<EventId, Finding>();
-  for (const events of orders) {
+  for (const events of eventsByProcess) {
     events.forEach((event, i) => {
-      const finding = examine(table, orders, firstMiscounts, event, i);
+      const finding = examine(table, eventsByProcess, firstMiscounts, event, i);
       if (finding !== null) findings.set(event, finding);
     });
   }
@@ -62,14 +64,14 @@ function sortProcessEvents(table: EventTable, slot: number): EventId[] {
 /** Returns null if the event is correct. `index`: its position among the events of its process, from 0. */
 function examine(
   table: EventTable,
-  orders: readonly EventId[][],
+  eventsByProcess: readonly EventId[][],
   firstMiscounts: readonly (EventId | undefined)[],
   event: EventId,
   index: number,
 ): Finding | null {
   const ownSlot = table.processOf[event] as number;
   const process = table.processes[ownSlot] as string;
-  const previous = orders[ownSlot]?.[index - 1];
+  const previous = eventsByProcess[ownSlot]?.[index - 1];
   const comparedWith = previous === undefined ? [] : [previous];
   const count = table.count(event, ownSlot);
   const expected = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
@@ -78,13 +80,13 @@ function examine(
   let absent: string | null = null;
   if (count !== index + 1)
     reason ??= miscountReason(process, count, previous === undefined ? null : table.count(previous, ownSlot));
-  for (let slot = 0; slot < orders.length; slot++) {
+  for (let slot = 0; slot < eventsByProcess.length; slot++) {
     const knownCount = table.count(event, slot);
     if (slot === ownSlot || knownCount === 0) continue;
-    const cause = orders[slot]?.[knownCount - 1];
+    const cause = eventsByProcess[slot]?.[knownCount - 1];
     if (cause === undefined) {
-      if (reason === null && orders[slot]?.length === 0) absent = table.processes[slot] as string;
-      reason ??= danglingReason(table, slot, knownCount, orders[slot]?.length ?? 0);
+      if (reason === null && eventsByProcess[slot]?.length === 0) absent = table.processes[slot] as string;
+      reason ??= danglingReason(table, slot, knownCount, eventsByProcess[slot]?.length ?? 0);
       // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
       const firstMiscount = firstMiscounts[slot];
       if (firstMiscount !== undefined) comparedWith.push(firstMiscount);

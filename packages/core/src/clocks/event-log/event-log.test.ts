@@ -58,9 +58,9 @@ describe('queries, compared with a brute-force causal order', () => {
 
   test('direct causes are the messages that advanced the clock (EL3)', () => {
     fc.assert(
-      fc.property(randomRun, ({ log, steps, events }) => {
+      fc.property(randomRun, ({ log, predecessors, events }) => {
         events.forEach(({ process }, event) => {
-          const messages = (steps[event] as EventId[]).filter((cause) => events[cause]?.process !== process);
+          const messages = (predecessors[event] as EventId[]).filter((cause) => events[cause]?.process !== process);
           expect(sortAscending(directCauses(log, event))).toEqual(sortAscending(messages));
         });
       }),
@@ -77,7 +77,8 @@ describe('queries, compared with a brute-force causal order', () => {
             expect(chain?.length).toBe(distances.get(to));
             if (chain === null) continue;
             expect([chain[0], chain.at(-1)]).toEqual([from, to]);
-            for (let i = 1; i < chain.length; i++) expect(run.steps[chain[i] as EventId]).toContain(chain[i - 1]);
+            for (let i = 1; i < chain.length; i++)
+              expect(run.predecessors[chain[i] as EventId]).toContain(chain[i - 1]);
           }
         }
       }),
@@ -132,11 +133,11 @@ test('a log returns its events, and finds them by process and sequence (EL6)', (
 });
 
 /** Returns the length of the shortest chain to each event. */
-function chainLengthsFrom({ steps }: RandomRun, from: EventId): Map<EventId, number> {
+function chainLengthsFrom({ predecessors }: RandomRun, from: EventId): Map<EventId, number> {
   const distances = new Map([[from, 1]]);
   // Every edge leads to a later event of the run, so a single pass finds the minimum.
-  for (let event = from + 1; event < steps.length; event++) {
-    const causeDistances = (steps[event] as EventId[])
+  for (let event = from + 1; event < predecessors.length; event++) {
+    const causeDistances = (predecessors[event] as EventId[])
       .map((cause) => distances.get(cause))
       .filter((each) => each !== undefined);
     if (causeDistances.length > 0) distances.set(event, 1 + Math.min(...causeDistances));

@@ -4,12 +4,12 @@
  */
 import {
   checkArgument,
+  describeArgument,
   INTEGER,
   ITERABLE,
   invalidArgument,
   objectWith,
   STRING,
-  shown,
 } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
@@ -41,8 +41,10 @@ export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
 }
 
 export function logFromTable(table: EventTable): EventLogResult {
-  const checked = checkClocks(table);
-  return checked.type === 'malformed' ? checked : { type: 'valid', log: new EventLog(table, checked.bySequence) };
+  const validation = checkClocks(table);
+  return validation.type === 'malformed'
+    ? validation
+    : { type: 'valid', log: new EventLog(table, validation.bySequence) };
 }
 
 export const LOG = objectWith('an EventLog, such as the result of EventLog.from(events)', 'past', 'idOf');
@@ -64,9 +66,9 @@ export class EventLog {
 
   /** Creates a log from events in any order. Unlike `buildEventLog`, it throws `MalformedClock` if a clock is wrong. */
   static from(events: Iterable<LoggedEvent>): EventLog {
-    const built = buildEventLog(events);
-    if (built.type === 'valid') return built.log;
-    const { process, text, reason } = built.problem;
+    const result = buildEventLog(events);
+    if (result.type === 'valid') return result.log;
+    const { process, text, reason } = result.problem;
     const problem = `The clock of the event ${JSON.stringify(text)} of ${process} is wrong: ${reason}`;
     throw new PolderError('MalformedClock', `${problem}. Pass all events of all processes, each once.`);
   }
@@ -101,7 +103,7 @@ export class EventLog {
   idOf(event: EventReference): EventId {
     if (typeof event === 'number' && Number.isInteger(event) && event >= 0 && event < this.size) return event;
     if (typeof event === 'number' || LOGGED_EVENT(event, 'event') !== null) {
-      const problem = `event must be an event of this log or an id below ${this.size}, and is ${shown(event)}`;
+      const problem = `event must be an event of this log or an id below ${this.size}, and is ${describeArgument(event)}`;
       throw invalidArgument(problem, QUERY_USAGE);
     }
     const { process, clock } = event;

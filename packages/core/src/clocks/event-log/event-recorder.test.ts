@@ -3,13 +3,13 @@ import { VectorClock } from '../vector-clock.ts';
 import type { LoggedEvent } from './event.ts';
 import { EventRecorder } from './event-recorder.ts';
 
-function recorder(process: string): { recorder: EventRecorder; events: LoggedEvent[] } {
+function createRecorder(process: string): { recorder: EventRecorder; events: LoggedEvent[] } {
   const events: LoggedEvent[] = [];
   return { recorder: new EventRecorder({ process, sink: (event) => events.push(event) }), events };
 }
 
 test('counts its own events from 1 and merges received clocks (ER1)', () => {
-  const [a, b] = [recorder('a'), recorder('b')];
+  const [a, b] = [createRecorder('a'), createRecorder('b')];
   const sent = a.recorder.send('asks', { key: 'k' });
   expect(sent).toMatchObject({ process: 'a', kind: 'send', key: 'k', text: 'asks' });
   b.recorder.local('starts');
@@ -24,10 +24,10 @@ test('counts its own events from 1 and merges received clocks (ER1)', () => {
 });
 
 test('a process restarted under its old name gets ForgottenPast and records nothing (ER2, G6)', () => {
-  const { recorder: restarted, events } = recorder('a');
+  const { recorder: restarted, events } = createRecorder('a');
   restarted.local('starts again');
-  const known = VectorClock.from([['a', 17]]);
-  expect(() => restarted.receive(known, 'hears')).toThrow(expect.objectContaining({ code: 'ForgottenPast' }));
+  const peerClock = VectorClock.from([['a', 17]]);
+  expect(() => restarted.receive(peerClock, 'hears')).toThrow(expect.objectContaining({ code: 'ForgottenPast' }));
   expect(events.length).toBe(1);
   expect(restarted.clock.toString()).toBe('{"a":1}');
 });
@@ -47,7 +47,7 @@ test('an event is not recorded if its sink fails (ER3)', () => {
 
 test('a name that a log cannot contain is rejected by the constructor (ER4)', () => {
   for (const process of ['', 'a b', 'a\n', 'x'.repeat(256), '\ud800']) {
-    expect(() => recorder(process)).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
+    expect(() => createRecorder(process)).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
   }
-  expect(recorder('__proto__').recorder.local('x').clock.toString()).toBe('{"__proto__":1}');
+  expect(createRecorder('__proto__').recorder.local('x').clock.toString()).toBe('{"__proto__":1}');
 });

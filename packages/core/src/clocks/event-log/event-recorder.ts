@@ -1,4 +1,12 @@
-import { checkArgument, FUNCTION, fields, openFields, orNull, STRING, shown } from '../../base/argument-checks.ts';
+import {
+  checkArgument,
+  describeArgument,
+  FUNCTION,
+  fields,
+  openFields,
+  orNull,
+  STRING,
+} from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
 import { CLOCK, VectorClock } from '../vector-clock.ts';
@@ -6,7 +14,7 @@ import { type EventKind, type LoggedEvent } from './event.ts';
 
 const OPTIONS = openFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
 const DETAILS = fields<EventDetails>({ key: orNull(STRING) });
-const SENT = orNull(CLOCK);
+const CLOCK_OR_NULL = orNull(CLOCK);
 
 export interface EventRecorderOptions {
   /**
@@ -64,7 +72,7 @@ export class EventRecorder {
    * recorded if it throws.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
-    checkArgument(SENT, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
+    checkArgument(CLOCK_OR_NULL, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
     if (sent === null) return this.#record('receive', this.#clock, text, details);
     const [claimedCount, recordedCount] = [sent.get(this.process), this.#clock.get(this.process)];
     if (claimedCount > recordedCount) {
@@ -98,6 +106,6 @@ export function checkProcessName(process: string): void {
   if (isMemberId(process) && !/\s/.test(process)) return;
   throw new PolderError(
     'InvalidProcessName',
-    `The process name must be a string of 1 to 255 bytes without white space, such as "orders", and is ${shown(process)}.`,
+    `The process name must be a string of 1 to 255 bytes without white space, such as "orders", and is ${describeArgument(process)}.`,
   );
 }

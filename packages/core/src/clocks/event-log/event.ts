@@ -1,4 +1,4 @@
-import { kind } from '../../base/argument-checks.ts';
+import { createValidator } from '../../base/argument-checks.ts';
 import { CLOCK, type VectorClock } from '../vector-clock.ts';
 
 /** The kind of an event. Logs from other tools do not record it, so their events have the kind null. */
@@ -26,7 +26,7 @@ export type EventId = number;
 /** An event's id, or the event as `EventRecorder` or `EventLog.event` returned it. */
 export type EventReference = EventId | LoggedEvent;
 
-export const LOGGED_EVENT = kind((value) => {
+export const LOGGED_EVENT = createValidator((value) => {
   const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
   return typeof process === 'string' && CLOCK(clock, 'clock') === null && typeof text === 'string';
 }, 'an event with process, clock and text');

@@ -3,12 +3,15 @@
  * ids in ascending order. It is the value of the header `polder-clock`, and of the member with that name in W3C
  * Baggage.
  */
-import { checkArgument, kind, OBJECT, oneOf, STRING } from '../../base/argument-checks.ts';
+import { checkArgument, createValidator, OBJECT, oneOf, STRING } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
 
 /** Rejects `Headers` and `Map`: their entries are not properties, so the clock would be lost silently. */
-const HEADERS = kind((value) => OBJECT(value, '') === null && !(Symbol.iterator in Object(value)), 'a plain object');
+const HEADERS = createValidator(
+  (value) => OBJECT(value, '') === null && !(Symbol.iterator in Object(value)),
+  'a plain object',
+);
 const PROPAGATION = oneOf('header', 'baggage');
 
 export const CLOCK_HEADER = 'polder-clock';

@@ -31,11 +31,11 @@ export function* findRaces(log: EventLog): Generator<Race> {
   checkArgument(LOG, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
   for (let key = 0; key < byKey.length; key++) {
-    const found: { event: EventId; others: readonly EventId[]; from: number; to: number }[] = [];
+    const racingRanges: { event: EventId; others: readonly EventId[]; from: number; to: number }[] = [];
     forEachRacingRange(log, byKey[key] as KeyEvents, (event, others, from, to) => {
-      if (from < to) found.push({ event, others, from, to });
+      if (from < to) racingRanges.push({ event, others, from, to });
     });
-    for (const { event, others, from, to } of found) {
+    for (const { event, others, from, to } of racingRanges) {
       for (let i = from; i < to; i++) {
         yield { key: log.keys[key] as string, first: event, second: others[i] as EventId };
       }

@@ -12,13 +12,13 @@ export interface RandomRun {
   /**
    * For each event, its direct predecessors: the previous event of its process, and the sends that advanced its clock.
    */
-  readonly steps: readonly (readonly EventId[])[];
+  readonly predecessors: readonly (readonly EventId[])[];
 }
 
 const NAMES = ['a', '__proto__', '10', 'constructor'];
 
 const step = fc.record({
-  at: fc.nat(NAMES.length - 1),
+  processIndex: fc.nat(NAMES.length - 1),
   type: fc.constantFrom('local', 'send', 'receive', 'receive', 'gather'),
   message: fc.nat(30),
   other: fc.nat(30),
@@ -31,9 +31,9 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
   const sent: EventId[] = [];
   const past: Set<EventId>[] = [];
   const predecessors: EventId[][] = [];
-  const last = new Map<number, EventId>();
-  for (const { at, type, message, other, key } of steps) {
-    const recorder = recorders[at] as EventRecorder;
+  const lastEventByProcess = new Map<number, EventId>();
+  for (const { processIndex, type, message, other, key } of steps) {
+    const recorder = recorders[processIndex] as EventRecorder;
     const details = key === undefined ? {} : { key };
     const sources = (type === 'receive' ? [message] : type === 'gather' ? [message, other] : [])
       .map((choice) => sent[choice % Math.max(1, sent.length)])
@@ -45,8 +45,8 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     else recorder.receive(clocks.length === 0 ? null : clocks.reduce((a, b) => a.merge(b)), text, details);
 
     const event = events.length - 1;
-    const previous = last.get(at);
-    last.set(at, event);
+    const previous = lastEventByProcess.get(processIndex);
+    lastEventByProcess.set(processIndex, event);
     const causalPast =
       previous === undefined ? new Set<EventId>() : new Set([...(past[previous] as Set<EventId>), previous]);
     const unseenSources = sources.filter((source) => !causalPast.has(source));
@@ -57,7 +57,7 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) causalPast.add(each);
     past.push(causalPast);
   }
-  const built = buildEventLog(events);
-  if (built.type === 'malformed') throw new Error(`the log of a valid run was rejected: ${built.problem.reason}`);
-  return { events, log: built.log, past, steps: predecessors };
+  const result = buildEventLog(events);
+  if (result.type === 'malformed') throw new Error(`the log of a valid run was rejected: ${result.problem.reason}`);
+  return { events, log: result.log, past, predecessors };
 });

@@ -1,4 +1,4 @@
-import { checkArgument, kind, openFields, orNull, STRING } from '../../base/argument-checks.ts';
+import { checkArgument, createValidator, openFields, orNull, STRING } from '../../base/argument-checks.ts';
 import { decodeText } from '../../base/decode-text.ts';
 import { PolderError } from '../../base/error.ts';
 import { ClockScanner } from './clock-scanner.ts';
@@ -9,7 +9,10 @@ import { parseHeader } from './shiviz-header.ts';
 import { compile, DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 import { unescapeText } from './shiviz-text.ts';
 
-const SOURCE = kind((value) => typeof value === 'string' || ArrayBuffer.isView(value), 'a string or a Uint8Array');
+const SOURCE = createValidator(
+  (value) => typeof value === 'string' || ArrayBuffer.isView(value),
+  'a string or a Uint8Array',
+);
 const PATTERNS = openFields({ parser: STRING, delimiter: orNull(STRING) });
 
 /** One run of a system. A file with a delimiter can have several. */
@@ -58,19 +61,22 @@ interface Section {
 
 function splitSections(text: string, bodyStart: number, delimiter: string | null): Section[] {
   if (delimiter === null) return [{ label: '', start: bodyStart, end: text.length }];
-  const found: Section[] = [];
+  const sections: Section[] = [];
   const pattern = compile(delimiter, []);
   pattern.lastIndex = bodyStart;
   let label = '';
   let start = bodyStart;
   for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
     if (match[0] === '')
-      throw new PolderError('MalformedPattern', `the delimiter ${delimiter} matches the empty string: use a pattern that matches at least one character`);
-    found.push({ label, start, end: match.index });
+      throw new PolderError(
+        'MalformedPattern',
+        `the delimiter ${delimiter} matches the empty string: use a pattern that matches at least one character`,
+      );
+    sections.push({ label, start, end: match.index });
     label = match.groups?.['trace'] ?? '';
     start = pattern.lastIndex;
   }
-  return [...found, { label, start, end: text.length }];
+  return [...sections, { label, start, end: text.length }];
 }
 
 class TraceReader {

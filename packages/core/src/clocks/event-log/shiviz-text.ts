@@ -16,12 +16,12 @@ const characterByEscape = new Map([
 ]);
 
 export function escapeText(text: string): string {
-  const escaped = text.replace(TO_ESCAPE, (found) => escapeByCharacter.get(found) ?? found);
+  const escaped = text.replace(TO_ESCAPE, (character) => escapeByCharacter.get(character) ?? character);
   return escaped.startsWith('=') ? `\\${escaped}` : escaped;
 }
 
 export function unescapeText(text: string): string {
-  return text.includes('\\') ? text.replace(ESCAPED, (found) => characterByEscape.get(found) ?? found) : text;
+  return text.includes('\\') ? text.replace(ESCAPED, (sequence) => characterByEscape.get(sequence) ?? sequence) : text;
 }
 
 /** Replaces line breaks with spaces and pads a leading `=`, for programs that do not understand Polder's escapes. */

@@ -67,9 +67,9 @@ describe('Polder’s output', () => {
           label: name,
           events: run.events.map((event, i) => ({ ...event, text: texts[i] ?? event.text, key: keys[i] ?? event.key })),
         }));
-        const read = readLogs(writeShiViz(written));
-        expect(read.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
-        read.forEach(({ log }, i) =>
+        const parsedTraces = readLogs(writeShiViz(written));
+        expect(parsedTraces.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
+        parsedTraces.forEach(({ log }, i) =>
           expect(toComparable(listEvents(log))).toEqual(toComparable(written[i]?.events ?? [])),
         );
       }),
@@ -81,14 +81,14 @@ describe('Polder’s output', () => {
     fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
-        const [read] = readLogs(writeShiViz([{ label: '', events: written }], 'default'));
+        const [parsedTrace] = readLogs(writeShiViz([{ label: '', events: written }], 'default'));
         const expected = written.map((event) => ({
           ...event,
           kind: null,
           key: null,
           text: event.text.replace('\n', ' '),
         }));
-        expect(toComparable(listEvents(read?.log as EventLog))).toEqual(toComparable(expected));
+        expect(toComparable(listEvents(parsedTrace?.log as EventLog))).toEqual(toComparable(expected));
       }),
       { numRuns: 60 },
     );
@@ -118,8 +118,8 @@ describe('logs of other tools', () => {
     ['blank lines between events', DEFAULT_BODY.replace('hears', '\n\nhears')],
     ['zero counts for processes that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
-    const [read] = readLogs(text);
-    expect(toComparable(listEvents(read?.log as EventLog))).toEqual([
+    const [parsedTrace] = readLogs(text);
+    expect(toComparable(listEvents(parsedTrace?.log as EventLog))).toEqual([
       { process: 'a', clock: '{"a":1}', kind: null, key: null, text: 'asks' },
       { process: 'b', clock: '{"a":1,"b":1}', kind: null, key: null, text: 'hears' },
     ]);
@@ -211,12 +211,12 @@ describe('malformed logs', () => {
   };
 
   test('an error names the clock’s line, in every pattern and also in a later trace (SV7, C4)', () => {
-    const wrong = DEFAULT_BODY.replace('"b":1, ', '');
+    const malformedBody = DEFAULT_BODY.replace('"b":1, ', '');
     const expected = '{"a":1,"b":1}';
     const reason = 'its clock does not count the event itself: "b" is missing or 0';
-    expect(findProblem(wrong)).toEqual([4, reason, expected]);
-    expect(findProblem(`\n\n${wrong}`)).toEqual([6, reason, expected]);
-    expect(findProblem(`\n^--$\n${DEFAULT_BODY}--\nnoise\n\n${wrong}`)).toEqual([13, reason, expected]);
+    expect(findProblem(malformedBody)).toEqual([4, reason, expected]);
+    expect(findProblem(`\n\n${malformedBody}`)).toEqual([6, reason, expected]);
+    expect(findProblem(`\n^--$\n${DEFAULT_BODY}--\nnoise\n\n${malformedBody}`)).toEqual([13, reason, expected]);
     expect(findProblem(HOST_FIRST_BODY.replace('"b":1, ', ''))).toEqual([3, reason, expected]);
     const parser = '(?<event>.*)\\n+(?<host>\\S+)\\n(?<clock>{.*})';
     expect(findProblem('asks\na\n{"a":1}\nhears\n\nb\n{"a":1}\n', { parser })).toEqual([7, reason, expected]);
@@ -261,17 +261,17 @@ describe('malformed logs', () => {
 
   test('a mutated file yields traces or an error code, and clock errors point to a real line (SV13)', () => {
     const edit = fc.record({
-      at: fc.nat(),
-      gone: fc.nat(6),
-      text: fc.constantFrom('', '\n', '{', '}', '"', '0', '9', 'a', ' ', '=== x ===\n'),
+      offset: fc.nat(),
+      deleteCount: fc.nat(6),
+      insertedText: fc.constantFrom('', '\n', '{', '}', '"', '0', '9', 'a', ' ', '=== x ===\n'),
     });
     const format = fc.constantFrom('polder' as const, 'default' as const);
     fc.assert(
       fc.property(randomRun, format, fc.array(edit, { minLength: 1, maxLength: 4 }), ({ events }, logFormat, edits) => {
         let text = writeShiViz([{ label: '', events }], logFormat);
-        for (const { at, gone, text: put } of edits) {
-          const position = at % (text.length + 1);
-          text = text.slice(0, position) + put + text.slice(position + gone);
+        for (const { offset, deleteCount, insertedText } of edits) {
+          const position = offset % (text.length + 1);
+          text = text.slice(0, position) + insertedText + text.slice(position + deleteCount);
         }
         const code = catchCode(() => {
           for (const { result } of readShiViz(text)) {

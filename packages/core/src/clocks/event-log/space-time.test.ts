@@ -15,14 +15,14 @@ function createExampleLog(text = 'asks'): EventLog {
   stock.local('starts');
   stock.receive(sent.clock, 'hears');
   // Put the receive event before the send event that caused it.
-  const built = buildEventLog([events[2], events[0], events[1]] as LoggedEvent[]);
-  if (built.type === 'malformed') throw new Error(built.problem.reason);
-  return built.log;
+  const result = buildEventLog([events[2], events[0], events[1]] as LoggedEvent[]);
+  if (result.type === 'malformed') throw new Error(result.problem.reason);
+  return result.log;
 }
 
 test('every cause of a shown event is shown above it, and arrows start at the sender’s row (ST1)', () => {
   fc.assert(
-    fc.property(randomRun, fc.nat(50), ({ log, events, past, steps }, limit) => {
+    fc.property(randomRun, fc.nat(50), ({ log, events, past, predecessors }, limit) => {
       const { rows, leftOut, processes } = layOut(log, limit);
       expect(rows.length).toBe(Math.min(limit, events.length));
       expect(rows.length + leftOut).toBe(events.length);
@@ -31,7 +31,9 @@ test('every cause of a shown event is shown above it, and arrows start at the se
       rows.forEach(({ id, column, from }, row) => {
         for (const cause of past[id] as ReadonlySet<number>) expect(rowByEvent.get(cause)).toBeLessThan(row);
         expect(processes[column]).toBe(events[id]?.process);
-        const senders = (steps[id] as number[]).filter((cause) => events[cause]?.process !== events[id]?.process);
+        const senders = (predecessors[id] as number[]).filter(
+          (cause) => events[cause]?.process !== events[id]?.process,
+        );
         expect(from.toSorted()).toEqual(senders.map((cause) => rowByEvent.get(cause) as number).toSorted());
       });
     }),

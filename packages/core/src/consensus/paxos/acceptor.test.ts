@@ -11,9 +11,9 @@ describe('a promise', () => {
     const [written] = persistEffects(effects, 'vote');
     expect(written?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
     expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([written?.mark]);
-    const again = new PaxosBench({ recovered: { term: 5, votedFor: 2 } });
-    expect(sendEffects(again.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
-    expect(persistEffects(again.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
+    const restarted = new PaxosBench({ recovered: { term: 5, votedFor: 2 } });
+    expect(sendEffects(restarted.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
+    expect(persistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
   });
 
   it('binds the acceptor even if its last accepted ballot is lower (M5, PI2)', () => {
@@ -45,7 +45,7 @@ describe('a promise', () => {
   it('is withheld if a requested entry is compacted (M1, PI3)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 2);
-    member.persisted();
+    member.confirmPersisted();
     member.step({ type: 'compacted', index: 2, term: 2, through: 1 });
     member.advanceClock(ELECTION_US);
     expect(sendEffects(member.prepare(3, 6, 1), 'behind', 3)[0]?.message).toEqual({ type: 'behind', ballot: 6 });
@@ -66,11 +66,11 @@ describe('a promise', () => {
     const candidate = new PaxosBench();
     candidate.advanceClock(ELECTION_US);
     candidate.promise(2, [accepted(1, 2, 'a')], 2);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('candidate');
-    expect(candidate.sent('prepare', 2).at(-1)).toMatchObject({ fromIndex: 2 });
+    expect(candidate.sentMessages('prepare', 2).at(-1)).toMatchObject({ fromIndex: 2 });
     candidate.promise(2, [accepted(2, 2, 'b')]);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('leader');
   });
 });
@@ -79,15 +79,19 @@ describe('an acceptor', () => {
   it('does not replace a chosen entry, but acknowledges it (M9, PI7)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
-    const again = member.accept(3, 3, [entry(1, 2, 'a'), entry(2, 3, 'b')], 0);
-    expect(persistEffects(again, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
-    expect(sendEffects(again, 'accepted')[0]?.message).toMatchObject({ firstIndex: 1, lastIndex: 2, throughIndex: 2 });
+    const effects = member.accept(3, 3, [entry(1, 2, 'a'), entry(2, 3, 'b')], 0);
+    expect(persistEffects(effects, 'accepted').map(({ record }) => record.accepted.entry.index)).toEqual([2]);
+    expect(sendEffects(effects, 'accepted')[0]?.message).toMatchObject({
+      firstIndex: 1,
+      lastIndex: 2,
+      throughIndex: 2,
+    });
   });
 
   it('accepts entries in any order, and reports their range and its gap-free prefix (PI9)', () => {
     const member = new PaxosBench();
-    const [late] = sendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
-    expect(late?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
+    const [outOfOrderReply] = sendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
+    expect(outOfOrderReply?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
     expect(member.commitIndex).toBe(0);
     const rest = member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 3);
     expect(sendEffects(rest, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
@@ -109,21 +113,21 @@ describe('an acceptor', () => {
   it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
     const recovered = { term: 3, accepted: [accepted(1, 2, 'a')] };
     const leader = new PaxosBench({ recovered }).lead([accepted(1, 3, 'b')]);
-    const [again] = persistEffects(leader.effects, 'accepted');
+    const [reacceptance] = persistEffects(leader.effects, 'accepted');
     leader.acceptedBy(2, 1);
-    leader.persisted((again?.mark ?? 0) - 1);
+    leader.confirmPersisted((reacceptance?.mark ?? 0) - 1);
     expect(leader.commitIndex).toBe(0);
-    leader.persisted(again?.mark);
+    leader.confirmPersisted(reacceptance?.mark);
     expect(leader.commitIndex).toBe(1);
   });
 
   it('applies chosen entries after a restart only up to a gap left by a lost snapshot (PI9)', () => {
     const log = [1, 2, 4].map((index) => accepted(index, 2, `${index}`));
-    const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
-    expect(again.commitIndex).toBe(2);
-    expect(sendEffects(again.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
-    again.accept(2, 2, [entry(3, 2, '3')], 4);
-    expect(again.commitIndex).toBe(4);
+    const restarted = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
+    expect(restarted.commitIndex).toBe(2);
+    expect(sendEffects(restarted.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
+    restarted.accept(2, 2, [entry(3, 2, '3')], 4);
+    expect(restarted.commitIndex).toBe(4);
   });
 
   it('treats an entry as chosen only if it was accepted in the announcing leader’s ballot (PI8)', () => {
@@ -147,18 +151,18 @@ describe('an acceptor', () => {
     const [chosen] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
     expect(chosen?.record.index).toBe(1);
     const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
-    const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
-    expect(appliedCommands(again.effects)).toEqual([[1, 'a']]);
+    const restarted = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
+    expect(appliedCommands(restarted.effects)).toEqual([[1, 'a']]);
   });
 });
 
 describe('a member', () => {
   it('does not promise, accept or campaign until its data directory is registered (M6, PI13)', () => {
-    const fresh = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
-    expect(sendEffects(fresh.prepare(2, 5), 'promise')).toEqual([]);
-    expect(persistEffects(fresh.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
-    fresh.advanceClock(ELECTION_US);
-    expect(fresh.role).toBe('follower');
+    const unregistered = new PaxosBench({ recovered: { registered: false, directories: new Map() } });
+    expect(sendEffects(unregistered.prepare(2, 5), 'promise')).toEqual([]);
+    expect(persistEffects(unregistered.accept(2, 5, [entry(1, 5, 'a')]), 'accepted')).toEqual([]);
+    unregistered.advanceClock(ELECTION_US);
+    expect(unregistered.role).toBe('follower');
   });
 
   it('is rejected if its member ID is bound to another directory, and then stops (M6, R26, PI13)', () => {
@@ -184,10 +188,10 @@ describe('membership', () => {
     ]) {
       restarted.advanceClock(ELECTION_US);
       restarted.promise(2);
-      restarted.persisted();
+      restarted.confirmPersisted();
       expect(restarted.role).toBe('candidate');
       restarted.promise(3);
-      restarted.persisted();
+      restarted.confirmPersisted();
       expect(restarted.role).toBe('leader');
     }
   });

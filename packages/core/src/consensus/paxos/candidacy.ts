@@ -4,7 +4,7 @@ import type { Accepted, Configuration, Mark } from '../replica.ts';
 import { configurationsIn, votersOf } from './membership.ts';
 import type { PaxosRules } from './rules.ts';
 
-const DONE = 0;
+const PROMISE_COMPLETE = 0;
 
 /**
  * Phase 1 of one ballot ("Paxos Made Simple" §2.2): which members have promised, and what they had accepted at each
@@ -16,7 +16,7 @@ export class Candidacy extends Archived {
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
   /** Write sequence number of the candidate's own promise, which it makes after all the others. 0 until then. */
-  ownMark: Mark = 0;
+  ownPromiseMark: Mark = 0;
   /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
@@ -49,7 +49,7 @@ export class Candidacy extends Archived {
   }
 
   hasPromised(peer: number): boolean {
-    return this.#nextPageIndex.get(peer) === DONE;
+    return this.#nextPageIndex.get(peer) === PROMISE_COMPLETE;
   }
 
   /** Starts waiting for a peer's promise. Returns false if the peer was added before. */
@@ -61,7 +61,7 @@ export class Candidacy extends Archived {
 
   /** The members whose promise is incomplete, each with the start of its next page. */
   get pendingPeers(): [peer: number, fromIndex: number][] {
-    return [...this.#nextPageIndex].filter(([, fromIndex]) => fromIndex !== DONE);
+    return [...this.#nextPageIndex].filter(([, fromIndex]) => fromIndex !== PROMISE_COMPLETE);
   }
 
   /** Returns false for a stale or duplicate page of a promise. `cluster` is the sender's cluster id. */
@@ -72,7 +72,7 @@ export class Candidacy extends Archived {
     hasHigherBallot: PaxosRules['binds'],
   ): boolean {
     if (this.#nextPageIndex.get(from) !== promise.fromIndex) return false;
-    this.#nextPageIndex.set(from, promise.nextIndex === 0 ? DONE : promise.nextIndex);
+    this.#nextPageIndex.set(from, promise.nextIndex === 0 ? PROMISE_COMPLETE : promise.nextIndex);
     for (const reported of promise.accepted) {
       const existing = this.#reported.get(reported.entry.index);
       if (existing !== undefined && !hasHigherBallot(reported, existing)) continue;
@@ -96,7 +96,7 @@ export class Candidacy extends Archived {
     this.ballot = field(varint, this.ballot);
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);
-    this.ownMark = field(varint, this.ownMark);
+    this.ownPromiseMark = field(varint, this.ownPromiseMark);
     this.#nextPageIndex = field(map(varint, varint), this.#nextPageIndex);
     this.#reported = field(map(varint, acceptedCodec), this.#reported);
     this.cluster = field(varintOr(undefined), this.cluster);

@@ -11,7 +11,7 @@ describe('duelling candidates', () => {
     candidate.advanceClock(ELECTION_US - 1);
     expect(candidate.role).toBe('follower');
     candidate.advanceClock(1);
-    expect(candidate.sent('prepare').at(-1)?.ballot).toBe(4);
+    expect(candidate.sentMessages('prepare').at(-1)?.ballot).toBe(4);
     const mutant = new PaxosBench({ rules: { backOffUs: () => 0 } });
     mutant.advanceClock(ELECTION_US);
     mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
@@ -53,9 +53,11 @@ describe('a leader that is pre-empted', () => {
     const leader = new PaxosBench().leadAndCommit();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
     expect(sendEffects(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
-    const older = new PaxosBench().leadAndCommit();
-    expect(sendEffects(older.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual([]);
-    expect(older.role).toBe('follower');
+    const supersededLeader = new PaxosBench().leadAndCommit();
+    expect(sendEffects(supersededLeader.receive(3, { type: 'preempted', ballot: 3, leader: 3 }), 'prepare')).toEqual(
+      [],
+    );
+    expect(supersededLeader.role).toBe('follower');
   });
 
   it('ignores messages about its own ballot or a lower one (M7, PI12)', () => {
@@ -69,7 +71,7 @@ describe('a leader that is pre-empted', () => {
     const effects = leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sendEffects(effects, 'takeOver', 2)).toHaveLength(1);
     leader.propose(1);
-    expect(leader.sent('accept', 3).at(-1)?.entries).toHaveLength(1);
+    expect(leader.sentMessages('accept', 3).at(-1)?.entries).toHaveLength(1);
     expect(sendEffects(leader.prepare(2, 5, 1, 1), 'promise')[0]?.message.accepted).toHaveLength(2);
     expect(leader.role).toBe('follower');
     const target = new PaxosBench({ member: 2 });
@@ -90,7 +92,7 @@ describe('a leadership transfer', () => {
     const target = startTransfer();
     expect(target.accept(1, 1, [entry(2, 1)])).toEqual([]);
     target.promise(3);
-    target.persisted();
+    target.confirmPersisted();
     expect(target.role).toBe('leader');
   });
 

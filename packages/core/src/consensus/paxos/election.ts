@@ -47,11 +47,11 @@ export class Election extends Archived {
   readonly #callbacks: ElectionCallbacks;
   #role: Role = 'follower';
   /** The highest ballot promised. This member accepts nothing below it, and reveals it only once it is durable. */
-  #promised = 0;
+  #promisedBallot = 0;
   /** The highest ballot seen. This member's next ballot is above it. */
   #highestSeenBallot = 0;
   #leader = 0;
-  #heardLeaderUs = Number.NEGATIVE_INFINITY;
+  #lastLeaderContactUs = Number.NEGATIVE_INFINITY;
   #deadlineUs = 0;
   #candidacy: Candidacy | null = null;
   /** The last ballot in which this member, as leader, started a leadership transfer, or 0. */
@@ -79,7 +79,7 @@ export class Election extends Archived {
   }
 
   get promised(): number {
-    return this.#promised;
+    return this.#promisedBallot;
   }
 
   /** The current leader, or 0 if this member knows none. */
@@ -92,10 +92,11 @@ export class Election extends Archived {
   }
 
   recover(promised: number): void {
-    this.#promised = promised;
+    this.#promisedBallot = promised;
     this.#highestSeenBallot = promised;
     // The member may have granted a lease just before it stopped.
-    if (this.#leaseReads && promised > 0 && this.#rules.waitsOutLeases()) this.#heardLeaderUs = this.#context.nowUs;
+    if (this.#leaseReads && promised > 0 && this.#rules.waitsOutLeases())
+      this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
     // A member that is the only voter knows that there is no leader to wait for.
     const [voter, ...others] = this.#membership.voters;
@@ -111,10 +112,10 @@ export class Election extends Archived {
   onPrepare(from: number, { ballot, fromIndex, handover }: MessageOf<'prepare'>): void {
     const context = this.#context;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
-    const minBallot = Math.max(this.#promised, this.#candidacy?.ballot ?? 0);
+    const minBallot = Math.max(this.#promisedBallot, this.#candidacy?.ballot ?? 0);
     if (ballot < minBallot)
       return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
-    const isNew = ballot > this.#promised;
+    const isNew = ballot > this.#promisedBallot;
     if (isNew && this.#shouldIgnore(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
     if (isNew) {
@@ -130,46 +131,46 @@ export class Election extends Archived {
   #shouldIgnore(candidate: number, handover: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
-    if (handover > 0 && (!this.#leaseReads || handover >= this.#promised)) return false;
+    if (handover > 0 && (!this.#leaseReads || handover >= this.#promisedBallot)) return false;
     const leader = this.#liveLeader;
     // A lease granted to the last leader still holds, even if this member no longer follows it.
-    return leader === 0 ? this.#leaseReads && this.#hasHeardLeader : leader !== candidate;
+    return leader === 0 ? this.#leaseReads && this.#hasRecentLeaderContact : leader !== candidate;
   }
 
   /** Follows the leader of this ballot. Returns false if this member has promised a higher one. */
   follow(from: number, ballot: number): boolean {
     // A campaign that a leader requested is not ended by late messages from that leader.
     if (this.#candidacy !== null && this.#candidacy.handover > 0 && ballot < this.#candidacy.ballot) return false;
-    if (!this.#rules.mayAccept(ballot, this.#promised, this.#slots.highestBallot)) {
-      this.#context.send(from, { type: 'preempted', ballot: this.#promised, leader: this.#liveLeader });
+    if (!this.#rules.mayAccept(ballot, this.#promisedBallot, this.#slots.highestBallot)) {
+      this.#context.send(from, { type: 'preempted', ballot: this.#promisedBallot, leader: this.#liveLeader });
       return false;
     }
     assert(from !== this.#context.member, 'a member never follows itself');
-    const isNew = ballot > this.#promised;
+    const isNew = ballot > this.#promisedBallot;
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(from);
     // The same leader has a new ballot. It dropped proposals while it campaigned, so they must be resent.
     else if (isNew) this.#callbacks.onLeaderChanged();
     if (isNew) this.#promise(ballot);
-    this.#heardLeaderUs = this.#context.nowUs;
+    this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
     return true;
   }
 
   #promise(ballot: number): Mark {
-    assert(ballot > this.#promised, 'the promised ballot only increases');
-    this.#promised = ballot;
+    assert(ballot > this.#promisedBallot, 'the promised ballot only increases');
+    this.#promisedBallot = ballot;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     return this.#context.persist({ type: 'vote', term: ballot, votedFor: ownerOf(ballot, this.#membership.ids) });
   }
 
   /** The leader that this member heard from recently, or 0. */
   get #liveLeader(): number {
-    return this.#role === 'leader' || this.#hasHeardLeader ? this.#leader : 0;
+    return this.#role === 'leader' || this.#hasRecentLeaderContact ? this.#leader : 0;
   }
 
   /** Whether this member heard from any leader less than an election timeout ago. */
-  get #hasHeardLeader(): boolean {
-    return this.#context.nowUs - this.#heardLeaderUs < this.#context.timing.electionTimeoutUs;
+  get #hasRecentLeaderContact(): boolean {
+    return this.#context.nowUs - this.#lastLeaderContactUs < this.#context.timing.electionTimeoutUs;
   }
 
   // ── the candidate (PMS §2.2, §3) ──────────────────────────────────────────────────────────────────────────
@@ -182,7 +183,7 @@ export class Election extends Archived {
 
   /** Called when this member's registration completes. If there has never been a leader, it campaigns early. */
   onRegistered(): void {
-    if (this.#promised === 0) this.#campaignSoon();
+    if (this.#promisedBallot === 0) this.#campaignSoon();
   }
 
   /**
@@ -191,7 +192,7 @@ export class Election extends Archived {
    */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
-    this.#heardLeaderUs = Number.NEGATIVE_INFINITY;
+    this.#lastLeaderContactUs = Number.NEGATIVE_INFINITY;
     this.#campaignSoon();
   }
 
@@ -203,22 +204,22 @@ export class Election extends Archived {
 
   /** Handles the leader's request that this member take over leadership. */
   onTakeOver(from: number, { ballot }: MessageOf<'takeOver'>): void {
-    if (from === this.#leader && ballot === this.#promised) this.#campaign(this.#leaseReads ? ballot : 1);
+    if (from === this.#leader && ballot === this.#promisedBallot) this.#campaign(this.#leaseReads ? ballot : 1);
   }
 
   #campaign(handover: number): void {
     const { member, commitIndex } = this.#context;
     this.#resetDeadline();
     if (!this.#callbacks.isReady()) return;
-    const own = this.#slots.from(commitIndex + 1);
-    const configurations = [this.#membership.configuration, ...configurationsIn(own.map(({ entry }) => entry))];
+    const ownAccepted = this.#slots.acceptedFrom(commitIndex + 1);
+    const configurations = [this.#membership.configuration, ...configurationsIn(ownAccepted.map(({ entry }) => entry))];
     if (!mayCampaign(configurations, member)) return this.#askWhetherRemoved();
     this.#becomeFollower(0);
     this.#role = 'candidate';
     // Unlike in §2.5, this ballot need not be persisted yet: nothing is proposed in it before this member has durably
     // promised it.
     this.#highestSeenBallot = ballotAbove(this.#highestSeenBallot, member, this.#membership.ids);
-    this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, own);
+    this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, ownAccepted);
     // The candidate retransmits its prepare in the same ballot, and needs a higher one only if it is pre-empted. In a
     // leadership transfer it gives up after a timeout and follows the old leader again.
     if (handover === 0) this.#deadlineUs = NEVER;
@@ -232,7 +233,7 @@ export class Election extends Archived {
   }
 
   /** Campaigns again with a fixed-owner ballot, which membership changes require (see ballots.ts). */
-  campaignWithStableBallot(): void {
+  campaignWithFixedOwnerBallot(): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_FIXED_OWNER_BALLOT);
     this.#campaign(0);
   }
@@ -254,9 +255,9 @@ export class Election extends Archived {
 
   onPromise(from: number, cluster: number | undefined, promise: MessageOf<'promise'>): void {
     const candidacy = this.#candidacy;
-    if (candidacy?.ballot !== promise.ballot || candidacy.ownMark !== 0) return;
+    if (candidacy?.ballot !== promise.ballot || candidacy.ownPromiseMark !== 0) return;
     if (!candidacy.onPromise(from, cluster, promise, this.#rules.binds)) return;
-    if (this.#adoptOtherList(candidacy)) return this.#backOff();
+    if (this.#reconcileBootstrapList(candidacy)) return this.#backOff();
     if (promise.nextIndex > 0) this.#sendPrepare(from, promise.nextIndex);
     else this.#prepareOrPromise(candidacy);
   }
@@ -265,11 +266,11 @@ export class Election extends Archived {
    * Returns whether other members are bootstrapping a cluster with a different member list. Adopts that list if it
    * includes this member.
    */
-  #adoptOtherList(candidacy: Candidacy): boolean {
+  #reconcileBootstrapList(candidacy: Candidacy): boolean {
     const firstEntry = candidacy.reportedAt(candidacy.fromIndex)?.entry;
     if (this.#membership.index > 0 || firstEntry === undefined || !isConfiguration(firstEntry)) return false;
-    const isOutside = memberOf(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
-    return isOutside || this.#membership.adoptInitial(firstEntry);
+    const isExcluded = memberOf(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
+    return isExcluded || this.#membership.adoptInitial(firstEntry);
   }
 
   /**
@@ -286,13 +287,13 @@ export class Election extends Archived {
       const promised = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));
       return promised.length >= this.#rules.majority(voters.length, 'promise');
     });
-    if (hasQuorums && candidacy.ownMark === 0) candidacy.ownMark = this.#promise(candidacy.ballot);
+    if (hasQuorums && candidacy.ownPromiseMark === 0) candidacy.ownPromiseMark = this.#promise(candidacy.ballot);
   }
 
   onPersisted(mark: Mark): void {
     const candidacy = this.#candidacy;
-    if (candidacy === null || candidacy.ownMark === 0 || mark < candidacy.ownMark) return;
-    assert(this.#promised === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');
+    if (candidacy === null || candidacy.ownPromiseMark === 0 || mark < candidacy.ownPromiseMark) return;
+    assert(this.#promisedBallot === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');
     this.#candidacy = null;
     this.#role = 'leader';
     this.#leader = this.#context.member;
@@ -302,7 +303,7 @@ export class Election extends Archived {
 
   /** Records the start of a leadership transfer. This member leads until the target pre-empts it. */
   onHandOver(): void {
-    this.#transferBallot = this.#promised;
+    this.#transferBallot = this.#promisedBallot;
   }
 
   /**
@@ -311,9 +312,9 @@ export class Election extends Archived {
    */
   onPreempted({ ballot, leader }: MessageOf<'preempted'>): void {
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
-    const own = this.#role === 'leader' ? this.#promised : (this.#candidacy?.ballot ?? NEVER);
-    if (ballot <= own) return;
-    const isUncontested = [0, this.#context.member].includes(leader) && this.#transferBallot !== own;
+    const ownBallot = this.#role === 'leader' ? this.#promisedBallot : (this.#candidacy?.ballot ?? NEVER);
+    if (ballot <= ownBallot) return;
+    const isUncontested = [0, this.#context.member].includes(leader) && this.#transferBallot !== ownBallot;
     if (this.#role === 'leader' && isUncontested) this.#campaign(0);
     else this.#backOff();
   }
@@ -358,12 +359,12 @@ export class Election extends Archived {
 
   archive(field: Archive): void {
     this.#role = field(oneOf(ROLES), this.#role);
-    this.#promised = field(varint, this.#promised);
+    this.#promisedBallot = field(varint, this.#promisedBallot);
     this.#highestSeenBallot = field(varint, this.#highestSeenBallot);
     this.#leader = field(varint, this.#leader);
     this.#deadlineUs = field(varint, this.#deadlineUs);
     this.#transferBallot = field(varint, this.#transferBallot);
-    this.#heardLeaderUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#heardLeaderUs);
+    this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
     this.#candidacy = field(orNull(part(() => new Candidacy(0, 0, 0, []))), this.#candidacy);
   }
 }

@@ -45,14 +45,14 @@ const PROGRESS = part(() => new Progress(0, 0));
 export class Leadership extends Archived implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: LeadershipOptions;
-  readonly #sender: SnapshotSender<PaxosMessage>;
+  readonly #snapshotSender: SnapshotSender<PaxosMessage>;
   readonly lease: Lease;
   #progress = new Map<number, Progress>();
   /** For each index that is not chosen yet, a bitmask of the members that have accepted the proposal. */
   #acceptedBy = new Map<number, number>();
   #memberBits = new Map<number, number>();
   /** Up to this index, this member's own accepts are durable and counted. */
-  #ownIndex: number;
+  #durableIndex: number;
   #pendingBytes = 0;
   /** Index of the first new entry of this ballot. All entries before it were proposed by earlier leaders. */
   firstOwnIndex = 0;
@@ -77,15 +77,15 @@ export class Leadership extends Archived implements ReadLeader {
     const { context, rules, leaseReads, snapshots } = options;
     this.#context = context;
     this.lease = new Lease(context, leaseReads, rules);
-    this.#ownIndex = context.commitIndex;
-    this.#sender = new SnapshotSender(context, snapshots, (chunk, done) => this.#chunkMessage(chunk, done));
+    this.#durableIndex = context.commitIndex;
+    this.#snapshotSender = new SnapshotSender(context, snapshots, (chunk, done) => this.#chunkMessage(chunk, done));
     this.#trackPeers();
   }
 
   /** Stops sending to removed members, and begins to send to new ones. */
   #trackPeers(): void {
     const { membership } = this.#options;
-    for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#forget(member);
+    for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#untrackMember(member);
     for (const peer of membership.others) {
       if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
     }
@@ -93,11 +93,11 @@ export class Leadership extends Archived implements ReadLeader {
       if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
   }
 
-  #forget(member: number): void {
-    this.#discountAccepts(member, 0);
+  #untrackMember(member: number): void {
+    this.#discardAccepts(member, 0);
     this.#memberBits.delete(member);
     this.#progress.delete(member);
-    this.#sender.end(member);
+    this.#snapshotSender.end(member);
   }
 
   #findFreeBit(): number {
@@ -130,7 +130,7 @@ export class Leadership extends Archived implements ReadLeader {
         if (!this.#sendAccept(progress)) break;
       }
       if (progress.sentRound < this.round) this.#sendHeartbeat(progress, this.round);
-      else if (progress.sentChosen < commitIndex) this.#sendHeartbeat(progress, NO_REPLY);
+      else if (progress.sentChosenIndex < commitIndex) this.#sendHeartbeat(progress, NO_REPLY);
     }
   }
 
@@ -138,11 +138,11 @@ export class Leadership extends Archived implements ReadLeader {
     if (this.lease.isEnabled) this.startRound();
     const { nowUs, timing } = this.#context;
     for (const progress of this.#progress.values()) {
-      this.#sender.resume(progress.peer);
+      this.#snapshotSender.resumeIfStalled(progress.peer);
       if (progress.rewindIfStalled(nowUs, 2 * timing.heartbeatUs)) {
-        this.#discountAccepts(progress.peer, progress.throughIndex);
+        this.#discardAccepts(progress.peer, progress.throughIndex);
         this.startRound();
-        progress.trustedRound = this.round;
+        progress.minTrustedRound = this.round;
       }
       this.#sendHeartbeat(progress, this.round);
     }
@@ -153,9 +153,9 @@ export class Leadership extends Archived implements ReadLeader {
    */
   #sendAccept(progress: Progress): boolean {
     const { peer, nextIndex } = progress;
-    if (this.#sender.isSendingTo(peer)) return false;
+    if (this.#snapshotSender.isSendingTo(peer)) return false;
     if (nextIndex < this.#options.slots.firstIndex) {
-      this.#sender.start(peer);
+      this.#snapshotSender.start(peer);
       return false;
     }
     const message = this.#buildAccept(nextIndex);
@@ -169,13 +169,13 @@ export class Leadership extends Archived implements ReadLeader {
     const chosenIndex = this.#context.commitIndex;
     const { slots, ballot } = this.#options;
     const { lastIndex } = slots;
-    const newest = this.#cachedAccept;
-    const isSame =
-      newest?.fromIndex === fromIndex &&
-      newest.lastIndex === lastIndex &&
-      newest.message.chosenIndex === chosenIndex &&
-      newest.message.round === this.round;
-    if (isSame) return newest.message;
+    const cached = this.#cachedAccept;
+    const isCacheHit =
+      cached?.fromIndex === fromIndex &&
+      cached.lastIndex === lastIndex &&
+      cached.message.chosenIndex === chosenIndex &&
+      cached.message.round === this.round;
+    if (isCacheHit) return cached.message;
     const entries = slots.slice(fromIndex, MAX_ACCEPT_ENTRIES, MAX_ACCEPT_BYTES);
     const message = { type: 'accept', ballot, entries, chosenIndex, round: this.round } as const;
     this.#cachedAccept = { message, fromIndex, lastIndex };
@@ -189,7 +189,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   #sendTo(progress: Progress, message: MessageOf<'accept'>): void {
     progress.sentRound = Math.max(progress.sentRound, message.round);
-    progress.sentChosen = message.chosenIndex;
+    progress.sentChosenIndex = message.chosenIndex;
     // The message need not wait for the disk: this member's own accept counts only once durable, and no ballot is used again after
     // a crash.
     this.#context.send(progress.peer, message);
@@ -199,24 +199,24 @@ export class Leadership extends Archived implements ReadLeader {
 
   onAccepted(from: number, message: MessageOf<'accepted'>): void {
     const progress = this.#recordResponse(from, message.round);
-    if (progress === undefined || message.round < progress.trustedRound) return;
+    if (progress === undefined || message.round < progress.minTrustedRound) return;
     const { firstIndex, lastIndex, throughIndex } = message;
-    for (let index = firstIndex; index <= lastIndex; index++) this.#count(from, index);
-    for (let index = progress.throughIndex + 1; index <= throughIndex; index++) this.#count(from, index);
+    for (let index = firstIndex; index <= lastIndex; index++) this.#countAccept(from, index);
+    for (let index = progress.throughIndex + 1; index <= throughIndex; index++) this.#countAccept(from, index);
     progress.onAcceptedThrough(throughIndex, this.#context.nowUs);
-    if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#sender.onLogSuffices(from);
+    if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#snapshotSender.endUnlessRequested(from);
   }
 
   /** Counts this member's own accepts once they are durable. */
   onPersisted(mark: Mark): void {
     const { slots } = this.#options;
-    while (this.#ownIndex < slots.lastIndex && slots.markAt(this.#ownIndex + 1) <= mark) {
-      this.#ownIndex++;
-      this.#count(this.#context.member, this.#ownIndex);
+    while (this.#durableIndex < slots.lastIndex && slots.markAt(this.#durableIndex + 1) <= mark) {
+      this.#durableIndex++;
+      this.#countAccept(this.#context.member, this.#durableIndex);
     }
   }
 
-  #count(member: number, index: number): void {
+  #countAccept(member: number, index: number): void {
     const accepted = this.#acceptedBy.get(index);
     if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#memberBits.get(member) ?? 0));
   }
@@ -225,7 +225,7 @@ export class Leadership extends Archived implements ReadLeader {
    * Discards a member's accepts above `throughIndex`, because it may have lost them (raft/SPEC.md, "Lost
    * confirmations").
    */
-  #discountAccepts(member: number, throughIndex: number): void {
+  #discardAccepts(member: number, throughIndex: number): void {
     const others = ~(this.#memberBits.get(member) ?? 0);
     for (const [index, accepted] of this.#acceptedBy) {
       if (index > throughIndex) this.#acceptedBy.set(index, accepted & others);
@@ -236,7 +236,7 @@ export class Leadership extends Archived implements ReadLeader {
    * Returns the index up to which everything is chosen, that is, accepted by a majority of the voters. It stops at a
    * configuration, which must be learned first, because it determines the next entry's voters.
    */
-  chosenIndex(): number {
+  advanceChosenIndex(): number {
     const { slots, membership } = this.#options;
     const voters = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
     const majority = this.#majority('choose');
@@ -261,9 +261,9 @@ export class Leadership extends Archived implements ReadLeader {
   #recordResponse(from: number, round: number): Progress | undefined {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
-    progress.active = true;
+    progress.isRecentlyActive = true;
     progress.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
-    this.#sender.onResponse(from, this.#options.slots.firstIndex);
+    this.#snapshotSender.onResponse(from, this.#options.slots.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
@@ -273,7 +273,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   get hasLease(): boolean {
-    return this.lease.holds;
+    return this.lease.isValid;
   }
 
   startRound(): void {
@@ -296,8 +296,10 @@ export class Leadership extends Archived implements ReadLeader {
   /** Whether a majority of the voters has responded since the last call. */
   checkQuorumActive(): boolean {
     const { voters } = this.#options.membership;
-    const activeVoters = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
-    for (const progress of this.#progress.values()) progress.active = false;
+    const activeVoters = voters.filter(
+      (voter) => this.#isSelf(voter) || this.#progress.get(voter)?.isRecentlyActive === true,
+    );
+    for (const progress of this.#progress.values()) progress.isRecentlyActive = false;
     return activeVoters.length >= this.#majority('lead');
   }
 
@@ -306,18 +308,20 @@ export class Leadership extends Archived implements ReadLeader {
   changeMembership(id: number, changes: readonly MembershipChange[]): void {
     const { membership, rules, slots } = this.#options;
     const { commitIndex } = this.#context;
-    if (!this.#isSettled || membership.configuration.joint || this.#changeId !== 0) {
+    if (!this.#hasNoPendingConfiguration || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
     const throughIndexOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
-    const next = membership.next(changes, (learner) => rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots));
+    const next = membership.planChange(changes, (learner) =>
+      rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots),
+    );
     if (typeof next === 'string') return this.#context.reject(id, next);
     this.#changeId = id;
     this.#configurationIndex = this.#options.propose(next);
   }
 
   /** Whether no configuration is pending, from this leader or an earlier one. */
-  get #isSettled(): boolean {
+  get #hasNoPendingConfiguration(): boolean {
     const { mayChangeMembership } = this.#options.rules;
     return mayChangeMembership(this.#context.commitIndex, this.firstOwnIndex, this.#configurationIndex);
   }
@@ -325,7 +329,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Leaves the joint configuration when that is safe, even if an earlier leader began the change. */
   completeChange(): void {
     const { membership, rules } = this.#options;
-    if (!membership.configuration.joint || !this.#isSettled) return;
+    if (!membership.configuration.joint || !this.#hasNoPendingConfiguration) return;
     const informedVoters = membership.voters.filter((voter) => this.#isSelf(voter) || this.#knowsConfiguration(voter));
     if (!rules.mayLeave(informedVoters.length >= this.#majority('lead'))) return;
     this.#configurationIndex = this.#options.propose(membership.buildFinalConfiguration());
@@ -339,7 +343,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /** Called when a new configuration is chosen. */
-  onConfiguration(before: Configuration): void {
+  onConfiguration(previousConfiguration: Configuration): void {
     const { membership } = this.#options;
     this.#trackPeers();
     this.lease.onVotersChanged();
@@ -349,14 +353,14 @@ export class Leadership extends Archived implements ReadLeader {
     if (this.#changeId !== 0) this.#context.emit({ type: 'changed', id: this.#changeId, index: membership.index });
     this.#changeId = 0;
     // If this message is lost, the removed member asks its peers after its election timeout.
-    for (const { id } of before.members) {
+    for (const { id } of previousConfiguration.members) {
       if (!this.#isSelf(id) && !membership.has(id)) this.#context.send(id, { type: 'removed' });
     }
   }
 
   /** Returns the voting peers, most up to date first. */
   successors(): readonly number[] {
-    const voters = [...this.#progress.values()].filter(({ peer }) => this.#options.membership.votes(peer));
+    const voters = [...this.#progress.values()].filter(({ peer }) => this.#options.membership.isVoter(peer));
     return voters.sort((a, b) => b.throughIndex - a.throughIndex).map(({ peer }) => peer);
   }
 
@@ -367,18 +371,18 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   onNeedSnapshot(from: number, minIndex: number): void {
-    if (this.#progress.has(from)) this.#sender.onRequest(from, minIndex);
+    if (this.#progress.has(from)) this.#snapshotSender.onRequest(from, minIndex);
   }
 
   onSnapshotRead(chunk: SnapshotRead): void {
-    this.#sender.onRead(chunk);
+    this.#snapshotSender.onRead(chunk);
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
     const progress = this.#recordResponse(from, NO_REPLY);
     if (progress === undefined) return;
-    if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
-    this.#sender.end(from);
+    if (!message.installed) return this.#snapshotSender.onReply(from, message.index, message.nextOffset);
+    this.#snapshotSender.end(from);
     progress.onAcceptedThrough(message.index, this.#context.nowUs);
   }
 
@@ -386,24 +390,27 @@ export class Leadership extends Archived implements ReadLeader {
    * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
    * Otherwise the receiver would immediately need another snapshot.
    */
-  mayForget(through: number): number {
+  limitCompaction(through: number): number {
     const { rules, slots } = this.#options;
-    const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.throughIndex);
+    const { index, maxBytes } = this.#snapshotSender.computeRetention(
+      through,
+      (peer) => this.#progress.get(peer)?.throughIndex,
+    );
     const retainedIndex = rules.mayForget(through, index);
     return retainedIndex === through
       ? through
-      : Math.max(retainedIndex, Math.min(through, slots.indexBefore(maxBytes)));
+      : Math.max(retainedIndex, Math.min(through, slots.indexRetainingBytes(maxBytes)));
   }
 
   /** Called when this member stops leading. */
   close(): void {
-    this.#sender.endAll();
+    this.#snapshotSender.endAll();
     // The outcome is unknown, because the next leader may or may not complete the change.
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
 
   archive(field: Archive): void {
-    this.#ownIndex = field(varint, this.#ownIndex);
+    this.#durableIndex = field(varint, this.#durableIndex);
     this.#pendingBytes = field(varint, this.#pendingBytes);
     this.firstOwnIndex = field(varint, this.firstOwnIndex);
     this.round = field(varint, this.round);
@@ -414,14 +421,14 @@ export class Leadership extends Archived implements ReadLeader {
     this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
     this.#progress = field(map(varint, PROGRESS), this.#progress);
-    this.#sender.archive(field);
+    this.#snapshotSender.archive(field);
     this.lease.archive(field);
   }
 }
 
 /** Population count of a mask with at most 31 bits. */
-function countBits(set: number): number {
+function countBits(mask: number): number {
   let count = 0;
-  for (let rest = set; rest !== 0; rest &= rest - 1) count++;
+  for (let rest = mask; rest !== 0; rest &= rest - 1) count++;
   return count;
 }

@@ -20,18 +20,18 @@ export class Lease extends Archived {
   readonly #rules: PaxosRules;
   /** Rounds that no majority has acknowledged yet. */
   #rounds: Round[] = [];
-  #untilUs = 0;
-  #isGivenUp = false;
+  #expiresAtUs = 0;
+  #isRelinquished = false;
 
-  constructor(context: ReplicaContext<never>, isOn: boolean, rules: PaxosRules) {
+  constructor(context: ReplicaContext<never>, isEnabled: boolean, rules: PaxosRules) {
     super();
-    this.isEnabled = isOn;
+    this.isEnabled = isEnabled;
     this.#context = context;
     this.#rules = rules;
   }
 
-  get holds(): boolean {
-    return this.#context.nowUs < this.#untilUs;
+  get isValid(): boolean {
+    return this.#context.nowUs < this.#expiresAtUs;
   }
 
   onRound(round: number): void {
@@ -44,29 +44,29 @@ export class Lease extends Archived {
     const leaseUs = timing.electionTimeoutUs - Math.ceil(timing.electionTimeoutUs / 10);
     for (let next = this.#rounds[0]; next !== undefined && next.round <= confirmedRound; next = this.#rounds[0]) {
       this.#rounds.shift();
-      this.#untilUs = this.#rules.leaseFromUs(next.sentUs, nowUs) + leaseUs;
+      this.#expiresAtUs = this.#rules.leaseFromUs(next.sentUs, nowUs) + leaseUs;
     }
-    if (this.#isGivenUp) this.#untilUs = 0;
+    if (this.#isRelinquished) this.#expiresAtUs = 0;
   }
 
   /** Drops the lease, because the new voters have not granted it. They may do so in the next round. */
   onVotersChanged(): void {
-    this.#untilUs = 0;
+    this.#expiresAtUs = 0;
   }
 
   /**
    * Gives up the lease for the rest of this ballot: the transfer target may now be elected, and the transfer request
    * can be delayed arbitrarily.
    */
-  giveUp(): void {
+  relinquish(): void {
     if (this.#rules.keepsLeaseInHandover()) return;
-    this.#isGivenUp = true;
-    this.#untilUs = 0;
+    this.#isRelinquished = true;
+    this.#expiresAtUs = 0;
   }
 
   archive(field: Archive): void {
     this.#rounds = field(list(ROUND), this.#rounds);
-    this.#untilUs = field(varint, this.#untilUs);
-    this.#isGivenUp = field(bool, this.#isGivenUp);
+    this.#expiresAtUs = field(varint, this.#expiresAtUs);
+    this.#isRelinquished = field(bool, this.#isRelinquished);
   }
 }

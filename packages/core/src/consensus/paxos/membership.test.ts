@@ -22,7 +22,7 @@ const REPLACE_VOTERS: readonly MembershipChange[] = [
 ];
 
 /** Returns a leader in a fixed-owner ballot, which allows membership changes. Member 4 is a learner. */
-function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
+function fixedOwnerLeader(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
     recovered: { term: FIRST_FIXED_OWNER_BALLOT },
     configuration: encodeConfiguration(LEARNER_4),
@@ -33,9 +33,9 @@ function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
   return leader;
 }
 
-function change(leader: PaxosBench, changes: readonly MembershipChange[], id = 50) {
+function requestChange(leader: PaxosBench, changes: readonly MembershipChange[], id = 50) {
   const effects = leader.step({ type: 'change', id, changes });
-  leader.persisted();
+  leader.confirmPersisted();
   return effects;
 }
 
@@ -61,11 +61,11 @@ describe('a membership change', () => {
   });
 
   it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
-    const leader = stableLeader();
-    change(leader, REPLACE_VOTERS);
+    const leader = fixedOwnerLeader();
+    requestChange(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
     leader.propose(1);
-    leader.persisted();
+    leader.confirmPersisted();
     leader.acceptedBy(2);
     leader.acceptedBy(3);
     expect(leader.commitIndex).toBe(changedAt);
@@ -74,59 +74,62 @@ describe('a membership change', () => {
   });
 
   it('completes and removes the old voters once a majority of the new voters has learned it (R16, PI20)', () => {
-    const leader = stableLeader();
-    change(leader, REPLACE_VOTERS);
+    const leader = fixedOwnerLeader();
+    requestChange(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
     leader.acceptedBy(2);
     expect([leader.commitIndex, leader.lastIndex]).toEqual([changedAt, changedAt]);
     expect(leader.status().configuration.joint).toBe(true);
     leader.acceptedBy(4);
     expect(leader.lastIndex).toBe(changedAt + 1);
-    leader.persisted();
+    leader.confirmPersisted();
     const effects = leader.acceptedBy(4);
     expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changedAt + 1 }]);
     expect(sendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
-    const mutant = stableLeader({ rules: { mayLeave: () => true } });
-    change(mutant, REPLACE_VOTERS);
+    const mutant = fixedOwnerLeader({ rules: { mayLeave: () => true } });
+    requestChange(mutant, REPLACE_VOTERS);
     mutant.acceptedBy(2);
     expect(mutant.lastIndex).toBe(mutant.commitIndex + 1);
   });
 
   it('is rejected while another change is in progress, or if the promoted learner lags (R13, PI18)', () => {
-    const leader = stableLeader();
-    change(leader, REPLACE_VOTERS);
-    const getRejectionReason = (effects: ReturnType<typeof change>) => effectsOfType(effects, 'rejected')[0]?.reason;
-    expect(getRejectionReason(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
+    const leader = fixedOwnerLeader();
+    requestChange(leader, REPLACE_VOTERS);
+    const getRejectionReason = (effects: ReturnType<typeof requestChange>) =>
+      effectsOfType(effects, 'rejected')[0]?.reason;
+    expect(getRejectionReason(requestChange(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
     const lagging = new PaxosBench({
       recovered: { term: FIRST_FIXED_OWNER_BALLOT },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(getRejectionReason(change(lagging.leadAndCommit(), [{ type: 'promote', id: 4 }]))).toBe('LearnerBehind');
+    expect(getRejectionReason(requestChange(lagging.leadAndCommit(), [{ type: 'promote', id: 4 }]))).toBe(
+      'LearnerBehind',
+    );
   });
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
-    const leader = stableLeader();
+    const leader = fixedOwnerLeader();
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
-    leader.persisted();
+    leader.confirmPersisted();
     leader.acceptedBy(2);
-    const promote = (id: number) => effectsOfType(change(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
+    const promote = (id: number) => effectsOfType(requestChange(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
     expect(promote(50)).toMatchObject([{ reason: 'LearnerBehind' }]);
     leader.acceptedBy(4, leader.lastIndex - 1);
     expect(promote(51)).toEqual([]);
   });
 
   it('makes a leader that is no longer a voter transfer leadership, and stop if removed (R16, PI20)', () => {
-    const leader = stableLeader();
-    change(leader, [
+    const leader = fixedOwnerLeader();
+    requestChange(leader, [
       { type: 'promote', id: 4 },
       { type: 'remove', id: 1 },
     ]);
     for (let round = 0; round < 3; round++) {
       for (const peer of [2, 3, 4]) if (leader.role === 'leader') leader.acceptedBy(peer);
-      leader.persisted();
+      leader.confirmPersisted();
     }
-    expect(leader.sent('takeOver')).toHaveLength(1);
+    expect(leader.sentMessages('takeOver')).toHaveLength(1);
     expect(effectsOfType(leader.effects, 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 });
@@ -155,20 +158,20 @@ describe('a candidate that has accepted a change', () => {
     const candidate = new PaxosBench({ recovered, configuration });
     candidate.advanceClock(ELECTION_US);
     candidate.promise(2);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('candidate');
     candidate.promise(4);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('leader');
   });
 
   it('also sends prepares to the new voters if a promise reports the change (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered: { term: FIRST_FIXED_OWNER_BALLOT }, configuration });
     candidate.advanceClock(ELECTION_US);
-    expect(candidate.sent('prepare', 4)).toEqual([]);
+    expect(candidate.sentMessages('prepare', 4)).toEqual([]);
     candidate.promise(2, recovered.accepted);
-    expect(candidate.sent('prepare', 4)).toHaveLength(1);
-    candidate.persisted();
+    expect(candidate.sentMessages('prepare', 4)).toHaveLength(1);
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('candidate');
   });
 });

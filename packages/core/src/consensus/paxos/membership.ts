@@ -95,7 +95,7 @@ export class Membership extends Archived {
     return memberOf(this.#configuration, id) !== undefined;
   }
 
-  votes(id: number): boolean {
+  isVoter(id: number): boolean {
     return this.#voters.includes(id);
   }
 
@@ -155,7 +155,7 @@ export class Membership extends Archived {
   }
 
   /** Whether this member is joining and has not yet learned of a configuration that lists its directory. */
-  get isStranger(): boolean {
+  get isAwaitingAdmission(): boolean {
     return this.#isJoining && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directory;
   }
 
@@ -176,7 +176,7 @@ export class Membership extends Archived {
   }
 
   /** Returns the configuration to propose, or the reason to reject the changes. */
-  next(changes: readonly MembershipChange[], isCaughtUp: (id: number) => boolean): Configuration | Rejection {
+  planChange(changes: readonly MembershipChange[], isCaughtUp: (id: number) => boolean): Configuration | Rejection {
     try {
       if (changes.some(({ id }) => id > MEMBER_MAX)) return 'InvalidChange';
       const next = applyChanges(this.#configuration, changes);

@@ -3,11 +3,11 @@ import { effectsOfType, entry } from '../bench.test-support.ts';
 import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
-const LATE = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
+const LOG_WITH_LATE_ENTRY = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
 
 describe('a late entry (from an older leader, but after an entry of a newer leader)', () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
-    const recovered = { term: 6, accepted: LATE, chosenIndex: 3 };
+    const recovered = { term: 6, accepted: LOG_WITH_LATE_ENTRY, chosenIndex: 3 };
     const appliedEntries = effectsOfType(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([5, 5, 5]);
     expect(appliedEntries.map(({ origin }) => origin === null)).toEqual([true, true, false]);
@@ -16,7 +16,13 @@ describe('a late entry (from an older leader, but after an entry of a newer lead
   });
 
   it('is applied as a no-op even if the newer entry is in a snapshot (PI10)', () => {
-    const recovered = { term: 6, snapshotIndex: 1, snapshotTerm: 5, accepted: LATE.slice(1), chosenIndex: 2 };
+    const recovered = {
+      term: 6,
+      snapshotIndex: 1,
+      snapshotTerm: 5,
+      accepted: LOG_WITH_LATE_ENTRY.slice(1),
+      chosenIndex: 2,
+    };
     expect(effectsOfType(new PaxosBench({ recovered }).effects, 'apply')[0]?.entry).toMatchObject({
       index: 2,
       term: 5,
@@ -28,18 +34,18 @@ describe('a late entry (from an older leader, but after an entry of a newer lead
     const member = new PaxosBench();
     member.accept(2, 2, []);
     member.propose(1, 'x');
-    const [forwarded] = member.sent('forward', 2).flatMap(({ proposals }) => proposals);
+    const [forwarded] = member.sentMessages('forward', 2).flatMap(({ proposals }) => proposals);
     const late = { index: 2, term: 2, origin: forwarded?.origin ?? null, command: new Uint8Array(1) };
     member.accept(3, 6, [entry(1, 3), late], 2);
     expect(member.commitIndex).toBe(2);
     member.advanceClock(1_100_000);
     member.accept(2, 8, []);
-    expect(member.sent('forward', 2)).toHaveLength(2);
+    expect(member.sentMessages('forward', 2)).toHaveLength(2);
   });
 
   it('a gap-filling no-op does not make the entries after it late (PI5, PI10)', () => {
     const leader = new PaxosBench({ recovered: { term: 2 } }).lead([accepted(2, 2, 'b')]);
-    leader.persisted();
+    leader.confirmPersisted();
     const appliedEntries = effectsOfType(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);
   });

@@ -22,8 +22,8 @@ export class PaxosBench extends Bench<PaxosMessage> {
     const { leaseReads = false } = options;
     const rules = { ...PAXOS_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
-      const identity = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
-      return new Paxos({ ...identity, leaseReads, rules }, outbox);
+      const baseOptions = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
+      return new Paxos({ ...baseOptions, leaseReads, rules }, outbox);
     });
     this.start(options.recovered ?? {}, options.configuration);
   }
@@ -38,7 +38,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
 
   /** Delivers the peer's promise for this candidate's newest prepare. */
   promise(from: number, reported: readonly Accepted[] = [], nextIndex = 0): PaxosEffect[] {
-    const lastPrepare = this.sent('prepare', from).at(-1);
+    const lastPrepare = this.sentMessages('prepare', from).at(-1);
     if (lastPrepare === undefined) throw new Error(`member ${from} was not sent a prepare`);
     const { ballot, fromIndex } = lastPrepare;
     return this.receive(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
@@ -46,7 +46,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
 
   /** Delivers the peer's acknowledgement of the whole log and of the newest round that it was sent. */
   acceptedBy(from: number, throughIndex = this.lastIndex): PaxosEffect[] {
-    const round = Math.max(0, ...this.sent('accept', from).map((accept) => accept.round));
+    const round = Math.max(0, ...this.sentMessages('accept', from).map((accept) => accept.round));
     const range = { firstIndex: 1, lastIndex: 0, throughIndex };
     return this.receive(from, { type: 'accepted', ballot: this.ballot, round, ...range });
   }
@@ -55,14 +55,14 @@ export class PaxosBench extends Bench<PaxosMessage> {
   lead(reported: readonly Accepted[] = []): this {
     this.advanceClock(ELECTION_US);
     for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, reported);
-    this.persisted();
+    this.confirmPersisted();
     this.expectLeader();
     return this;
   }
 
   /** Becomes leader, and gets the whole log chosen. */
   leadAndCommit(): this {
-    this.lead().persisted();
+    this.lead().confirmPersisted();
     for (const peer of this.others) this.acceptedBy(peer);
     return this;
   }

@@ -66,7 +66,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   /** The highest chosen index that a leader has announced. This member may still lack entries below it. */
   #announcedIndex = 0;
   /** The highest index that this member's log records as chosen. */
-  #recordedIndex = 0;
+  #persistedChosenIndex = 0;
   /** The highest term of the applied entries (SPEC.md, "Order"). */
   #appliedTerm = 0;
   /** Everything up to this index is chosen, or accepted at the ballot `#throughBallot`. */
@@ -94,12 +94,12 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       bootstrapState: () => this.#bootstrapState,
       isBlank: () => this.#slots.lastIndex === 0,
       isInitialPeer: (peer) => this.#membership.initialPeers.includes(peer),
-      onWaits: () => this.#membership.join(),
+      onAwaitingJoin: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
       directory,
       peers: () => this.#membership.initialPeers,
-      reaches,
+      isConnectedTo: reaches,
       onRejected: () => this.#onRefused(),
       onRegistered: () => this.#election.onRegistered(),
     });
@@ -115,7 +115,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       transferType: 'takeOver',
     });
     this.#election = new Election(context, options, this.#slots, this.#membership, {
-      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
+      isReady: () => this.#registration.isRegistered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onCampaign: () => this.#scheduleHeartbeat(),
       onElected: (candidacy) => this.#onElected(candidacy),
       onDeposed: () => this.#onDeposed(),
@@ -167,7 +167,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
         assert(event.index <= this.#context.commitIndex, 'only what is chosen is applied');
         return this.#proposals.onApplied(event.index);
       case 'compacted':
-        return this.#slots.compact(this.#leadership?.mayForget(event.through) ?? event.through);
+        return this.#slots.compact(this.#leadership?.limitCompaction(event.through) ?? event.through);
       case 'snapshotRead':
         return this.#leadership?.onSnapshotRead(event);
       case 'snapshotStored':
@@ -180,7 +180,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onCommand(command: ReplicaCommand): void {
-    if (command.type === 'transferLeadership') return this.#handOver(command.to);
+    if (command.type === 'transferLeadership') return this.#transferLeadership(command.to);
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
@@ -209,8 +209,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       commitIndex: this.#context.commitIndex,
       lastIndex: this.#slots.lastIndex,
       firstIndex: this.#slots.firstIndex,
-      registered: this.#registration.registered,
-      cluster: this.#clusterIdentity.name,
+      registered: this.#registration.isRegistered,
+      cluster: this.#clusterIdentity.advertisedId,
       configuration: this.#membership.configuration,
       configurationIndex: this.#membership.index,
     };
@@ -227,7 +227,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#context.commitIndex = snapshotIndex;
     this.#throughIndex = snapshotIndex;
     this.#appliedTerm = snapshotTerm;
-    this.#recordedIndex = chosenIndex;
+    this.#persistedChosenIndex = chosenIndex;
     this.#membership.recover(snapshotIndex, configuration, accepted);
     this.#registration.recover(recovered.directories, recovered.registered);
     this.#clusterIdentity.recover(recovered.directories);
@@ -249,7 +249,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onRefused(): void {
-    if (!this.#registration.registered || this.#membership.isStranger) this.#membership.stopAsReplaced();
+    if (!this.#registration.isRegistered || this.#membership.isAwaitingAdmission) this.#membership.stopAsReplaced();
   }
 
   /**
@@ -319,7 +319,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (leadership === null) return;
     leadership.heartbeat();
     const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
-    if (successor !== 0) this.#handOver(successor);
+    if (successor !== 0) this.#transferLeadership(successor);
   }
 
   /**
@@ -341,8 +341,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#leadership = this.#newLeadership(ballot);
     this.#leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     this.#scheduleHeartbeat();
-    const isFirst = this.#membership.index === 0;
-    if (isFirst && candidacy.reportedAt(candidacy.fromIndex) === undefined) this.#clusterIdentity.generate();
+    const isBootstrapping = this.#membership.index === 0;
+    if (isBootstrapping && candidacy.reportedAt(candidacy.fromIndex) === undefined) this.#clusterIdentity.generate();
     else this.#clusterIdentity.follow(candidacy.cluster);
     const last = Math.max(candidacy.lastIndex, this.#context.commitIndex);
     for (let index = this.#context.commitIndex + 1; index <= last; index++) {
@@ -352,7 +352,9 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#leadership.firstOwnIndex = last + 1;
     // The first entry of a cluster names its members.
     const command =
-      isFirst && ballot < FIRST_FIXED_OWNER_BALLOT ? encodeConfiguration(this.#membership.configuration) : EMPTY_BYTES;
+      isBootstrapping && ballot < FIRST_FIXED_OWNER_BALLOT
+        ? encodeConfiguration(this.#membership.configuration)
+        : EMPTY_BYTES;
     this.#proposeAt({ term: ballot, index: last + 1, origin: null, command });
   }
 
@@ -376,9 +378,9 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   /** Transfers leadership. The target need not be caught up, because the promises report every proposal to it. */
-  #handOver(to: number): void {
-    if (this.#leadership === null || to === this.#context.member || !this.#membership.votes(to)) return;
-    this.#leadership.lease.giveUp();
+  #transferLeadership(to: number): void {
+    if (this.#leadership === null || to === this.#context.member || !this.#membership.isVoter(to)) return;
+    this.#leadership.lease.relinquish();
     this.#election.onHandOver();
     this.#context.send(to, { type: 'takeOver', ballot: this.#election.promised });
   }
@@ -405,13 +407,17 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   #onFlush(): void {
-    if (!this.#registration.registered) return;
+    if (!this.#registration.isRegistered) return;
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => this.#propose(proposal));
     this.#snapshots.requestIfDue();
-    if (leadership === null) return this.#reads.ask(leader);
-    for (let chosen = leadership.chosenIndex(); chosen > this.#context.commitIndex; chosen = leadership.chosenIndex()) {
+    if (leadership === null) return this.#reads.requestReadIndex(leader);
+    for (
+      let chosen = leadership.advanceChosenIndex();
+      chosen > this.#context.commitIndex;
+      chosen = leadership.advanceChosenIndex()
+    ) {
       this.#clusterIdentity.onCommittedAsLeader();
       this.#learn(chosen);
     }
@@ -432,15 +438,15 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (!this.#membership.hasFixedOwnerBallots) return this.#context.reject(id, 'InvalidChange');
     if (this.#election.promised >= FIRST_FIXED_OWNER_BALLOT) return this.#leadership.changeMembership(id, changes);
     this.#context.reject(id, 'ChangeUnderWay');
-    this.#election.campaignWithStableBallot();
+    this.#election.campaignWithFixedOwnerBallot();
   }
 
   // ── accepting (PMS §2.2, phase 2b) ────────────────────────────────────────────────────────────────────────
 
   #onAccept(from: number, message: MessageOf<'accept'>, cluster: number | undefined): void {
-    const { ballot, entries: sent, chosenIndex, round } = message;
+    const { ballot, entries: receivedEntries, chosenIndex, round } = message;
     if (!this.#election.follow(from, ballot)) return;
-    const entries = this.#isBlank && (sent[0]?.index ?? 1) > 1 ? [] : sent;
+    const entries = this.#isBlank && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
     // Until the leader has replaced the first entry, the log belongs to the cluster of an earlier leader.
     const next = this.#context.commitIndex + 1;
     if (entries[0]?.index === next || this.#slots.at(next) === undefined) this.#clusterIdentity.follow(cluster);
@@ -466,15 +472,15 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #accept(entry: Entry, ballot: number): void {
     // Piggyback the chosen index on this entry's fsync, so that after a restart this member need not ask its peers what
     // was chosen.
-    if (this.#context.commitIndex > this.#recordedIndex) this.#recordChosen();
-    this.#clusterIdentity.record();
+    if (this.#context.commitIndex > this.#persistedChosenIndex) this.#recordChosen();
+    this.#clusterIdentity.persistId();
     this.#membership.adoptInitial(entry);
     const accepted = { ballot, entry };
     this.#slots.put(accepted, this.#context.persist({ type: 'accepted', accepted }));
   }
 
   #recordChosen(): void {
-    this.#recordedIndex = this.#context.commitIndex;
+    this.#persistedChosenIndex = this.#context.commitIndex;
     this.#context.persist({ type: 'chosen', index: this.#context.commitIndex });
   }
 
@@ -505,7 +511,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const previousConfiguration = this.#membership.configuration;
     this.#membership.learn(index, command);
     // Persist that the configuration is chosen: old voters leave only once enough new voters have this record.
-    if (index > this.#recordedIndex) this.#recordChosen();
+    if (index > this.#persistedChosenIndex) this.#recordChosen();
     this.#leadership?.onConfiguration(previousConfiguration);
     this.#leaveIfRemoved();
   }
@@ -514,9 +520,9 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const { configuration } = this.#membership;
     if (configuration.joint) return;
     const { member } = this.#context;
-    if (this.#leadership !== null && !this.#membership.votes(member)) {
+    if (this.#leadership !== null && !this.#membership.isVoter(member)) {
       this.#leadership.replicate();
-      this.#handOver(this.#leadership.successors()[0] ?? 0);
+      this.#transferLeadership(this.#leadership.successors()[0] ?? 0);
       this.#election.stepDown();
     }
     if (this.#membership.isRemoved) this.#context.emit(stopAsRemovedEffect(member));
@@ -568,7 +574,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   archive(field: Archive): void {
     this.#started = field(bool, this.#started);
-    this.#recordedIndex = field(varint, this.#recordedIndex);
+    this.#persistedChosenIndex = field(varint, this.#persistedChosenIndex);
     this.#appliedTerm = field(varint, this.#appliedTerm);
     this.#throughIndex = field(varint, this.#throughIndex);
     this.#throughBallot = field(varint, this.#throughBallot);

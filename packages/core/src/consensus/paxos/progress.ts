@@ -12,15 +12,15 @@ export class Progress extends Archived {
   /** Until the peer's first reply, the leader assumes that it has everything up to this index. 0 after that. */
   #assumedIndex: number;
   /** Whether the peer has replied since the last quorum check. */
-  active = true;
+  isRecentlyActive = true;
   /** The newest heartbeat round that the peer has acknowledged. */
   round = 0;
   sentRound = 0;
-  sentChosen = 0;
+  sentChosenIndex = 0;
   /** `throughIndex` in the peer's latest reply. It may be lower than before if the peer crashed or the reply is late. */
-  #latestReply = 0;
+  #lastReportedIndex = 0;
   /** Replies to earlier rounds do not count, because the peer may have lost entries since. */
-  trustedRound = 0;
+  minTrustedRound = 0;
   readonly #window = new Window();
   /** Restarts when the peer makes progress, and when sending begins. */
   readonly timer = new RetransmissionTimer(0);
@@ -48,7 +48,7 @@ export class Progress extends Archived {
       this.#window.clear();
     }
     this.#assumedIndex = 0;
-    this.#latestReply = throughIndex;
+    this.#lastReportedIndex = throughIndex;
     if (throughIndex <= this.throughIndex) return;
     this.throughIndex = throughIndex;
     this.timer.restart(nowUs);
@@ -61,10 +61,10 @@ export class Progress extends Archived {
    * whether the peer may have lost entries that it had accepted.
    */
   rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
-    const hasRegressed = this.#latestReply < this.throughIndex;
+    const hasRegressed = this.#lastReportedIndex < this.throughIndex;
     const isStalled = !this.#window.isEmpty || hasRegressed;
     if (!isStalled || !this.timer.hasExpired(nowUs, stalledAfterUs, this.#window.bytes)) return false;
-    this.throughIndex = Math.min(this.throughIndex, this.#latestReply);
+    this.throughIndex = Math.min(this.throughIndex, this.#lastReportedIndex);
     this.nextIndex = this.throughIndex + 1;
     this.#window.clear();
     return hasRegressed;
@@ -77,11 +77,11 @@ export class Progress extends Archived {
     this.#assumedIndex = field(varint, this.#assumedIndex);
     this.round = field(varint, this.round);
     this.sentRound = field(varint, this.sentRound);
-    this.sentChosen = field(varint, this.sentChosen);
-    this.active = field(bool, this.active);
-    this.trustedRound = field(varint, this.trustedRound);
+    this.sentChosenIndex = field(varint, this.sentChosenIndex);
+    this.isRecentlyActive = field(bool, this.isRecentlyActive);
+    this.minTrustedRound = field(varint, this.minTrustedRound);
     this.timer.archive(field);
-    this.#latestReply = field(varint, this.#latestReply);
+    this.#lastReportedIndex = field(varint, this.#lastReportedIndex);
     this.#window.archive(field);
   }
 }

@@ -5,7 +5,7 @@ import { accepted, appliedCommands, PaxosBench, type PaxosBenchOptions } from '.
 const text = (command: Uint8Array): string => new TextDecoder().decode(command);
 
 /** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
-function proposedBy(leader: PaxosBench): [index: number, command: string][] {
+function reproposedEntries(leader: PaxosBench): [index: number, command: string][] {
   const entries = persistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
   return entries.slice(0, -1).map(({ index, command }) => [index, text(command)]);
 }
@@ -18,7 +18,7 @@ describe('a new leader', () => {
       bench.advanceClock(ELECTION_US);
       bench.promise(2, [accepted(1, 5, 'newest'), accepted(2, 3, 'older'), accepted(3, 4, 'newer')]);
       bench.promise(3, [accepted(1, 4, 'newer'), accepted(2, 5, 'older')]);
-      bench.persisted();
+      bench.confirmPersisted();
       return bench;
     };
     const expected = [
@@ -26,32 +26,32 @@ describe('a new leader', () => {
       [2, 'own'],
       [3, 'newer'],
     ];
-    expect(proposedBy(lead(new PaxosBench(options)))).toEqual(expected);
+    expect(reproposedEntries(lead(new PaxosBench(options)))).toEqual(expected);
     // The rule `binds` decides whether a reported proposal replaces the best one so far. This mutant always replaces
     // it, so the last promise received wins: a common misreading of the paper.
-    expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(expected);
+    expect(reproposedEntries(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(expected);
   });
 
   it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
-    const restarted = (options: PaxosBenchOptions): string => {
+    const roleAfterRestart = (options: PaxosBenchOptions): string => {
       const member = new PaxosBench({ recovered: { term: 1, accepted: [accepted(1, 1, 'a')] }, ...options });
       member.advanceClock(0);
-      member.persisted();
+      member.confirmPersisted();
       return member.role;
     };
-    expect(restarted({ members: 1 })).toBe('leader');
-    expect(restarted({ members: 1, leaseReads: true })).toBe('follower');
-    expect(restarted({ members: 2 })).toBe('follower');
+    expect(roleAfterRestart({ members: 1 })).toBe('leader');
+    expect(roleAfterRestart({ members: 1, leaseReads: true })).toBe('follower');
+    expect(roleAfterRestart({ members: 2 })).toBe('follower');
   });
 
   it('fills gaps with no-ops, so that later entries can be applied (M2, PI5)', () => {
     const leader = new PaxosBench().lead([accepted(3, 2, 'c')]);
-    expect(proposedBy(leader)).toEqual([
+    expect(reproposedEntries(leader)).toEqual([
       [1, ''],
       [2, ''],
       [3, 'c'],
     ]);
-    leader.persisted();
+    leader.confirmPersisted();
     const effects = leader.acceptedBy(2);
     expect(appliedCommands(effects)).toEqual([
       [1, ''],
@@ -65,7 +65,7 @@ describe('a new leader', () => {
     const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
     const candidate = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     candidate.advanceClock(ELECTION_US);
-    expect(candidate.sent('prepare')).toEqual(
+    expect(candidate.sentMessages('prepare')).toEqual(
       [2, 3].map(() => ({ type: 'prepare', ballot: 4, fromIndex: 2, handover: 0 })),
     );
   });
@@ -75,21 +75,21 @@ describe('a new leader', () => {
     candidate.accept(2, 2, []);
     candidate.advanceClock(ELECTION_US);
     candidate.promise(3);
-    expect(candidate.sent('prepare')[0]?.ballot).toBe(6);
+    expect(candidate.sentMessages('prepare')[0]?.ballot).toBe(6);
     candidate.accept(2, 2, [entry(1, 2, 'a')]);
     expect(candidate.status()).toMatchObject({ role: 'follower', leader: 2, term: 2 });
     // A late promise does not make the member a candidate again.
     candidate.promise(4);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('follower');
   });
 
   it('ignores stale pages of a promise (PI4)', () => {
     const candidate = new PaxosBench();
     candidate.advanceClock(ELECTION_US);
-    const part = { type: 'promise', ballot: 1, fromIndex: 7, accepted: [], nextIndex: 0 } as const;
-    candidate.receive(2, part);
-    candidate.persisted();
+    const stalePage = { type: 'promise', ballot: 1, fromIndex: 7, accepted: [], nextIndex: 0 } as const;
+    candidate.receive(2, stalePage);
+    candidate.confirmPersisted();
     expect(candidate.role).toBe('candidate');
   });
 });
@@ -103,7 +103,7 @@ describe('the leader in phase 2', () => {
     leader.acceptedBy(2);
     leader.acceptedBy(3);
     expect(leader.commitIndex).toBe(previousCommitIndex);
-    leader.persisted();
+    leader.confirmPersisted();
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
@@ -111,14 +111,14 @@ describe('the leader in phase 2', () => {
     const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
-    leader.persisted();
+    leader.confirmPersisted();
     leader.acceptedBy(2);
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
       leader.acceptedBy(2, previousCommitIndex);
       leader.advanceClock(HEARTBEAT_US);
     }
     expect(
-      leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1),
+      leader.sentMessages('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1),
     ).toHaveLength(2);
     leader.acceptedBy(3);
     // The network duplicates an old reply.
@@ -133,7 +133,7 @@ describe('the leader in phase 2', () => {
     const leader = new PaxosBench().leadAndCommit();
     const next = leader.commitIndex + 1;
     for (const id of [1, 2]) leader.propose(id, `${id}`);
-    leader.persisted();
+    leader.confirmPersisted();
     const reply = { type: 'accepted', ballot: leader.ballot, round: 1 } as const;
     const second = { firstIndex: next + 1, lastIndex: next + 1, throughIndex: next - 1 };
     expect(appliedCommands(leader.receive(2, { ...reply, ...second }))).toEqual([]);
@@ -147,7 +147,7 @@ describe('the leader in phase 2', () => {
 
   it('ignores replies to an earlier ballot (PI6)', () => {
     const leader = new PaxosBench().lead();
-    leader.persisted();
+    leader.confirmPersisted();
     const staleReply = {
       type: 'accepted',
       ballot: leader.ballot - 1,
@@ -163,7 +163,7 @@ describe('the leader in phase 2', () => {
   it('sends unchosen entries immediately, and earlier entries to a peer that lacks them (PI4)', () => {
     const leader = new PaxosBench({ recovered: { accepted: [accepted(1, 1, 'a')], chosenIndex: 1 } });
     leader.lead();
-    expect(leader.sent('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
+    expect(leader.sentMessages('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
     const effects = leader.acceptedBy(2, 0);
     expect(sendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
@@ -172,7 +172,7 @@ describe('the leader in phase 2', () => {
     const leader = new PaxosBench().leadAndCommit();
     leader.propose(1);
     const [first] = leader
-      .sent('accept', 3)
+      .sentMessages('accept', 3)
       .filter(({ entries }) => entries.length > 0)
       .slice(-1);
     const nextRetransmission = (): unknown => {
@@ -196,7 +196,7 @@ describe('a read', () => {
   it("waits until the ballot's first entry is chosen (M8, PI11)", () => {
     const mutant = new PaxosBench({ rules: { mayServeReads: () => true } });
     const countReadyReads = (leader: PaxosBench): number => {
-      leader.lead([accepted(1, 2, 'a')]).persisted();
+      leader.lead([accepted(1, 2, 'a')]).confirmPersisted();
       leader.read(9);
       leader.acceptedBy(2, 0);
       leader.acceptedBy(2, 0);
@@ -234,7 +234,7 @@ describe('a proposal', () => {
     member.propose(1);
     member.accept(2, 2, []);
     member.advanceClock(HEARTBEAT_US);
-    expect(member.sent('forward', 2)).toHaveLength(1);
+    expect(member.sentMessages('forward', 2)).toHaveLength(1);
     const isolatedMember = new PaxosBench();
     isolatedMember.propose(1);
     for (const bench of [member, isolatedMember]) bench.advanceClock(5 * ELECTION_US);
@@ -251,7 +251,7 @@ describe('a proposal', () => {
     member.accept(3, 3, []);
     // The same leader has a new ballot. It dropped any proposals that arrived between its two ballots.
     member.accept(3, 6, []);
-    expect([2, 3].map((leader) => member.sent('forward', leader).length)).toEqual([1, 2]);
+    expect([2, 3].map((leader) => member.sentMessages('forward', leader).length)).toEqual([1, 2]);
   });
 });
 
@@ -261,17 +261,17 @@ it('a member behaves the same after each save and load (PI14)', () => {
     (bench) => bench.accept(2, 2, [entry(1, 2, 'a'), entry(3, 2, 'c')], 1),
     (bench) => bench.propose(1),
     (bench) => bench.read(2),
-    (bench) => bench.persisted(),
+    (bench) => bench.confirmPersisted(),
     (bench) => bench.advanceClock(ELECTION_US),
     (bench) => bench.promise(2, [accepted(2, 2, 'b')], 3),
     (bench) => bench.promise(2),
-    (bench) => bench.persisted(),
-    (bench) => bench.persisted(),
+    (bench) => bench.confirmPersisted(),
+    (bench) => bench.confirmPersisted(),
     (bench) => bench.acceptedBy(2, 2),
     (bench) => bench.advanceClock(HEARTBEAT_US),
     (bench) => bench.acceptedBy(3),
     (bench) => bench.prepare(2, 5, 1, 1),
-    (bench) => bench.persisted(),
+    (bench) => bench.confirmPersisted(),
   ];
   for (const step of steps) {
     for (const bench of [original, reloaded]) step(bench);

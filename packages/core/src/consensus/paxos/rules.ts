@@ -17,7 +17,7 @@ export interface PaxosRules {
   /** PMS §2.2, P1a: an acceptor accepts a proposal unless it has promised a higher ballot. What it accepted before does not matter. */
   readonly mayAccept: (ballot: number, promised: number, accepted: number) => boolean;
   /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
-  readonly binds: (reported: Accepted, known: Accepted) => boolean;
+  readonly binds: (reported: Accepted, best: Accepted) => boolean;
   /**
    * Whether a promise reports the entry at `index`. Every requested entry must be reported, even if it is known to be
    * chosen (zoo rule M1).
@@ -37,11 +37,11 @@ export interface PaxosRules {
    * A leader serves reads once the first new entry of its ballot is chosen, because all earlier entries are then chosen
    * too.
    */
-  readonly mayServeReads: (commitIndex: number, openedAt: number) => boolean;
+  readonly mayServeReads: (commitIndex: number, firstOwnIndex: number) => boolean;
   /** An older leader's entry is late if it follows an entry of a newer leader. It is then applied as a no-op (SPEC.md, "Order"). */
   readonly isLate: (term: number, appliedTerm: number) => boolean;
   /** PMMC §3: a pre-empted candidate waits for a random time. Otherwise two candidates could pre-empt each other forever. */
-  readonly backOffUs: (drawnUs: number) => number;
+  readonly backOffUs: (randomTimeoutUs: number) => number;
   /** Whether a member with a live leader ignores other candidates. */
   readonly sticksToLeader: () => boolean;
   /** Whether a leader without a responsive majority steps down (CheckQuorum). */
@@ -67,7 +67,7 @@ export interface PaxosRules {
    * A leader changes the membership only after its ballot's first new entry and the previous change are chosen (zoo
    * rule R13).
    */
-  readonly mayChangeMembership: (commitIndex: number, openedAt: number, configurationIndex: number) => boolean;
+  readonly mayChangeMembership: (commitIndex: number, firstOwnIndex: number, configurationIndex: number) => boolean;
   /** A learner becomes a voter only once it has caught up. Otherwise the cluster could stall while waiting for it. */
   readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
   /**
@@ -87,22 +87,22 @@ export type PaxosOptions = ReplicaOptions<PaxosRules>;
 export const PAXOS_RULES: PaxosRules = {
   majority: (members) => Math.floor(members / 2) + 1,
   mayAccept: (ballot, promised) => ballot >= promised,
-  binds: (reported, known) => reported.ballot > known.ballot,
+  binds: (reported, best) => reported.ballot > best.ballot,
   tells: () => true,
   canTell: (fromIndex, firstIndex) => fromIndex >= firstIndex,
   mayReplace: (index, commitIndex) => index > commitIndex,
   learns: (chosenIndex, acceptedThrough) => Math.min(chosenIndex, acceptedThrough),
-  mayServeReads: (commitIndex, openedAt) => commitIndex >= openedAt,
+  mayServeReads: (commitIndex, firstOwnIndex) => commitIndex >= firstOwnIndex,
   isLate: (term, appliedTerm) => term < appliedTerm,
-  backOffUs: (drawnUs) => drawnUs,
+  backOffUs: (randomTimeoutUs) => randomTimeoutUs,
   sticksToLeader: () => true,
   checksQuorum: () => true,
   leaseFromUs: (roundSentUs) => roundSentUs,
   waitsOutLeases: () => true,
   keepsLeaseInHandover: () => false,
   asksToldVoters: () => true,
-  mayChangeMembership: (commitIndex, openedAt, configurationIndex) =>
-    commitIndex >= openedAt && commitIndex >= configurationIndex,
+  mayChangeMembership: (commitIndex, firstOwnIndex, configurationIndex) =>
+    commitIndex >= firstOwnIndex && commitIndex >= configurationIndex,
   isCaughtUp: isWithinOneMessage,
   mayLeave: (isKnownToNewVoters) => isKnownToNewVoters,
   mayForget: (through, sentIndex) => Math.min(through, sentIndex),

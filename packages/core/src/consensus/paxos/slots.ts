@@ -84,7 +84,7 @@ export class Slots extends Archived {
   }
 
   /** Returns everything that was accepted from `fromIndex` on. */
-  from(fromIndex: number): Accepted[] {
+  acceptedFrom(fromIndex: number): Accepted[] {
     return this.page(fromIndex, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY).accepted;
   }
 
@@ -121,7 +121,7 @@ export class Slots extends Archived {
   }
 
   /** Returns the lowest index such that the entries after it take at most `maxBytes` bytes. */
-  indexBefore(maxBytes: number): number {
+  indexRetainingBytes(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {
       bytes += (this.at(index)?.entry.command.length ?? 0) + ENTRY_OVERHEAD_BYTES;

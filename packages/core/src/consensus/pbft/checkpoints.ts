@@ -44,14 +44,14 @@ export class Checkpoints extends Archived {
     const { proofs, member, broadcast } = this.#context;
     const vote = proofs.sign<Checkpoint>({ type: 'checkpoint', member, sequence, digest });
     broadcast(vote);
-    return this.#count(vote);
+    return this.#countVote(vote);
   }
 
   /** Counts another member's checkpoint message. Returns whether it made a checkpoint stable. */
   onVote(vote: Checkpoint): boolean {
     const { rules, window, proofs } = this.#context;
     if (!this.isDue(vote.sequence) || !rules.isWithin(vote.sequence, this.stable, window)) return false;
-    return proofs.isSigned(vote) && this.#count(vote);
+    return proofs.isSigned(vote) && this.#countVote(vote);
   }
 
   /** Returns whether the proof advanced the stable checkpoint. */
@@ -70,7 +70,7 @@ export class Checkpoints extends Archived {
     this.#makeStable(proof);
   }
 
-  #count(vote: Checkpoint): boolean {
+  #countVote(vote: Checkpoint): boolean {
     const votes = this.#votes.get(vote.sequence) ?? new Map<number, Checkpoint>();
     this.#votes.set(vote.sequence, votes);
     votes.set(vote.member, vote);

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, map, orNull, varint, varintOr } from '../codecs.ts';
-import { contentOf, signedCodec } from './codec.ts';
+import { bytesToSign, signedCodec } from './codec.ts';
 import type { Signer } from './contract.ts';
 import type { Reply, Request } from './message.ts';
 import { sortMembers } from './options.ts';
@@ -49,7 +49,7 @@ export class PbftClient extends Archived {
     this.#timestamp = firstTimestamp - 1;
   }
 
-  get idle(): boolean {
+  get isIdle(): boolean {
     return this.#request === null;
   }
 
@@ -57,12 +57,12 @@ export class PbftClient extends Archived {
     return this.#retryAtUs;
   }
 
-  ask(nowUs: number, operation: Uint8Array): void {
-    assert(this.idle, 'a client has at most one request in flight');
+  submit(nowUs: number, operation: Uint8Array): void {
+    assert(this.isIdle, 'a client has at most one request in flight');
     const { client, seals: signer, members, send } = this.#options;
     this.#timestamp++;
     const unsigned = { type: 'request', client, timestamp: this.#timestamp, operation } as const;
-    this.#request = { ...unsigned, signature: signer.sign(contentOf(unsigned)) };
+    this.#request = { ...unsigned, signature: signer.sign(bytesToSign(unsigned)) };
     this.#replies = new Map();
     this.#attempts = 0;
     send(members[this.#view % members.length] as number, this.#request);
@@ -73,7 +73,7 @@ export class PbftClient extends Archived {
     const { client, members, seals: signer, onResult } = this.#options;
     const isExpected = this.#request !== null && reply.client === client && reply.timestamp === this.#timestamp;
     if (!isExpected || !members.includes(reply.member)) return;
-    if (!signer.verify(reply.member, contentOf(reply), reply.signature)) return;
+    if (!signer.verify(reply.member, bytesToSign(reply), reply.signature)) return;
     this.#replies.set(reply.member, reply);
     const matching = [...this.#replies.values()].filter(({ result }) => equalBytes(result, reply.result));
     if (matching.length < this.#replyQuorum) return;
@@ -85,7 +85,7 @@ export class PbftClient extends Archived {
   }
 
   /** Adopts a later view from a trusted member, so that no request waits for a former primary. */
-  follow(view: number): void {
+  adoptView(view: number): void {
     if (view <= this.#view) return;
     const { members, send } = this.#options;
     this.#view = view;

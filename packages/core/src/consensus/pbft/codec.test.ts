@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ByteReader, encoded, utf8 } from '../../base/bytes.ts';
+import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { draw } from '../../base/random.ts';
 import { readPbftMessage, writePbftMessage } from './codec.ts';
@@ -51,7 +51,7 @@ const MESSAGES: readonly (PbftMessage | Reply)[] = [
 ];
 
 function encode(message: PbftMessage | Reply): Uint8Array {
-  return encoded((writer) => writePbftMessage(writer, message));
+  return encodeToBytes((writer) => writePbftMessage(writer, message));
 }
 
 describe('the PBFT codec', () => {

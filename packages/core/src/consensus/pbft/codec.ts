@@ -2,7 +2,7 @@
  * The message encoding. It is canonical, so that members sign exactly what they send. Oversized messages are rejected.
  */
 
-import { type ByteReader, type ByteWriter, encoded, encodeShortLived } from '../../base/bytes.ts';
+import { type ByteReader, type ByteWriter, encodeShortLived, encodeToBytes } from '../../base/bytes.ts';
 import {
   bool,
   bounded,
@@ -107,12 +107,12 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
  * Returns the bytes to sign: the message without its signature. They start with the type tag, so that a signature for
  * one message type is never valid for another.
  */
-export function contentOf(signed: Unsigned<Signed>): Uint8Array {
+export function bytesToSign(signed: Unsigned<Signed>): Uint8Array {
   return encodeShortLived((writer) => unsignedCodec.encode(writer, signed));
 }
 
 export function encodeBatch(requests: readonly Request[]): Uint8Array {
-  return encoded((writer) => batchCodec.encode(writer, requests));
+  return encodeToBytes((writer) => batchCodec.encode(writer, requests));
 }
 
 export function writePbftMessage(writer: ByteWriter, message: PbftMessage | Reply): void {

@@ -1,5 +1,5 @@
 /** The timestamp and result of a client's last executed request (§4.1). */
-import { ByteReader, type ByteWriter, encoded } from '../../base/bytes.ts';
+import { ByteReader, type ByteWriter, encodeToBytes } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
 import type { Executed, Service, Signer } from './contract.ts';
 import type { Request } from './message.ts';
@@ -67,7 +67,7 @@ export class Execution {
   }
 
   /** Drops snapshots from before a stable checkpoint, once this member has reached it. */
-  release(stable: number): void {
+  dropSnapshotsBefore(stable: number): void {
     this.#snapshots = this.#snapshots.filter(
       ({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence(),
     );
@@ -91,7 +91,7 @@ export class Execution {
 
   save(writer: ByteWriter): void {
     writer.varint(this.#sequence);
-    writer.bytes(this.state());
+    writer.bytes(this.encodeState());
     SNAPSHOTS.encode(writer, this.#snapshots);
   }
 
@@ -105,15 +105,15 @@ export class Execution {
   }
 
   #snapshot(): Snapshot {
-    return this.#toSnapshot(this.#sequence, this.state());
+    return this.#toSnapshot(this.#sequence, this.encodeState());
   }
 
   #toSnapshot(sequence: number, state: Uint8Array): Snapshot {
     return new Snapshot(sequence, state, this.#options.partBytes, this.#options.signer);
   }
 
-  state(): Uint8Array {
-    return encoded((writer) => {
+  encodeState(): Uint8Array {
+    return encodeToBytes((writer) => {
       LAST_REPLIES.encode(writer, this.#options.rules.keepsReplies() ? this.#lastReplies : new Map());
       writer.bytes(this.#options.service.snapshot());
     });

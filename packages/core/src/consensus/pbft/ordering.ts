@@ -54,7 +54,7 @@ export class Ordering extends Archived {
   #undurableCommits: OwnCommit[] = [];
   /** The current view, or null while this member waits for a new one. */
   #view: number | null = 0;
-  #stable = 0;
+  #lowWatermark = 0;
   /** The next sequence number that this member uses as the primary. */
   #nextSequence = 1;
 
@@ -64,12 +64,12 @@ export class Ordering extends Archived {
     this.#onAccepted = onAccepted;
   }
 
-  get next(): number {
+  get nextSequence(): number {
     return this.#nextSequence;
   }
 
-  get highest(): number {
-    let highest = this.#stable;
+  get highestSequence(): number {
+    let highest = this.#lowWatermark;
     for (const sequence of this.#slots.keys()) if (sequence > highest) highest = sequence;
     return highest;
   }
@@ -85,7 +85,7 @@ export class Ordering extends Archived {
     const sequence = this.#nextSequence++;
     const digest = proofs.digestBatch(batch);
     const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
-    this.#accept(this.#slot(sequence), prePrepare, batch);
+    this.#accept(this.#getOrCreateSlot(sequence), prePrepare, batch);
     broadcast({ type: 'proposal', prePrepare, batch });
   }
 
@@ -99,7 +99,7 @@ export class Ordering extends Archived {
     const isAwaited = !accepted && proposed?.view === view && proposed.digest === digest;
     if (!isAwaited && !rules.mayAccept(proposed, prePrepare)) return;
     if (!this.#isValidProposal(prePrepare, batch)) return;
-    this.#accept(this.#slot(sequence), prePrepare, batch);
+    this.#accept(this.#getOrCreateSlot(sequence), prePrepare, batch);
   }
 
   /** Accepts votes of every view, not only the current one (§4.2), because members enter a view at different times. */
@@ -111,7 +111,7 @@ export class Ordering extends Archived {
     if (vote.type === 'commit' && slot?.committed?.length) return;
     const previousVote = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
     if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.isSigned(vote)) return;
-    this.#count(this.#slot(vote.sequence), vote);
+    this.#countVote(this.#getOrCreateSlot(vote.sequence), vote);
   }
 
   /** Counts this member's commits whose certificates are durable by now. */
@@ -120,7 +120,7 @@ export class Ordering extends Archived {
     this.#undurableCommits = this.#undurableCommits.filter((own) => own.mark > mark);
     for (const { commit } of durable) {
       const slot = this.#slots.get(commit.sequence);
-      if (slot !== undefined) this.#count(slot, commit);
+      if (slot !== undefined) this.#countVote(slot, commit);
     }
   }
 
@@ -129,11 +129,11 @@ export class Ordering extends Archived {
     const { proofs, window } = this.#context;
     const [{ sequence, digest } = { sequence: 0, digest: '' }] = commits;
     const slot = this.#slots.get(sequence);
-    if (sequence === 0 || sequence > this.#stable + window || slot?.committed?.length) return;
+    if (sequence === 0 || sequence > this.#lowWatermark + window || slot?.committed?.length) return;
     if (proofs.digestBatch(batch) !== digest || !proofs.isCommitted(commits)) return;
-    const existing = this.#slot(sequence);
-    existing.committed = commits;
-    existing.batches.set(digest, batch);
+    const committedSlot = this.#getOrCreateSlot(sequence);
+    committedSlot.committed = commits;
+    committedSlot.batches.set(digest, batch);
   }
 
   /** Handles a batch that this member requested. */
@@ -187,37 +187,37 @@ export class Ordering extends Archived {
     if (accepted && proposed?.member === member && proposed.view === this.#view)
       messages.push({ type: 'proposal', prePrepare: proposed, batch: this.#findBatch(slot, proposed.digest) ?? [] });
     for (const votes of [slot.prepares, slot.commits]) {
-      const own = votes.get(member);
-      if (own !== undefined) messages.push(own);
+      const ownVote = votes.get(member);
+      if (ownVote !== undefined) messages.push(ownVote);
     }
     return messages;
   }
 
   // ── views (§4.4) ──────────────────────────────────────────────────────────────────────────────────────────
 
-  leave(): void {
+  leaveView(): void {
     this.#view = null;
   }
 
-  enter(view: number, prePrepares: readonly Vote[]): void {
-    this.#begin(view, prePrepares);
-    this.#acceptKnown();
+  enterView(view: number, prePrepares: readonly Vote[]): void {
+    this.#beginView(view, prePrepares);
+    this.#acceptAvailableBatches();
   }
 
   /** Replaces the proposals of earlier views by those of the new view (§4.4). */
-  #begin(view: number, prePrepares: readonly Vote[]): void {
+  #beginView(view: number, prePrepares: readonly Vote[]): void {
     this.#view = view;
-    this.#nextSequence = Math.max(this.#stable, prePrepares.at(-1)?.sequence ?? 0) + 1;
+    this.#nextSequence = Math.max(this.#lowWatermark, prePrepares.at(-1)?.sequence ?? 0) + 1;
     for (const prePrepare of prePrepares) {
-      if (prePrepare.sequence <= this.#stable) continue;
-      const slot = this.#slot(prePrepare.sequence);
+      if (prePrepare.sequence <= this.#lowWatermark) continue;
+      const slot = this.#getOrCreateSlot(prePrepare.sequence);
       slot.proposed = prePrepare;
       slot.accepted = false;
     }
   }
 
   /** Accepts each proposal of the new view whose batch this member already has. That is usually most of them. */
-  #acceptKnown(): void {
+  #acceptAvailableBatches(): void {
     for (const slot of this.#slots.values()) {
       const { proposed, accepted } = slot;
       if (proposed === null || accepted || proposed.view !== this.#view) continue;
@@ -229,7 +229,7 @@ export class Ordering extends Archived {
   /** Returns the certificates above the stable checkpoint, which are P in a view change. */
   certificates(): Certificate[] {
     return [...this.#slots]
-      .filter(([sequence]) => sequence > this.#stable)
+      .filter(([sequence]) => sequence > this.#lowWatermark)
       .sort(([a], [b]) => a - b)
       .flatMap(([, { prepared }]) => (prepared === null ? [] : [prepared]));
   }
@@ -237,8 +237,8 @@ export class Ordering extends Archived {
   // ── checkpoints (§4.3) ────────────────────────────────────────────────────────────────────────────────────
 
   /** Raises the low watermark. An unexecuted batch is kept until this member executes it or installs a later state. */
-  release(stable: number, executed: number): void {
-    this.#stable = stable;
+  raiseLowWatermark(stable: number, executed: number): void {
+    this.#lowWatermark = stable;
     this.#nextSequence = Math.max(this.#nextSequence, stable + 1);
     for (const sequence of this.#slots.keys()) {
       if (sequence <= Math.min(stable, executed)) this.#slots.delete(sequence);
@@ -261,7 +261,7 @@ export class Ordering extends Archived {
     this.#slots = new Map();
     this.recoverView(view, prePrepares);
     for (const [sequence, { accepted, prepared, batches }] of slots) {
-      const slot = this.#slot(sequence);
+      const slot = this.#getOrCreateSlot(sequence);
       for (const batch of batches) slot.batches.set(this.#context.proofs.digestBatch(batch), batch);
       slot.prepared = prepared;
       // The current view may have a newer proposal for this slot, whose batch had not arrived yet.
@@ -272,19 +272,19 @@ export class Ordering extends Archived {
   }
 
   recoverAccepted(prePrepare: Vote, batch: readonly Request[]): void {
-    const slot = this.#slot(prePrepare.sequence);
+    const slot = this.#getOrCreateSlot(prePrepare.sequence);
     slot.batches.set(prePrepare.digest, batch);
     slot.proposed = prePrepare;
     slot.accepted = true;
   }
 
   recoverPrepared(certificate: Certificate): void {
-    this.#slot(certificate.prePrepare.sequence).prepared = certificate;
+    this.#getOrCreateSlot(certificate.prePrepare.sequence).prepared = certificate;
   }
 
   recoverView(view: number | null, prePrepares: readonly Vote[]): void {
     if (view === null) this.#view = null;
-    else this.#begin(view, prePrepares);
+    else this.#beginView(view, prePrepares);
   }
 
   /**
@@ -292,7 +292,7 @@ export class Ordering extends Archived {
    * has the records that they depend on.
    */
   resume(): void {
-    this.#acceptKnown();
+    this.#acceptAvailableBatches();
     for (const [sequence, slot] of this.#slots) {
       const { proposed, accepted, prepared } = slot;
       if (proposed === null || !accepted || proposed.view !== this.#view) continue;
@@ -306,7 +306,7 @@ export class Ordering extends Archived {
 
   archive(field: Archive): void {
     this.#view = field(varintOr(null), this.#view);
-    this.#stable = field(varint, this.#stable);
+    this.#lowWatermark = field(varint, this.#lowWatermark);
     this.#nextSequence = field(varint, this.#nextSequence);
     this.#undurableCommits = field(list(OWN_COMMIT), this.#undurableCommits);
     const existing = this.#slots;
@@ -330,7 +330,7 @@ export class Ordering extends Archived {
     persist({ type: 'accepted', prePrepare, batch });
     this.#onAccepted(batch);
     if (prePrepare.member === member) this.#advance(slot);
-    else this.#count(slot, this.#broadcastVote('prepare', prePrepare));
+    else this.#countVote(slot, this.#broadcastVote('prepare', prePrepare));
   }
 
   #broadcastVote(type: 'prepare' | 'commit', proposed: Vote): Vote {
@@ -344,7 +344,7 @@ export class Ordering extends Archived {
     return proofs.sign<Vote>({ type, member, view, sequence, digest });
   }
 
-  #count(slot: Slot, vote: Vote): void {
+  #countVote(slot: Slot, vote: Vote): void {
     (vote.type === 'prepare' ? slot.prepares : slot.commits).set(vote.member, vote);
     this.#advance(slot);
   }
@@ -353,11 +353,11 @@ export class Ordering extends Archived {
     const { proofs, persist } = this.#context;
     // In §4.2 a member also waits for its own prepared certificate. A quorum of commits is enough, because at least f +
     // 1 of the senders are correct and hold a certificate.
-    if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.committed([...slot.commits.values()]);
+    if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.findCommitQuorum([...slot.commits.values()]);
     const { proposed, accepted, prepared } = slot;
     if (proposed === null || !accepted || proposed.view !== this.#view || prepared?.prePrepare.view === this.#view)
       return;
-    const certificate = proofs.prepared(proposed, [...slot.prepares.values()]);
+    const certificate = proofs.buildPreparedCertificate(proposed, [...slot.prepares.values()]);
     if (certificate === null) return;
     slot.prepared = certificate;
     const mark = persist({ type: 'prepared', certificate });
@@ -367,8 +367,8 @@ export class Ordering extends Archived {
   #isValidProposal(prePrepare: Vote, batch: readonly Request[]): boolean {
     const { proofs } = this.#context;
     if (batch.reduce((bytes, { operation }) => bytes + operation.length, 0) > BATCH_BYTES_MAX) return false;
-    const isGenuine = proofs.digestBatch(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
-    return isGenuine && batch.every((request) => proofs.isSignedByClient(request));
+    const isAuthentic = proofs.digestBatch(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
+    return isAuthentic && batch.every((request) => proofs.isSignedByClient(request));
   }
 
   #missingDigest(slot: Slot): string | null {
@@ -384,10 +384,10 @@ export class Ordering extends Archived {
 
   #isInWindow(sequence: number): boolean {
     const { rules, window } = this.#context;
-    return rules.isWithin(sequence, this.#stable, window);
+    return rules.isWithin(sequence, this.#lowWatermark, window);
   }
 
-  #slot(sequence: number): Slot {
+  #getOrCreateSlot(sequence: number): Slot {
     const existing = this.#slots.get(sequence);
     if (existing !== undefined) return existing;
     const emptySlot = { proposed: null, accepted: false, prepared: null, committed: null };

@@ -113,13 +113,13 @@ export class Pbft extends Archived {
         const { stable, proof } = this.#checkpoints;
         return { stable, proof, prepared: this.#ordering.certificates() };
       },
-      onLeft: () => {
-        this.#ordering.leave();
+      onViewLeft: () => {
+        this.#ordering.leaveView();
         this.#slowPrimary.reset();
         this.#reports.clear();
         this.#suspicions.reset();
       },
-      onEntered: (newView) => this.#onEntered(newView),
+      onViewEntered: (newView) => this.#onViewEntered(newView),
     };
   }
 
@@ -164,7 +164,7 @@ export class Pbft extends Archived {
 
   status(): PbftStatus {
     const { view, active } = this.#views;
-    const activeView = active ? view : this.#reports.view;
+    const activeView = active ? view : this.#reports.quorumView;
     return {
       view,
       active,
@@ -172,7 +172,7 @@ export class Pbft extends Archived {
       followed: activeView === null ? 0 : this.#proofs.getPrimary(activeView),
       executed: this.#execution.sequence,
       stable: this.#checkpoints.stable,
-      highest: this.#ordering.highest,
+      highest: this.#ordering.highestSequence,
       waiting: this.#pending.count,
       transfers: this.#transferCount,
     };
@@ -180,7 +180,7 @@ export class Pbft extends Archived {
 
   /** The replicated state, including the last replies. It is equal on members that have executed the same requests. */
   state(): Uint8Array {
-    return this.#execution.state();
+    return this.#execution.encodeState();
   }
 
   #onReceive(from: number, message: PbftMessage): void {
@@ -237,8 +237,8 @@ export class Pbft extends Archived {
   #onAccepted(batch: readonly Request[]): void {
     const { view } = this.#views;
     for (const request of batch) {
-      const last = this.#execution.lastReply(request.client)?.timestamp ?? 0;
-      if (request.timestamp > last) this.#pending.add(request, this.#nowUs, view);
+      const lastTimestamp = this.#execution.lastReply(request.client)?.timestamp ?? 0;
+      if (request.timestamp > lastTimestamp) this.#pending.add(request, this.#nowUs, view);
     }
   }
 
@@ -248,7 +248,11 @@ export class Pbft extends Archived {
 
   #propose(): void {
     const { batch: batchMax, underway } = this.#limits;
-    while (this.#isPrimary() && this.#ordering.hasRoom && this.#ordering.next - this.#execution.sequence <= underway) {
+    while (
+      this.#isPrimary() &&
+      this.#ordering.hasRoom &&
+      this.#ordering.nextSequence - this.#execution.sequence <= underway
+    ) {
       const batch = this.#pending.takeBatch(this.#views.view, batchMax);
       if (batch.length === 0) return;
       this.#ordering.propose(this.#views.view, batch);
@@ -276,7 +280,7 @@ export class Pbft extends Archived {
       const executedRequest = this.#pending.removeExecuted(client, this.#execution.lastReply(client)?.timestamp ?? 0);
       if (executedRequest === null) continue;
       waitedUs = Math.max(waitedUs, this.#nowUs - executedRequest.sinceUs);
-      if (executedRequest.proposedIn === view && !this.#isPrimary())
+      if (executedRequest.proposedInView === view && !this.#isPrimary())
         this.#slowPrimary.onExecuted(this.#nowUs, executedRequest, timeoutUs);
     }
     if (waitedUs < 0) return;
@@ -306,10 +310,10 @@ export class Pbft extends Archived {
   #onStable(): void {
     const { stable, digest, proof } = this.#checkpoints;
     this.#persist({ type: 'stable', proof });
-    const own = this.#execution.snapshots.find(({ sequence }) => sequence === stable);
-    assert(own === undefined || own.digest === digest, 'a correct member has the state of the quorum');
-    this.#ordering.release(stable, this.#execution.sequence);
-    this.#execution.release(stable);
+    const ownSnapshot = this.#execution.snapshots.find(({ sequence }) => sequence === stable);
+    assert(ownSnapshot === undefined || ownSnapshot.digest === digest, 'a correct member has the state of the quorum');
+    this.#ordering.raiseLowWatermark(stable, this.#execution.sequence);
+    this.#execution.dropSnapshotsBefore(stable);
   }
 
   /** Whether this member is behind a stable checkpoint. The others may have deleted the batches in between. */
@@ -344,10 +348,10 @@ export class Pbft extends Archived {
   #install(transfer: Transfer): void {
     this.#transfer = null;
     if (transfer.sequence <= this.#execution.sequence) return;
-    this.#execution.install(transfer.sequence, transfer.state());
+    this.#execution.install(transfer.sequence, transfer.assembleState());
     this.#transferCount++;
     // A later checkpoint may be stable by now.
-    this.#ordering.release(this.#checkpoints.stable, transfer.sequence);
+    this.#ordering.raiseLowWatermark(this.#checkpoints.stable, transfer.sequence);
     this.#persist(this.#buildImage());
     this.#removeExecuted();
   }
@@ -362,7 +366,7 @@ export class Pbft extends Archived {
     if (!this.#views.active) return Number.POSITIVE_INFINITY;
     if (this.#slowPrimary.isSlow) return this.#nowUs;
     if (this.#pending.count === 0) return Number.POSITIVE_INFINITY;
-    return this.#rules.waitsFromUs(this.#pending.sinceUs, this.#lastExecutedAtUs) + this.#views.timeoutUs;
+    return this.#rules.waitsFromUs(this.#pending.oldestArrivalUs, this.#lastExecutedAtUs) + this.#views.timeoutUs;
   }
 
   /**
@@ -372,7 +376,9 @@ export class Pbft extends Archived {
   #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
     return (
-      wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES
+      wasPaused ||
+      this.#isBehind() ||
+      this.#reports.executedSequence > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES
     );
   }
 
@@ -394,19 +400,17 @@ export class Pbft extends Archived {
   }
 
   #broadcastSuspicion(): void {
-    const own = this.#suspicions.signIfSuspected(this.#views.view, this.#execution.sequence);
-    if (own === null) return;
-    this.#broadcast(own);
-    this.#onSuspicion(own);
+    const ownSuspicion = this.#suspicions.signIfSuspected(this.#views.view, this.#execution.sequence);
+    if (ownSuspicion === null) return;
+    this.#broadcast(ownSuspicion);
+    this.#onSuspicion(ownSuspicion);
   }
 
   #onSuspicion(suspicion: Suspicion): void {
     if (suspicion.view === this.#views.view) this.#onSuspected(this.#suspicions.add(suspicion));
   }
 
-  /**
-   * Relays the proof before leaving the view, because a faulty member may have sent its suspicion only to this member.
-   */
+  /** Relays the proof before leaving the view: a faulty member may have sent its suspicion only to this member. */
   #onSuspected(proof: readonly Suspicion[]): void {
     const view = proof[0]?.view ?? -1;
     if (view < this.#views.view || !this.#proofs.isSuspected(proof)) return;
@@ -415,12 +419,12 @@ export class Pbft extends Archived {
     this.#views.startViewChange(view + 1);
   }
 
-  #onEntered({ view, viewChanges, prePrepares }: NewView): void {
+  #onViewEntered({ view, viewChanges, prePrepares }: NewView): void {
     this.#suspicions.reset();
     const { proof } = this.#proofs.computeViewStart(viewChanges);
     if (this.#checkpoints.onProof(proof)) this.#onStable();
     this.#pending.restartTimers(this.#nowUs);
-    this.#ordering.enter(view, prePrepares);
+    this.#ordering.enterView(view, prePrepares);
     this.#relay();
     if (this.#ordering.missingDigests().length > 0) this.#broadcastStatus();
   }
@@ -431,8 +435,8 @@ export class Pbft extends Archived {
   #relay(): void {
     const { view, active } = this.#views;
     if (this.#isPrimary()) return;
-    const others = active ? [this.#proofs.getPrimary(view)] : this.#others;
-    for (const request of this.#pending.unproposed(view)) for (const other of others) this.#send(other, request);
+    const recipients = active ? [this.#proofs.getPrimary(view)] : this.#others;
+    for (const request of this.#pending.unproposedRequests(view)) for (const id of recipients) this.#send(id, request);
   }
 
   // ── retransmission (TOCS §5.2) ───────── ──────────────────────────────────────────────────────────────────
@@ -521,7 +525,7 @@ export class Pbft extends Archived {
         return this.#ordering.recoverPrepared(record.certificate);
       case 'stable':
         this.#checkpoints.recover(record.proof);
-        return this.#ordering.release(this.#checkpoints.stable, this.#execution.sequence);
+        return this.#ordering.raiseLowWatermark(this.#checkpoints.stable, this.#execution.sequence);
       case 'image':
         return this.#recoverImage(record);
       default:
@@ -533,7 +537,7 @@ export class Pbft extends Archived {
     this.#execution.recover(snapshots);
     this.#checkpoints.recover(proof);
     this.#views.recover(view, newView);
-    this.#ordering.release(this.#checkpoints.stable, this.#execution.sequence);
+    this.#ordering.raiseLowWatermark(this.#checkpoints.stable, this.#execution.sequence);
     this.#ordering.recoverImage(this.#views.active ? view : null, newView?.prePrepares ?? [], slots);
   }
 

@@ -7,7 +7,7 @@ interface PendingRequest {
   /** When the request arrived, or when its timer was last restarted. */
   sinceUs: number;
   /** The latest view in which the request was proposed, or -1. */
-  proposedIn: number;
+  proposedInView: number;
   /** When this member learned of that proposal. */
   proposedAtUs: number;
 }
@@ -15,7 +15,7 @@ interface PendingRequest {
 const PENDING_REQUEST = record<PendingRequest>({
   request: signedCodec('request'),
   sinceUs: varint,
-  proposedIn: varintOr(-1),
+  proposedInView: varintOr(-1),
   proposedAtUs: varint,
 });
 
@@ -37,23 +37,23 @@ export class PendingRequests extends Archived {
   }
 
   /** When the oldest request arrived, or Infinity if there is none. */
-  get sinceUs(): number {
+  get oldestArrivalUs(): number {
     for (const { sinceUs } of this.#requests.values()) return sinceUs;
     return Number.POSITIVE_INFINITY;
   }
 
   /** Returns false if the request is known, or if its client has sent a later one. */
-  add(request: Request, nowUs: number, proposedIn = -1): boolean {
+  add(request: Request, nowUs: number, proposedInView = -1): boolean {
     const existing = this.#requests.get(request.client);
     if (existing !== undefined && existing.request.timestamp >= request.timestamp) {
-      if (existing.request.timestamp === request.timestamp && existing.proposedIn < proposedIn) {
-        existing.proposedIn = proposedIn;
+      if (existing.request.timestamp === request.timestamp && existing.proposedInView < proposedInView) {
+        existing.proposedInView = proposedInView;
         existing.proposedAtUs = nowUs;
       }
       return false;
     }
     this.#requests.delete(request.client);
-    this.#requests.set(request.client, { request, sinceUs: nowUs, proposedIn, proposedAtUs: nowUs });
+    this.#requests.set(request.client, { request, sinceUs: nowUs, proposedInView, proposedAtUs: nowUs });
     return true;
   }
 
@@ -71,8 +71,8 @@ export class PendingRequests extends Archived {
     let bytes = 0;
     for (const pending of this.#requests.values()) {
       if (batch.length === max || bytes > BATCH_BYTES) break;
-      if (pending.proposedIn === view) continue;
-      pending.proposedIn = view;
+      if (pending.proposedInView === view) continue;
+      pending.proposedInView = view;
       bytes += pending.request.operation.length;
       batch.push(pending.request);
     }
@@ -80,8 +80,10 @@ export class PendingRequests extends Archived {
   }
 
   /** The requests that, as far as this member knows, nobody has proposed in this view. */
-  unproposed(view: number): Request[] {
-    return [...this.#requests.values()].filter(({ proposedIn }) => proposedIn !== view).map(({ request }) => request);
+  unproposedRequests(view: number): Request[] {
+    return [...this.#requests.values()]
+      .filter(({ proposedInView }) => proposedInView !== view)
+      .map(({ request }) => request);
   }
 
   /** Restarts the waiting time of all requests for a new primary. */

@@ -3,7 +3,7 @@
  * signed it (§4.2 to §4.4).
  */
 import { assert, defined } from '../../base/assert.ts';
-import { contentOf, encodeBatch } from './codec.ts';
+import { bytesToSign, encodeBatch } from './codec.ts';
 import type { Signer } from './contract.ts';
 import type {
   Certificate,
@@ -67,20 +67,20 @@ export class Proofs {
 
   sign<S extends Statement>(statement: Unsigned<S>): S {
     assert(statement.member === this.#options.member, 'a member signs for itself');
-    return { ...statement, signature: this.#options.signer.sign(contentOf(statement)) } as unknown as S;
+    return { ...statement, signature: this.#options.signer.sign(bytesToSign(statement)) } as unknown as S;
   }
 
   isSigned(statement: Statement): boolean {
     const { members, signer } = this.#options;
     if (!members.includes(statement.member)) return false;
-    return signer.verify(statement.member, contentOf(statement), statement.signature);
+    return signer.verify(statement.member, bytesToSign(statement), statement.signature);
   }
 
   /** Whether the request has a valid signature of a client. */
   isSignedByClient(request: Request): boolean {
     const { members, signer } = this.#options;
     if (members.includes(request.client)) return false;
-    return signer.verify(request.client, contentOf(request), request.signature);
+    return signer.verify(request.client, bytesToSign(request), request.signature);
   }
 
   /** Whether these signed checkpoint messages prove that a checkpoint is stable. */
@@ -107,7 +107,7 @@ export class Proofs {
   }
 
   /** Returns a quorum of matching commits, or null if there is none. */
-  committed(commits: readonly Vote[]): readonly Vote[] | null {
+  findCommitQuorum(commits: readonly Vote[]): readonly Vote[] | null {
     if (commits.length < this.quorum) return null;
     for (const vote of commits) {
       const matching = commits.filter((other) => votesMatch(other, vote));
@@ -117,7 +117,7 @@ export class Proofs {
   }
 
   /** Returns the certificate for prepared(m, v, n, i) in §4.2, or null. The caller has already checked the signatures. */
-  prepared(prePrepare: Vote, prepares: readonly Vote[]): Certificate | null {
+  buildPreparedCertificate(prePrepare: Vote, prepares: readonly Vote[]): Certificate | null {
     if (prepares.length + 1 < this.quorum) return null;
     const matching = prepares.filter((vote) => vote.member !== prePrepare.member && votesMatch(vote, prePrepare));
     return this.#countVoters(matching) + 1 < this.quorum ? null : { prePrepare, prepares: matching };
@@ -139,7 +139,7 @@ export class Proofs {
 
   #isPrepared({ prePrepare, prepares }: Certificate): boolean {
     if (prePrepare.member !== this.getPrimary(prePrepare.view)) return false;
-    const areAllMatching = this.prepared(prePrepare, prepares)?.prepares.length === prepares.length;
+    const areAllMatching = this.buildPreparedCertificate(prePrepare, prepares)?.prepares.length === prepares.length;
     return areAllMatching && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
   }
 
@@ -166,21 +166,22 @@ export class Proofs {
    * 2).
    */
   computeViewStart(viewChanges: readonly ViewChange[]): ViewStart {
-    let last: ViewChange | null = null;
-    for (const change of viewChanges) if (last === null || change.stable > last.stable) last = change;
-    const stable = last?.stable ?? 0;
-    const latest = new Map<number, Vote>();
+    let highestStableChange: ViewChange | null = null;
+    for (const change of viewChanges)
+      if (highestStableChange === null || change.stable > highestStableChange.stable) highestStableChange = change;
+    const stable = highestStableChange?.stable ?? 0;
+    const latestPrePrepares = new Map<number, Vote>();
     let highest = stable;
     for (const { prePrepare } of viewChanges.flatMap(({ prepared }) => prepared)) {
       const { sequence, view } = prePrepare;
       if (sequence <= stable) continue;
       highest = Math.max(highest, sequence);
-      if (view > (latest.get(sequence)?.view ?? -1)) latest.set(sequence, prePrepare);
+      if (view > (latestPrePrepares.get(sequence)?.view ?? -1)) latestPrePrepares.set(sequence, prePrepare);
     }
     const digests = Array.from({ length: highest - stable }, (_, i) => {
-      return latest.get(stable + 1 + i)?.digest ?? this.emptyBatchDigest;
+      return latestPrePrepares.get(stable + 1 + i)?.digest ?? this.emptyBatchDigest;
     });
-    return { stable, proof: last?.proof ?? [], digests };
+    return { stable, proof: highestStableChange?.proof ?? [], digests };
   }
 
   #countVoters(votes: readonly { readonly member: number }[]): number {

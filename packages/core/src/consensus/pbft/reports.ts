@@ -33,13 +33,13 @@ export class Reports extends Archived {
   }
 
   /** The highest sequence number that some correct member has certainly executed. */
-  get executed(): number {
+  get executedSequence(): number {
     const descending = [...this.#reports.values()].map(({ executed }) => executed).sort((a, b) => b - a);
     return descending[this.#options.faults] ?? 0;
   }
 
   /** The view in which a quorum of the other members is active, or null. */
-  get view(): number | null {
+  get quorumView(): number | null {
     const { quorum } = this.#options;
     const views = [...this.#reports.values()].filter(({ active }) => active).map(({ view }) => view);
     return views.find((view) => views.filter((other) => other === view).length >= quorum) ?? null;

@@ -12,7 +12,7 @@ export interface PbftRules {
   /** §4.2: counts distinct senders, so that a duplicate statement counts once (zoo rule B4). */
   readonly voters: (members: readonly number[]) => number;
   /** §4.2: a member accepts only the first proposal for a sequence number in a view (zoo rule B1). */
-  readonly mayAccept: (before: Vote | null, proposed: Vote) => boolean;
+  readonly mayAccept: (previous: Vote | null, proposed: Vote) => boolean;
   /**
    * §4.2: a member accepts no sequence number above the high watermark, so that a faulty primary cannot exhaust the
    * sequence space (zoo rule B5).
@@ -41,7 +41,7 @@ export interface PbftRules {
    */
   readonly waitsFromUs: (sinceUs: number, progressUs: number) => number;
   /** Whether the primary held a request too long, compared with the time that agreement then took (`slow-primary-detector.ts`). */
-  readonly isLate: (heldUs: number, agreedUs: number, timeoutUs: number) => boolean;
+  readonly isLate: (heldUs: number, agreementUs: number, timeoutUs: number) => boolean;
   /** §4.1: the reply quorum, enough matching replies to include a correct member (zoo rule B9). */
   readonly replies: (faults: number) => number;
 }
@@ -50,7 +50,7 @@ export const PBFT_RULES: PbftRules = {
   faults: (members) => Math.floor((members - 1) / 3),
   quorum: (members, faults) => Math.floor((members + faults) / 2) + 1,
   voters: (members) => new Set(members).size,
-  mayAccept: (before, proposed) => before === null || before.view < proposed.view,
+  mayAccept: (previous, proposed) => previous === null || previous.view < proposed.view,
   isWithin: (sequence, stable, window) => sequence > stable && sequence <= stable + window,
   checksProofs: () => true,
   checksNewView: () => true,
@@ -61,6 +61,6 @@ export const PBFT_RULES: PbftRules = {
   timeoutUs: (viewTimeoutUs, failures) => viewTimeoutUs * 2 ** failures,
   joins: (others, faults) => others > faults,
   waitsFromUs: (sinceUs) => sinceUs,
-  isLate: (heldUs, agreedUs, timeoutUs) => heldUs * 4 > timeoutUs && heldUs > agreedUs * 8,
+  isLate: (heldUs, agreementUs, timeoutUs) => heldUs * 4 > timeoutUs && heldUs > agreementUs * 8,
   replies: (faults) => faults + 1,
 };

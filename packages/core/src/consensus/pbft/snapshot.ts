@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { ByteReader, encoded } from '../../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, bytes, list, map, string, varint } from '../codecs.ts';
 import { digestCodec, MISSING_MAX } from './codec.ts';
 import type { Signer } from './contract.ts';
@@ -30,7 +30,7 @@ export class Snapshot {
     for (let from = 0; from < state.length; from += partBytes) parts.push(add(state.subarray(from, from + partBytes)));
     this.sequence = sequence;
     this.state = state;
-    this.digest = add(encoded((writer) => PARTS.encode(writer, parts)));
+    this.digest = add(encodeToBytes((writer) => PARTS.encode(writer, parts)));
     this.contents = contents;
   }
 }
@@ -42,11 +42,11 @@ export class Transfer extends Archived {
   #contents = new Map<string, Uint8Array>();
 
   /** `cachedParts` holds the parts of an earlier snapshot, which are reused if they are unchanged. */
-  constructor(sequence: number, digest: string, known: ReadonlyMap<string, Uint8Array>) {
+  constructor(sequence: number, digest: string, cachedParts: ReadonlyMap<string, Uint8Array>) {
     super();
     this.sequence = sequence;
     this.digest = digest;
-    this.#contents = new Map(known);
+    this.#contents = new Map(cachedParts);
   }
 
   get contents(): ReadonlyMap<string, Uint8Array> {
@@ -66,14 +66,14 @@ export class Transfer extends Archived {
     this.#contents.set(digest, bytes);
     // Drops cached parts that do not belong to this snapshot.
     const parts = new Set([this.digest, ...(this.#partDigests() ?? [])]);
-    for (const known of this.#contents.keys()) if (!parts.has(known)) this.#contents.delete(known);
+    for (const cachedDigest of this.#contents.keys()) if (!parts.has(cachedDigest)) this.#contents.delete(cachedDigest);
     return true;
   }
 
-  state(): Uint8Array {
+  assembleState(): Uint8Array {
     const parts = this.#partDigests();
     assert(parts !== null && this.missingDigests().length === 0, 'the transfer is complete');
-    return encoded((writer) => {
+    return encodeToBytes((writer) => {
       for (const part of parts) writer.raw(this.#contents.get(part) as Uint8Array);
     });
   }

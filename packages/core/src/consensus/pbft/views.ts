@@ -17,8 +17,8 @@ export interface ViewsHooks {
     readonly proof: readonly Checkpoint[];
     readonly prepared: readonly Certificate[];
   };
-  readonly onLeft: () => void;
-  readonly onEntered: (newView: NewView) => void;
+  readonly onViewLeft: () => void;
+  readonly onViewEntered: (newView: NewView) => void;
 }
 
 export class Views extends Archived {
@@ -87,7 +87,7 @@ export class Views extends Archived {
     this.#newView = null;
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     persist({ type: 'left', view });
-    this.#hooks.onLeft();
+    this.#hooks.onViewLeft();
     const change = proofs.sign<ViewChange>({ type: 'viewChange', member, view, ...this.#hooks.viewChangeContents() });
     this.#viewChanges.set(member, change);
     broadcast(change);
@@ -173,7 +173,7 @@ export class Views extends Archived {
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     for (const [member, { view }] of this.#viewChanges) if (view <= this.#view) this.#viewChanges.delete(member);
     this.#context.persist({ type: 'entered', newView });
-    this.#hooks.onEntered(newView);
+    this.#hooks.onViewEntered(newView);
   }
 
   /** The view number is not archived here, because the log's image record contains it. */

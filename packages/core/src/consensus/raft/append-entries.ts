@@ -59,8 +59,8 @@ export class AppendEntries {
       if (entry.index < log.firstIndex) continue; // It is compacted, so it was committed.
       // 3. If an existing entry conflicts with a new one (same index but different terms), delete the existing entry and all that
       //    follow it (§5.3).
-      const existing = log.termAt(entry.index);
-      if (existing !== undefined && rules.mayTruncate(existing, entry.term)) this.#truncateFrom(entry.index);
+      const existingTerm = log.termAt(entry.index);
+      if (existingTerm !== undefined && rules.mayTruncate(existingTerm, entry.term)) this.#truncateFrom(entry.index);
       // 4. Append any new entries not already in the log.
       if (entry.index <= log.lastIndex) continue;
       log.append(entry);
@@ -96,11 +96,11 @@ export class AppendEntries {
     const { log, rules } = this.#options;
     const compactedIndex = log.firstIndex - 1;
     if (index < compactedIndex) return null; // It was committed, so the leader has the same entry.
-    const existing = log.termAt(index);
-    if (existing === undefined) return { hintTerm: 0, hintIndex: log.lastIndex + 1 };
-    if (!rules.conflicts(existing, term)) return null;
+    const existingTerm = log.termAt(index);
+    if (existingTerm === undefined) return { hintTerm: 0, hintIndex: log.lastIndex + 1 };
+    if (!rules.conflicts(existingTerm, term)) return null;
     if (index === compactedIndex) throw dataDiffersError();
-    return { hintTerm: existing, hintIndex: log.firstIndexOfTerm(index) };
+    return { hintTerm: existingTerm, hintIndex: log.firstIndexOfTerm(index) };
   }
 
   /** Step 3. A committed entry can conflict only if a member has lost or replaced its data. */

@@ -17,9 +17,9 @@ const CONFIGURATION_ENTRY = record<ConfigurationEntry>({ index: varint, configur
 export class Configurations extends Archived {
   #entries: ConfigurationEntry[];
 
-  constructor(first: Configuration) {
+  constructor(initial: Configuration) {
     super();
-    this.#entries = [{ index: 0, configuration: first }];
+    this.#entries = [{ index: 0, configuration: initial }];
   }
 
   get latest(): Configuration {
@@ -34,7 +34,7 @@ export class Configurations extends Archived {
     return defined(this.#entries.at(-1), 'there is always a configuration');
   }
 
-  committed(commitIndex: number): Configuration {
+  committedAt(commitIndex: number): Configuration {
     return defined(
       this.#entries.findLast(({ index }) => index <= commitIndex),
       'only committed configurations are compacted',

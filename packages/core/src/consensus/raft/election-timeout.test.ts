@@ -16,9 +16,9 @@ function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number
     configuration: new Uint8Array(0),
   });
   raft.step(atUs - 1, { type: 'tick' });
-  const before = raft.status().role;
+  const roleBefore = raft.status().role;
   raft.step(atUs, { type: 'tick' });
-  return before === 'follower' && raft.status().role === 'precandidate';
+  return roleBefore === 'follower' && raft.status().role === 'precandidate';
 }
 
 describe('an election timeout', () => {
@@ -51,18 +51,18 @@ describe('a member that has just registered its data directory', () => {
     const member = new RaftBench({ registered: false, directories: new Map(), ...options });
     for (const peer of [2, 3]) member.receive(peer, { type: 'registered', directory: directoryOf(1) });
     member.advanceClock(HEARTBEAT_US);
-    member.persisted();
+    member.confirmPersisted();
     return member;
   };
 
   it('campaigns within a heartbeat interval if there has never been a leader, and otherwise waits for one', () => {
-    const first = register();
-    expect(first.role).toBe('follower');
-    first.advanceClock(HEARTBEAT_US);
-    expect(first.role).toBe('precandidate');
-    const later = register({ term: 3 });
-    later.advanceClock(HEARTBEAT_US);
-    expect(later.role).toBe('follower');
+    const inNewCluster = register();
+    expect(inNewCluster.role).toBe('follower');
+    inNewCluster.advanceClock(HEARTBEAT_US);
+    expect(inNewCluster.role).toBe('precandidate');
+    const inExistingCluster = register({ term: 3 });
+    inExistingCluster.advanceClock(HEARTBEAT_US);
+    expect(inExistingCluster.role).toBe('follower');
   });
 
   it('waits a full election timeout if leases are on, because members that just started do not vote', () => {

@@ -25,9 +25,9 @@ describe('a vote', () => {
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
     member.vote(2);
     expect(member.role).toBe('candidate');
-    member.persisted(member.lastMark - 1);
+    member.confirmPersisted(member.lastMark - 1);
     expect(member.role).toBe('candidate');
-    member.persisted();
+    member.confirmPersisted();
     expect(member.role).toBe('leader');
   });
 
@@ -66,7 +66,7 @@ describe('a vote', () => {
     expect(candidate.role).toBe('precandidate');
     candidate.vote(3, true);
     expect(candidate.role).toBe('candidate');
-    candidate.persisted();
+    candidate.confirmPersisted();
     for (let i = 0; i < 3; i++) candidate.vote(2);
     expect(candidate.role).toBe('candidate');
     candidate.vote(3);
@@ -76,7 +76,7 @@ describe('a vote', () => {
   it('is never counted from a late pre-vote reply (R4, RI3)', () => {
     const candidate = new RaftBench({ members: 5 });
     candidate.campaign([2, 3]);
-    candidate.persisted();
+    candidate.confirmPersisted();
     for (const from of [2, 3, 4, 5]) {
       candidate.receive(from, { type: 'voteReply', term: candidate.term, preVote: true, granted: true });
       candidate.receive(from, { type: 'voteReply', term: candidate.term + 1, preVote: true, granted: true });
@@ -90,7 +90,7 @@ describe('a vote', () => {
     const candidate = new RaftBench();
     candidate.campaign([2]);
     candidate.campaign([2]);
-    candidate.persisted();
+    candidate.confirmPersisted();
     expect(candidate.term).toBe(2);
     candidate.receive(3, { type: 'voteReply', term: 1, preVote: false, granted: true });
     expect(candidate.role).toBe('candidate');
@@ -117,7 +117,7 @@ describe('a restarted member', () => {
     const roleAfterRestart = (options: RaftBenchOptions): string => {
       const member = new RaftBench({ log: [1, 1], ...options });
       member.advanceClock(0);
-      member.persisted();
+      member.confirmPersisted();
       return member.role;
     };
     expect(roleAfterRestart({ members: 1 })).toBe('leader');
@@ -159,11 +159,11 @@ describe('disruption', () => {
   it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
     const leader = new RaftBench({ members: 5 }).leadAndCommit();
     leader.advanceClock(ELECTION_US);
-    leader.appended(2);
-    leader.appended(3);
+    leader.ackFrom(2);
+    leader.ackFrom(3);
     leader.advanceClock(ELECTION_US);
     expect(leader.role).toBe('leader');
-    leader.appended(2);
+    leader.ackFrom(2);
     leader.advanceClock(ELECTION_US);
     expect(leader.role).not.toBe('leader');
   });
@@ -171,17 +171,17 @@ describe('disruption', () => {
   it('leadership transfer waits until the target has every entry, and blocks appends (R22, RI19)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
-    leader.persisted();
+    leader.confirmPersisted();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    leader.appended(3);
+    leader.ackFrom(3);
     expect(leader.commitIndex).toBe(2);
     leader.propose(2);
     expect(leader.lastIndex).toBe(2);
-    expect(leader.sent('timeoutNow')).toEqual([]);
-    expect(sendEffects(leader.appended(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
+    expect(leader.sentMessages('timeoutNow')).toEqual([]);
+    expect(sendEffects(leader.ackFrom(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
     // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
-      leader.appended(2);
+      leader.ackFrom(2);
       leader.advanceClock(ELECTION_US);
     }
     expect(leader.status()).toMatchObject({ role: 'leader', lastIndex: 3 });
@@ -194,6 +194,6 @@ describe('disruption', () => {
     expect(follower.role).toBe('follower');
     follower.receive(2, { type: 'timeoutNow', term: 4 });
     expect(follower.status()).toMatchObject({ role: 'candidate', term: 5 });
-    expect(follower.sent('requestVote').every((request) => request.transfer && !request.preVote)).toBe(true);
+    expect(follower.sentMessages('requestVote').every((request) => request.transfer && !request.preVote)).toBe(true);
   });
 });

@@ -231,7 +231,7 @@ export class Election extends Archived {
     this.#role = 'precandidate';
     this.#setLeader(0);
     this.#votes.reset();
-    this.#votes.count(this.#context.member, true);
+    this.#votes.record(this.#context.member, true);
     if (this.#isElected()) return this.#startElection(false);
     this.#requestVotes(this.#term + 1, true, false, 0);
   }
@@ -271,7 +271,7 @@ export class Election extends Archived {
     const isExpected = message.preVote ? this.#role === 'precandidate' : this.#role === 'candidate';
     if (!isExpected) return;
     if (message.granted && message.term !== requestedTerm) return;
-    this.#votes.count(from, message.granted);
+    this.#votes.record(from, message.granted);
     if (!this.#isElected()) return;
     if (message.preVote) this.#startElection(false);
     else this.#becomeLeader();
@@ -343,7 +343,7 @@ class Votes extends Archived {
     return true;
   }
 
-  count(voter: number, granted: boolean): void {
+  record(voter: number, granted: boolean): void {
     this.#granted.set(voter, granted);
   }
 

@@ -58,13 +58,13 @@ export class Leadership extends Archived implements ReadLeader {
   readonly #rules: RaftRules;
   /** The lease duration: a tenth less than the election timeout, to allow for clock drift. 0 if leases are off. */
   readonly #leaseUs: number;
-  readonly #sender: SnapshotSender<RaftMessage>;
+  readonly #snapshotSender: SnapshotSender<RaftMessage>;
   #progress = new Map<number, Progress>();
   #uncommittedBytes = 0;
   /**
    * The most recent AppendEntries message. The same object is sent to several peers, so that it is encoded only once.
    */
-  #newestAppend: {
+  #cachedAppend: {
     readonly message: MessageOf<'append'>;
     readonly lastIndex: number;
     readonly withEntries: boolean;
@@ -101,7 +101,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#rules = rules;
     this.#leaseUs = leaseReads ? electionTimeoutUs - Math.ceil(electionTimeoutUs / 10) : 0;
     const transfer = { ...DEFAULT_SNAPSHOT_TRANSFER, ...snapshots };
-    this.#sender = new SnapshotSender(context, transfer, (chunk, done) => this.#buildChunkMessage(chunk, done));
+    this.#snapshotSender = new SnapshotSender(context, transfer, (chunk, done) => this.#buildChunkMessage(chunk, done));
     this.#trackPeers();
   }
 
@@ -112,7 +112,7 @@ export class Leadership extends Archived implements ReadLeader {
     for (const peer of this.#membership.others) {
       this.#progress.set(peer, previousProgress.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
     }
-    for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#sender.end(peer);
+    for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#snapshotSender.end(peer);
     if (!this.#progress.has(this.#transferTo)) this.#transferTo = 0;
   }
 
@@ -125,13 +125,13 @@ export class Leadership extends Archived implements ReadLeader {
     for (let index = this.#context.commitIndex + 1; index <= this.#log.lastIndex; index++) {
       this.#uncommittedBytes += this.#log.entryAt(index).command.length;
     }
-    const isFirst = this.#membership.latestIndex === 0;
-    this.#appendEntry(null, isFirst ? encodeConfiguration(this.#membership.latest) : new Uint8Array(0));
+    const isBootstrapping = this.#membership.latestIndex === 0;
+    this.#appendEntry(null, isBootstrapping ? encodeConfiguration(this.#membership.latest) : new Uint8Array(0));
   }
 
   /** Called when this member stops leading. */
   close(): void {
-    this.#sender.endAll();
+    this.#snapshotSender.endAll();
     // This member does not know whether the next leader has the change.
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
@@ -183,7 +183,7 @@ export class Leadership extends Archived implements ReadLeader {
     let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
-        if (progress.state === 'probe' ? progress.probing : !progress.windowOpen) break;
+        if (progress.state === 'probe' ? progress.isProbeInFlight : !progress.windowOpen) break;
         this.#sendAppend(progress, true);
       }
       const hasNewRound = progress.sentRound < this.round;
@@ -206,9 +206,9 @@ export class Leadership extends Archived implements ReadLeader {
     const suspectsLoss = [...this.#progress.values()].some(({ lossCheckRound }) => lossCheckRound > this.round);
     if (this.#leaseUs > 0 || suspectsLoss) this.startRound();
     for (const progress of this.#progress.values()) {
-      progress.probing = false;
+      progress.isProbeInFlight = false;
       progress.onHeartbeat();
-      this.#sender.resume(progress.peer);
+      this.#snapshotSender.resumeIfStalled(progress.peer);
       this.#sendAppend(progress, progress.state === 'probe' && this.#isCheapProbe(progress));
     }
   }
@@ -228,7 +228,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (previousTerm === undefined && progress.state !== 'snapshot') {
       // The previous entry is compacted. That is not a conflict (zoo rule R18): the peer needs the snapshot.
       progress.become('snapshot', progress.nextIndex);
-      this.#sender.start(progress.peer);
+      this.#snapshotSender.start(progress.peer);
     }
     const canReplicate = progress.state !== 'snapshot' && previousTerm !== undefined;
     if (!canReplicate || previousTerm === undefined) {
@@ -239,7 +239,7 @@ export class Leadership extends Archived implements ReadLeader {
     const message = this.#buildAppend({ previousIndex, previousTerm, round }, withEntries && canReplicate);
     const { entries } = message;
     const last = entries.at(-1);
-    if (progress.state === 'probe') progress.probing = true;
+    if (progress.state === 'probe') progress.isProbeInFlight = true;
     else if (last !== undefined) progress.onSent(last.index, commandBytes(entries));
     if (round !== NO_REPLY) progress.sentRound = round;
     progress.sentCommit = this.#context.commitIndex;
@@ -254,19 +254,19 @@ export class Leadership extends Archived implements ReadLeader {
   ): MessageOf<'append'> {
     const { commitIndex } = this.#context;
     const { lastIndex } = this.#log;
-    const newest = this.#newestAppend;
-    const isSame =
-      newest !== null &&
-      newest.lastIndex === lastIndex &&
-      newest.withEntries === withEntries &&
-      newest.message.previousIndex === previousIndex &&
-      newest.message.commitIndex === commitIndex &&
-      newest.message.round === round;
-    if (isSame) return newest.message;
+    const cached = this.#cachedAppend;
+    const isCacheHit =
+      cached !== null &&
+      cached.lastIndex === lastIndex &&
+      cached.withEntries === withEntries &&
+      cached.message.previousIndex === previousIndex &&
+      cached.message.commitIndex === commitIndex &&
+      cached.message.round === round;
+    if (isCacheHit) return cached.message;
     const entries = withEntries ? this.#log.slice(previousIndex + 1, MAX_APPEND_ENTRIES, MAX_APPEND_BYTES) : [];
     const term = this.#term;
     const message = { type: 'append', term, previousIndex, previousTerm, entries, commitIndex, round } as const;
-    this.#newestAppend = { message, lastIndex, withEntries };
+    this.#cachedAppend = { message, lastIndex, withEntries };
     return message;
   }
 
@@ -279,11 +279,11 @@ export class Leadership extends Archived implements ReadLeader {
     // A peer that was receiving a snapshot may have caught up far enough to continue from the log.
     const needsNoSnapshot = message.matchIndex > 0 && progress.matchIndex + 1 >= this.#log.firstIndex;
     const mayReplicate = progress.state === 'snapshot' ? needsNoSnapshot : progress.state === 'probe';
-    if (mayReplicate) this.#become(progress, 'replicate');
+    if (mayReplicate) this.#resumeLogReplication(progress, 'replicate');
   }
 
-  #become(progress: Progress, state: 'probe' | 'replicate'): void {
-    this.#sender.onLogSuffices(progress.peer);
+  #resumeLogReplication(progress: Progress, state: 'probe' | 'replicate'): void {
+    this.#snapshotSender.endUnlessRequested(progress.peer);
     progress.become(state, progress.matchIndex + 1);
   }
 
@@ -319,8 +319,8 @@ export class Leadership extends Archived implements ReadLeader {
   #recordResponse(from: number, round: number): Progress | undefined {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
-    progress.active = true;
-    this.#sender.onResponse(from, this.#log.firstIndex);
+    progress.isRecentlyActive = true;
+    this.#snapshotSender.onResponse(from, this.#log.firstIndex);
     progress.round = Math.max(progress.round, round);
     return progress;
   }
@@ -339,8 +339,8 @@ export class Leadership extends Archived implements ReadLeader {
       const { origin, command } = this.#log.entryAt(committed);
       this.#uncommittedBytes -= command.length;
       // An entry without an origin may change the membership, which every member should learn immediately.
-      const waiting = origin === null ? this.#progress.keys() : [origin.member];
-      for (const peer of waiting) this.markAwaitingCommit(peer);
+      const waitingPeers = origin === null ? this.#progress.keys() : [origin.member];
+      for (const peer of waitingPeers) this.markAwaitingCommit(peer);
     }
     this.#options.commit(index);
   }
@@ -403,9 +403,9 @@ export class Leadership extends Archived implements ReadLeader {
     this.#quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     const hasQuorum = this.#membership.electorate.hasQuorum(
       'lead',
-      (member) => member === this.#context.member || this.#progress.get(member)?.active === true,
+      (member) => member === this.#context.member || this.#progress.get(member)?.isRecentlyActive === true,
     );
-    for (const progress of this.#progress.values()) progress.active = false;
+    for (const progress of this.#progress.values()) progress.isRecentlyActive = false;
     if (!hasQuorum && this.#rules.checksQuorum()) this.#options.election.stepDown();
   }
 
@@ -493,31 +493,34 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   onNeedSnapshot(from: number, minIndex: number): void {
-    if (this.#progress.has(from)) this.#sender.onRequest(from, minIndex);
+    if (this.#progress.has(from)) this.#snapshotSender.onRequest(from, minIndex);
   }
 
   onSnapshotRead(chunk: SnapshotRead): void {
-    this.#sender.onRead(chunk);
+    this.#snapshotSender.onRead(chunk);
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
     const progress = this.#recordResponse(from, NO_REPLY);
-    if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
-    this.#sender.end(from);
+    if (!message.installed) return this.#snapshotSender.onReply(from, message.index, message.nextOffset);
+    this.#snapshotSender.end(from);
     if (progress?.state !== 'snapshot') return;
     progress.onMatch(message.index);
-    this.#become(progress, 'probe');
+    this.#resumeLogReplication(progress, 'probe');
   }
 
   /**
    * Returns the index up to which the log may be compacted. Entries after a snapshot in transfer are retained, up to a
    * size limit, until its receiver has caught up. Otherwise the receiver would immediately need another snapshot.
    */
-  mayForget(through: number): number {
-    const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.matchIndex);
+  limitCompaction(through: number): number {
+    const { index, maxBytes } = this.#snapshotSender.computeRetention(
+      through,
+      (peer) => this.#progress.get(peer)?.matchIndex,
+    );
     const retainedIndex = this.#rules.mayForget(through, index);
     if (retainedIndex === through) return through;
-    return Math.max(retainedIndex, Math.min(through, this.#log.indexBefore(maxBytes)));
+    return Math.max(retainedIndex, Math.min(through, this.#log.indexRetainingBytes(maxBytes)));
   }
 
   archive(field: Archive): void {
@@ -533,7 +536,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#leaseUntilUs = field(varint, this.#leaseUntilUs);
     this.#rounds = field(list(ROUND), this.#rounds);
     this.#progress = field(map(varint, PROGRESS), this.#progress);
-    this.#sender.archive(field);
+    this.#snapshotSender.archive(field);
   }
 }
 

@@ -6,7 +6,7 @@ import { RaftBench } from './raft-bench.test-support.ts';
 function leaderWithLease(): RaftBench {
   const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
-  leader.appended(2);
+  leader.ackFrom(2);
   return leader;
 }
 
@@ -14,7 +14,7 @@ describe('lease reads', () => {
   it('are off by default, so each read needs a heartbeat round', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
-    leader.appended(2);
+    leader.ackFrom(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
@@ -29,7 +29,7 @@ describe('lease reads', () => {
     const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
-    leader.appended(2);
+    leader.ackFrom(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
@@ -37,14 +37,14 @@ describe('lease reads', () => {
 
   it('a leader that has asked another member to campaign has no lease for the rest of its term (R25, RI30)', () => {
     const leader = leaderWithLease();
-    leader.appended(3);
+    leader.ackFrom(3);
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    expect(leader.sent('timeoutNow')).toHaveLength(1);
+    expect(leader.sentMessages('timeoutNow')).toHaveLength(1);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.advanceClock(ELECTION_US - 1);
-    leader.appended(2);
+    leader.ackFrom(2);
     leader.advanceClock(HEARTBEAT_US);
-    leader.appended(2);
+    leader.ackFrom(2);
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 
@@ -57,11 +57,11 @@ describe('lease reads', () => {
       lastLogIndex: 9,
       lastLogTerm: 9,
     } as const;
-    const started = new RaftBench({ leaseReads: true });
-    started.nowUs = ELECTION_US - 1;
-    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
-    started.nowUs = ELECTION_US;
-    expect(sendEffects(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
+    const member = new RaftBench({ leaseReads: true });
+    member.nowUs = ELECTION_US - 1;
+    expect(sendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
+    member.nowUs = ELECTION_US;
+    expect(sendEffects(member.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a member grants no vote for an election timeout after a heartbeat, even in a later term (R25, RI30)', () => {

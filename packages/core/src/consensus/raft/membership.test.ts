@@ -27,12 +27,12 @@ const reserve = (id: number): MembershipChange => ({
   context: EMPTY_BYTES,
 });
 
-function change(bench: RaftBench, id: number, ...changes: readonly MembershipChange[]) {
+function requestChange(bench: RaftBench, id: number, ...changes: readonly MembershipChange[]) {
   return bench.step({ type: 'change', id, changes });
 }
 
 /** Returns the outcome of change `id`. */
-function outcome(bench: RaftBench, id: number): string {
+function changeOutcome(bench: RaftBench, id: number): string {
   const [done] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
   const [rejected] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
   return rejected?.reason ?? (done === undefined ? 'under way' : 'changed');
@@ -45,17 +45,17 @@ function formatMembers(configuration: Configuration): string {
 
 /** Persists the leader's whole log, and delivers acknowledgements for it from `peers`. */
 function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
-  bench.persisted();
-  for (const peer of peers) bench.appended(peer);
+  bench.confirmPersisted();
+  for (const peer of peers) bench.ackFrom(peer);
 }
 
 /** Returns member 1 as the leader of three voters and the given learners. */
 function leaderWithLearners(...learners: readonly number[]): RaftBench {
   const bench = new RaftBench().leadAndCommit();
   learners.forEach((learner, i) => {
-    change(bench, 100 + i, add(learner));
+    requestChange(bench, 100 + i, add(learner));
     persistAndAck(bench, 2, 3);
-    bench.appended(learner);
+    bench.ackFrom(learner);
   });
   return bench;
 }
@@ -68,54 +68,54 @@ function configurationEntry(index: number, term: number, configuration: Configur
 describe('a membership change', () => {
   it('is made by the leader only', () => {
     const follower = new RaftBench();
-    change(follower, 1, add(4));
-    expect(outcome(follower, 1)).toBe('NotLeader');
+    requestChange(follower, 1, add(4));
+    expect(changeOutcome(follower, 1)).toBe('NotLeader');
   });
 
   it('begins only after the leader has committed an entry of its own term (R13, RI24)', () => {
     const leader = new RaftBench({ log: [1, 1] }).lead();
-    change(leader, 1, add(4));
-    expect(outcome(leader, 1)).toBe('ChangeUnderWay');
+    requestChange(leader, 1, add(4));
+    expect(changeOutcome(leader, 1)).toBe('ChangeUnderWay');
     persistAndAck(leader, 2);
-    change(leader, 2, add(4));
+    requestChange(leader, 2, add(4));
     persistAndAck(leader, 2);
-    expect(outcome(leader, 2)).toBe('changed');
+    expect(changeOutcome(leader, 2)).toBe('changed');
   });
 
   it('begins only after the previous change is committed (RI24)', () => {
     const leader = new RaftBench().leadAndCommit();
-    change(leader, 1, add(4));
-    change(leader, 2, add(5));
-    expect([outcome(leader, 1), outcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
+    requestChange(leader, 1, add(4));
+    requestChange(leader, 2, add(5));
+    expect([changeOutcome(leader, 1), changeOutcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
   it('is rejected and appends nothing if it is invalid for the configuration', () => {
     const leader = new RaftBench().leadAndCommit();
     const { lastIndex } = leader;
-    change(leader, 1, { type: 'promote', id: 9 });
-    expect([outcome(leader, 1), leader.lastIndex]).toEqual(['InvalidChange', lastIndex]);
+    requestChange(leader, 1, { type: 'promote', id: 9 });
+    expect([changeOutcome(leader, 1), leader.lastIndex]).toEqual(['InvalidChange', lastIndex]);
   });
 
   it('does not promote a learner that lags, since commits would have to wait for it', () => {
     const leader = leaderWithLearners(4);
     for (let id = 1; id <= 1100; id++) leader.propose(1000 + id);
     persistAndAck(leader, 2, 3);
-    change(leader, 9001, { type: 'promote', id: 4 });
-    expect(outcome(leader, 9001)).toBe('LearnerBehind');
-    leader.appended(4);
-    change(leader, 9002, { type: 'promote', id: 4 });
-    expect(outcome(leader, 9002)).toBe('under way');
+    requestChange(leader, 9001, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 9001)).toBe('LearnerBehind');
+    leader.ackFrom(4);
+    requestChange(leader, 9002, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 9002)).toBe('under way');
   });
 
   it('does not promote a learner that lacks a few large entries (RI40)', () => {
     const leader = leaderWithLearners(4);
     for (let id = 1; id <= 3; id++) leader.propose(1000 + id, 'x'.repeat(700_000));
     persistAndAck(leader, 2, 3);
-    change(leader, 1, { type: 'promote', id: 4 });
-    expect(outcome(leader, 1)).toBe('LearnerBehind');
+    requestChange(leader, 1, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 1)).toBe('LearnerBehind');
     leader.receive(4, { type: 'appended', term: leader.term, round: 1, matchIndex: leader.lastIndex - 1 });
-    change(leader, 2, { type: 'promote', id: 4 });
-    expect(outcome(leader, 2)).toBe('under way');
+    requestChange(leader, 2, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 2)).toBe('under way');
   });
 
   it('does not promote a learner that needs a snapshot (RI40)', () => {
@@ -123,21 +123,21 @@ describe('a membership change', () => {
     leader.propose(1000);
     persistAndAck(leader, 2, 3);
     leader.step({ type: 'compacted', index: leader.lastIndex, term: leader.term, through: leader.lastIndex });
-    change(leader, 1, { type: 'promote', id: 4 });
-    expect(outcome(leader, 1)).toBe('LearnerBehind');
+    requestChange(leader, 1, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 1)).toBe('LearnerBehind');
   });
 
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
     const leader = new RaftBench().leadAndCommit();
-    change(leader, 1, add(4));
+    requestChange(leader, 1, add(4));
     persistAndAck(leader, 2, 3);
-    change(leader, 2, { type: 'promote', id: 4 });
-    expect(outcome(leader, 2)).toBe('LearnerBehind');
+    requestChange(leader, 2, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 2)).toBe('LearnerBehind');
   });
 
   it('needs majorities of both old and new voters, and ends when the new configuration commits (R14, RI25)', () => {
     const leader = leaderWithLearners(4, 5);
-    change(
+    requestChange(
       leader,
       1,
       { type: 'promote', id: 4 },
@@ -145,16 +145,16 @@ describe('a membership change', () => {
       { type: 'remove', id: 2 },
       { type: 'remove', id: 3 },
     );
-    const joint = leader.lastIndex;
+    const jointIndex = leader.lastIndex;
     // Members 1, 4 and 5 are a majority of the new voters, but not of the old ones.
     persistAndAck(leader, 4, 5);
-    expect(leader.commitIndex).toBeLessThan(joint);
-    leader.appended(2);
-    expect(leader.commitIndex).toBe(joint);
+    expect(leader.commitIndex).toBeLessThan(jointIndex);
+    leader.ackFrom(2);
+    expect(leader.commitIndex).toBe(jointIndex);
     expect(formatMembers(leader.status().configuration)).toBe('1v 4v 5v');
-    expect(outcome(leader, 1)).toBe('under way');
+    expect(changeOutcome(leader, 1)).toBe('under way');
     persistAndAck(leader, 4);
-    expect(outcome(leader, 1)).toBe('changed');
+    expect(changeOutcome(leader, 1)).toBe('changed');
   });
 
   it('requires both majorities for an election while it is in progress (R14, RI25)', () => {
@@ -167,7 +167,7 @@ describe('a membership change', () => {
     member.campaign();
     expect(member.role).toBe('precandidate');
     member.vote(3, true);
-    member.persisted();
+    member.confirmPersisted();
     expect(member.role).toBe('candidate');
     member.vote(2);
     expect(member.role).toBe('leader');
@@ -179,7 +179,7 @@ describe('a membership change', () => {
     const nextLeader = new RaftBench({ member: 2 });
     nextLeader.append(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
     nextLeader.campaign([1, 3]);
-    nextLeader.persisted();
+    nextLeader.confirmPersisted();
     for (const voter of [1, 3, 4]) nextLeader.vote(voter);
     expect(nextLeader.role).toBe('leader');
     persistAndAck(nextLeader, 1, 3, 4);
@@ -212,9 +212,9 @@ describe('a membership change', () => {
 
   it('ends as Unknown if the leader steps down before it is complete', () => {
     const leader = new RaftBench().leadAndCommit();
-    change(leader, 1, add(4));
+    requestChange(leader, 1, add(4));
     leader.append(2, { term: leader.term + 1 });
-    expect(outcome(leader, 1)).toBe('Unknown');
+    expect(changeOutcome(leader, 1)).toBe('Unknown');
   });
 });
 
@@ -225,26 +225,34 @@ describe('the initial members of a cluster', () => {
       ({ record }) => record.type === 'entry' && record.entry,
     );
     if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
-    const edited = new RaftBench({ member: 2, members: 5 });
-    edited.append(1, { term: initialEntry.term, entries: [initialEntry] });
-    expect(formatMembers(edited.status().configuration)).toBe('1v 2v 3v');
+    const misconfiguredMember = new RaftBench({ member: 2, members: 5 });
+    misconfiguredMember.append(1, { term: initialEntry.term, entries: [initialEntry] });
+    expect(formatMembers(misconfiguredMember.status().configuration)).toBe('1v 2v 3v');
     // The next leader does not write the configuration again.
-    edited.campaign([1]);
-    edited.persisted();
-    edited.vote(1);
-    expect(edited.status()).toMatchObject({ role: 'leader', lastIndex: 2, configurationIndex: 1 });
+    misconfiguredMember.campaign([1]);
+    misconfiguredMember.confirmPersisted();
+    misconfiguredMember.vote(1);
+    expect(misconfiguredMember.status()).toMatchObject({ role: 'leader', lastIndex: 2, configurationIndex: 1 });
   });
 
   it('are not reported as removed by a member with an edited list (R14, RI33)', () => {
     const effects: Effect<RaftMessage>[] = [];
     const random = { below: () => 0 };
-    const edited = new Raft({ member: 3, members: [1, 3], directory: 103, random }, { put: (e) => effects.push(e) });
+    const misconfiguredMember = new Raft(
+      { member: 3, members: [1, 3], directory: 103, random },
+      { put: (e) => effects.push(e) },
+    );
     const entries = [configurationEntry(1, 1, initialConfiguration([1, 2, 3]))];
     const log = { boot: 2, term: 1, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries };
     const recovered = { ...log, directories: new Map([[2, 102]]), registered: true };
-    edited.step(0, { type: 'start', recovered, configuration: EMPTY_BYTES });
-    const claim = { term: 1, previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 1 };
-    edited.step(0, { type: 'receive', from: 2, directory: 102, message: { type: 'append', ...claim } });
+    misconfiguredMember.step(0, { type: 'start', recovered, configuration: EMPTY_BYTES });
+    const heartbeat = { term: 1, previousIndex: 0, previousTerm: 0, entries: [], commitIndex: 0, round: 1 };
+    misconfiguredMember.step(0, {
+      type: 'receive',
+      from: 2,
+      directory: 102,
+      message: { type: 'append', ...heartbeat },
+    });
     expect(sendEffects(effects, 'removed')).toEqual([]);
     expect(sendEffects(effects, 'appended', 2)).toHaveLength(1);
   });
@@ -262,37 +270,40 @@ describe('an initial member that restarts with a list of all current members', (
 describe('a leader that removes itself', () => {
   it('leads without counting itself until the change is committed, then hands over and stops (R16, RI27)', () => {
     const leader = new RaftBench().leadAndCommit();
-    change(leader, 1, { type: 'remove', id: 1 });
+    requestChange(leader, 1, { type: 'remove', id: 1 });
     persistAndAck(leader, 2, 3);
     expect(leader.status().configuration.joint).toBe(false);
-    leader.persisted();
+    leader.confirmPersisted();
     // Member 2 alone is not a majority of voters 2 and 3, and the leader's own copy does not count.
-    leader.appended(2);
+    leader.ackFrom(2);
     expect(leader.role).toBe('leader');
-    const effects = leader.appended(3);
-    expect(outcome(leader, 1)).toBe('changed');
+    const effects = leader.ackFrom(3);
+    expect(changeOutcome(leader, 1)).toBe('changed');
     expect(sendEffects(effects, 'timeoutNow')).toHaveLength(1);
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 
   it('may campaign again while its removal is uncommitted, and stops once it is committed (R16, RI27)', () => {
-    const last = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
+    const finalConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
     const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, last)] });
+    bench.append(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });
     bench.campaign();
     expect(bench.role).toBe('precandidate');
     const other = new RaftBench();
-    const effects = other.append(2, { entries: [configurationEntry(1, other.term, last)], commitIndex: 1 });
+    const effects = other.append(2, {
+      entries: [configurationEntry(1, other.term, finalConfiguration)],
+      commitIndex: 1,
+    });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 });
 
 describe('a member that was removed', () => {
-  const removedThree = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
+  const withoutMember3 = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 3 }]));
 
   it('is ignored, and notified of its removal, once the removal is committed (R12, RI28)', () => {
     const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, removedThree)], commitIndex: 1 });
+    bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)], commitIndex: 1 });
     const { term } = bench;
     const effects = bench.receive(3, {
       type: 'requestVote',
@@ -308,7 +319,7 @@ describe('a member that was removed', () => {
 
   it('still has its messages accepted while the removal may be undone (RI28)', () => {
     const bench = new RaftBench();
-    bench.append(2, { entries: [configurationEntry(1, bench.term, removedThree)] });
+    bench.append(2, { entries: [configurationEntry(1, bench.term, withoutMember3)] });
     const effects = bench.receive(3, {
       type: 'requestVote',
       term: bench.term + 1,
@@ -331,8 +342,8 @@ describe('a member that was removed', () => {
 
   it('asks its peers whether it was removed if it is a leaderless learner, and keeps its term (RI28)', () => {
     const bench = new RaftBench();
-    const learner = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
-    bench.append(2, { entries: [configurationEntry(1, bench.term, learner)], commitIndex: 1 });
+    const demotedConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
+    bench.append(2, { entries: [configurationEntry(1, bench.term, demotedConfiguration)], commitIndex: 1 });
     const { term } = bench;
     const effects = bench.campaign();
     expect([bench.role, bench.term]).toEqual(['follower', term]);
@@ -341,23 +352,23 @@ describe('a member that was removed', () => {
 
   it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
     const leader = new RaftBench().leadAndCommit();
-    change(leader, 1, reserve(4));
+    requestChange(leader, 1, reserve(4));
     persistAndAck(leader, 2);
-    expect([outcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
+    expect([changeOutcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
     // A process that has not claimed the ID yet is ignored, but not rejected.
-    expect(sendEffects(leader.appended(4), 'refused')).toEqual([]);
-    change(leader, 2, { type: 'promote', id: 4 });
-    expect(outcome(leader, 2)).toBe('InvalidChange');
-    change(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES });
+    expect(sendEffects(leader.ackFrom(4), 'refused')).toEqual([]);
+    requestChange(leader, 2, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 2)).toBe('InvalidChange');
+    requestChange(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES });
     persistAndAck(leader, 2);
-    expect(outcome(leader, 3)).toBe('changed');
-    change(leader, 4, { type: 'promote', id: 4 });
-    expect(outcome(leader, 4)).toBe('LearnerBehind');
-    change(leader, 5, { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES });
-    expect(outcome(leader, 5)).toBe('InvalidChange');
-    leader.appended(4);
-    change(leader, 6, { type: 'promote', id: 4 });
-    expect(outcome(leader, 6)).toBe('under way');
+    expect(changeOutcome(leader, 3)).toBe('changed');
+    requestChange(leader, 4, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 4)).toBe('LearnerBehind');
+    requestChange(leader, 5, { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES });
+    expect(changeOutcome(leader, 5)).toBe('InvalidChange');
+    leader.ackFrom(4);
+    requestChange(leader, 6, { type: 'promote', id: 4 });
+    expect(changeOutcome(leader, 6)).toBe('under way');
   });
 
   it('a member follows a leader even if it missed that leader’s claim of a reserved ID (RI29)', () => {
@@ -396,8 +407,8 @@ describe('a member that joins a running cluster', () => {
     const bench = createJoiningMember();
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
-    bench.persisted();
-    expect(bench.sent('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
+    bench.confirmPersisted();
+    expect(bench.sentMessages('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
     expect(formatMembers(bench.status().configuration)).toBe('1v 2v 3v 4');
   });
 
@@ -429,8 +440,8 @@ describe('a member that joins a running cluster', () => {
     const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
     const effectsWhileReserved = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
     expect(effectsOfType(effectsWhileReserved, 'stop')).toEqual([]);
-    const taken = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES }]);
-    const entries = [configurationEntry(2, 1, taken)];
+    const claimedByOther = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES }]);
+    const entries = [configurationEntry(2, 1, claimedByOther)];
     const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });

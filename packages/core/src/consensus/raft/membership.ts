@@ -46,11 +46,11 @@ export class Membership extends Archived {
     this.#directory = directory;
     this.#isJoining = members.length === 0;
     this.#rules = rules;
-    const first = initialConfiguration(members, contextOf);
-    this.#configurations = new Configurations(first);
-    this.#electorate = new Electorate(first, rules);
-    this.#others = this.#listOthers(first);
-    this.#initialPeers = initialPeers(first, context.member);
+    const initial = initialConfiguration(members, contextOf);
+    this.#configurations = new Configurations(initial);
+    this.#electorate = new Electorate(initial, rules);
+    this.#others = this.#listOthers(initial);
+    this.#initialPeers = initialPeers(initial, context.member);
   }
 
   /** Whether this member is joining a running cluster. */
@@ -195,7 +195,7 @@ export class Membership extends Archived {
   }
 
   /** Whether this member is joining and the configuration does not list its directory yet. */
-  get isStranger(): boolean {
+  get isAwaitingAdmission(): boolean {
     return this.#isJoining && memberOf(this.latest, this.#context.member)?.directory !== this.#directory;
   }
 
@@ -206,7 +206,7 @@ export class Membership extends Archived {
   /** Only a committed configuration can remove a member; the bootstrap list cannot. */
   #hasRemoved(id: number): boolean {
     return (
-      this.bootstrapState === 'committed' && wasRemoved(this.#configurations.committed(this.#context.commitIndex), id)
+      this.bootstrapState === 'committed' && wasRemoved(this.#configurations.committedAt(this.#context.commitIndex), id)
     );
   }
 
@@ -219,7 +219,7 @@ export class Membership extends Archived {
 
   /** Returns the members that have been removed since `index`. */
   removedSince(index: number): readonly number[] {
-    const previousIds = this.#configurations.committed(index).members.map(({ id }) => id);
+    const previousIds = this.#configurations.committedAt(index).members.map(({ id }) => id);
     return previousIds.filter((id) => id !== this.#context.member && !this.has(id));
   }
 
@@ -285,7 +285,7 @@ export class Electorate {
 
   /** Returns the highest value that a majority of every set has reached. */
   getQuorumValue(purpose: QuorumPurpose, valueOf: (member: number) => number): number {
-    let reached = Number.POSITIVE_INFINITY;
+    let quorumValue = Number.POSITIVE_INFINITY;
     for (const [i, set] of this.#sets.entries()) {
       const values = defined(this.#scratch[i], 'each set has a sort buffer');
       // Insertion sort, which is several times faster than `sort` for so few values.
@@ -297,8 +297,11 @@ export class Electorate {
         values[position] = value;
       }
       const quorumSize = this.#majoritySize(set, purpose);
-      reached = Math.min(reached, defined(values[values.length - quorumSize], 'a majority is no larger than the voter set'));
+      quorumValue = Math.min(
+        quorumValue,
+        defined(values[values.length - quorumSize], 'a majority is no larger than the voter set'),
+      );
     }
-    return reached;
+    return quorumValue;
   }
 }

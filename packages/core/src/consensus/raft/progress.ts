@@ -17,9 +17,9 @@ export class Progress extends Archived {
   nextIndex: number;
   state: (typeof STATES)[number] = 'probe';
   /** Whether a probe is in flight. Used in state `probe`. */
-  probing = false;
+  isProbeInFlight = false;
   /** Whether the peer has responded since the last check-quorum. */
-  active = true;
+  isRecentlyActive = true;
   /** The newest heartbeat round that the peer has acknowledged. */
   round = 0;
   sentRound = 0;
@@ -84,7 +84,7 @@ export class Progress extends Archived {
   become(state: Progress['state'], nextIndex: number): void {
     this.state = state;
     this.nextIndex = nextIndex;
-    this.probing = false;
+    this.isProbeInFlight = false;
     this.#window.clear();
     assert(this.nextIndex > this.matchIndex, 'nextIndex is above matchIndex');
   }
@@ -94,8 +94,8 @@ export class Progress extends Archived {
     this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);
     this.state = field(oneOf(STATES), this.state);
-    this.probing = field(bool, this.probing);
-    this.active = field(bool, this.active);
+    this.isProbeInFlight = field(bool, this.isProbeInFlight);
+    this.isRecentlyActive = field(bool, this.isRecentlyActive);
     this.round = field(varint, this.round);
     this.sentRound = field(varint, this.sentRound);
     this.sentCommit = field(varint, this.sentCommit);

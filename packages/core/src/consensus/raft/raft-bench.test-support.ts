@@ -32,8 +32,8 @@ export class RaftBench extends Bench<RaftMessage> {
     const { leaseReads = false, reluctance = 0, snapshots = {}, reaches = () => false } = options;
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
-      const identity = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
-      return new Raft({ ...identity, leaseReads, reluctance, snapshots, reaches, rules }, outbox);
+      const baseOptions = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
+      return new Raft({ ...baseOptions, leaseReads, reluctance, snapshots, reaches, rules }, outbox);
     });
     const { log = [], votedFor = 0, registered = true, snapshotIndex = 0, chosenIndex = 0, directories } = options;
     const entries = options.entries ?? log.map((term, i) => entry(i + 1, term));
@@ -55,8 +55,8 @@ export class RaftBench extends Bench<RaftMessage> {
   }
 
   /** Delivers the peer's acknowledgement of `matchIndex` and of the newest round that it was sent. */
-  appended(from: number, matchIndex = this.lastIndex): RaftEffect[] {
-    const round = Math.max(0, ...this.sent('append', from).map((append) => append.round));
+  ackFrom(from: number, matchIndex = this.lastIndex): RaftEffect[] {
+    const round = Math.max(0, ...this.sentMessages('append', from).map((append) => append.round));
     return this.receive(from, { type: 'appended', term: this.term, round, matchIndex });
   }
 
@@ -72,7 +72,7 @@ export class RaftBench extends Bench<RaftMessage> {
   lead(): this {
     const voters = this.others.slice(0, this.members.length >> 1);
     this.campaign(voters);
-    this.persisted();
+    this.confirmPersisted();
     for (const voter of voters) this.vote(voter);
     this.expectLeader();
     return this;
@@ -80,8 +80,8 @@ export class RaftBench extends Bench<RaftMessage> {
 
   /** Becomes leader, and gets the whole log committed. */
   leadAndCommit(): this {
-    this.lead().persisted();
-    for (const peer of this.others) this.appended(peer);
+    this.lead().confirmPersisted();
+    for (const peer of this.others) this.ackFrom(peer);
     return this;
   }
 }

@@ -125,7 +125,7 @@ export class RaftLog extends Archived {
   }
 
   /** Returns the lowest index such that all later entries together take at most `maxBytes` bytes. */
-  indexBefore(maxBytes: number): number {
+  indexRetainingBytes(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.lastIndex; index > this.#baseIndex; index--) {
       bytes += this.entryAt(index).command.length + ENTRY_OVERHEAD_BYTES;

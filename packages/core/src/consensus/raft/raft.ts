@@ -81,12 +81,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       bootstrapState: () => this.#membership.bootstrapState,
       isBlank: () => this.#log.lastIndex === 0,
       isInitialPeer: (peer) => this.#membership.initialPeers.includes(peer),
-      onWaits: () => this.#membership.join(),
+      onAwaitingJoin: () => this.#membership.join(),
     });
     this.#registration = new Registration(context, {
       directory,
       peers: () => this.#membership.initialPeers,
-      reaches,
+      isConnectedTo: reaches,
       onRejected: () => this.#onRefused(),
       onRegistered: () => this.#election.onRegistered(),
     });
@@ -100,10 +100,10 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       voterTypes: ['append', 'requestVote', 'snapshotChunk'],
       transferType: 'timeoutNow',
     });
-    this.#log = new RaftLog(context, () => this.#clusterIdentity.record());
+    this.#log = new RaftLog(context, () => this.#clusterIdentity.persistId());
     this.#membership = new Membership(context, options);
     this.#election = new Election(context, options, this.#log, this.#membership, {
-      isReady: () => this.#registration.registered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
+      isReady: () => this.#registration.isRegistered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onElected: () => this.#onElected(),
       onDeposed: () => this.#onDeposed(),
       onLeaderChanged: () => this.#onLeaderChanged(),
@@ -197,8 +197,10 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     );
     if (this.#leadership !== null)
       return Math.min(requestDeadlineUs, this.#heartbeatDeadlineUs, this.#leadership.deadlineUs);
-    const registerUs = this.#registration.isInProgress ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY;
-    return Math.min(requestDeadlineUs, this.#election.deadlineUs, registerUs);
+    const registrationDeadlineUs = this.#registration.isInProgress
+      ? this.#heartbeatDeadlineUs
+      : Number.POSITIVE_INFINITY;
+    return Math.min(requestDeadlineUs, this.#election.deadlineUs, registrationDeadlineUs);
   }
 
   status(): ReplicaStatus {
@@ -210,8 +212,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       lastIndex: this.#log.lastIndex,
       lastTerm: this.#log.lastTerm,
       firstIndex: this.#log.firstIndex,
-      registered: this.#registration.registered,
-      cluster: this.#clusterIdentity.name,
+      registered: this.#registration.isRegistered,
+      cluster: this.#clusterIdentity.advertisedId,
       configuration: this.#membership.latest,
       configurationIndex: this.#membership.latestIndex,
     };
@@ -264,7 +266,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #onRefused(): void {
-    if (!this.#registration.registered || this.#membership.isStranger) this.#membership.stopAsReplaced();
+    if (!this.#registration.isRegistered || this.#membership.isAwaitingAdmission) this.#membership.stopAsReplaced();
   }
 
   /**
@@ -354,12 +356,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   // ── the end of a batch: requests go to the leader, or the leader replicates them ─────────────────────────────
 
   #onFlush(): void {
-    if (!this.#registration.registered) return;
+    if (!this.#registration.isRegistered) return;
     const leadership = this.#leadership;
     const { leader } = this.#election;
     this.#proposals.send(leader, leadership === null ? null : (proposal) => leadership.append(proposal));
     this.#snapshots.requestIfDue();
-    if (leadership === null) return this.#reads.ask(leader);
+    if (leadership === null) return this.#reads.requestReadIndex(leader);
     leadership.advanceCommitIndex();
     // The leader may have committed its own removal.
     if (this.#leadership === null) return;
@@ -420,7 +422,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #compact(through: number): void {
-    const compactionIndex = this.#leadership?.mayForget(through) ?? through;
+    const compactionIndex = this.#leadership?.limitCompaction(through) ?? through;
     this.#membership.compact(compactionIndex);
     this.#log.compact(compactionIndex);
   }

@@ -8,8 +8,8 @@ describe('a linearizable read', () => {
     const leaderAfterAcks = (rules: Partial<RaftRules>): RaftBench => {
       const leader = new RaftBench({ log: [1, 1], rules }).lead();
       leader.read(1);
-      leader.appended(2, 0);
-      leader.appended(3, 0);
+      leader.ackFrom(2, 0);
+      leader.ackFrom(3, 0);
       return leader;
     };
     const leader = leaderAfterAcks({});
@@ -17,9 +17,9 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leaderAfterAcks({ mayServeReads: () => true }).effects, 'readReady')).toEqual([
       { type: 'readReady', id: 1, index: 0 },
     ]);
-    leader.persisted();
-    leader.appended(2);
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
+    leader.ackFrom(2);
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([{ type: 'readReady', id: 1, index: 3 }]);
   });
 
@@ -45,9 +45,9 @@ describe('a linearizable read', () => {
     leader.read(1);
     for (let peer = 2; peer <= acks + 1; peer++) {
       expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
-      leader.appended(peer);
+      leader.ackFrom(peer);
       // A second reply from the same peer does not count.
-      if (peer <= acks) leader.appended(peer);
+      if (peer <= acks) leader.ackFrom(peer);
     }
     expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
@@ -56,12 +56,12 @@ describe('a linearizable read', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.read(1);
     leader.read(2);
-    leader.appended(2);
+    leader.ackFrom(2);
     const { term, lastIndex: matchIndex } = leader.status();
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
     leader.receive(3, { type: 'appended', term, round: 1, matchIndex });
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
-    leader.appended(3);
+    leader.ackFrom(3);
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
@@ -80,9 +80,9 @@ describe('a linearizable read', () => {
   it('needs the same quorum confirmation when a follower requests it (R9, RI12)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
-    expect(leader.sent('readIndexReply')).toEqual([]);
-    leader.appended(2);
-    expect(leader.sent('readIndexReply', 3)).toEqual([{ type: 'readIndexReply', boot: 6, batch: 9, index: 1 }]);
+    expect(leader.sentMessages('readIndexReply')).toEqual([]);
+    leader.ackFrom(2);
+    expect(leader.sentMessages('readIndexReply', 3)).toEqual([{ type: 'readIndexReply', boot: 6, batch: 9, index: 1 }]);
   });
 });
 
@@ -119,7 +119,7 @@ describe('a proposal', () => {
       { type: 'rejected', id: 1, reason: 'Unknown' },
     ]);
     const healthyFollower = followerWithCommit();
-    healthyFollower.persisted();
+    healthyFollower.confirmPersisted();
     healthyFollower.step({ type: 'applied', index: 1 });
     expect(effectsOfType(healthyFollower.advanceClock(PROPOSAL_US), 'rejected')).toEqual([]);
   });
@@ -130,7 +130,7 @@ describe('a proposal', () => {
     expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'NoLeader' },
     ]);
-    expect(isolatedMember.sent('forward')).toEqual([]);
+    expect(isolatedMember.sentMessages('forward')).toEqual([]);
   });
 
   it('is resent to the next leader with the same sequence number (R27, RI14)', () => {

@@ -31,7 +31,7 @@ describe('a member with a new data directory', () => {
     expect(persistEffects(newMember.effects, 'registered')).toHaveLength(1);
     newMember.campaign();
     expect(newMember.role).toBe('follower');
-    newMember.persisted();
+    newMember.confirmPersisted();
     newMember.campaign();
     expect(newMember.role).toBe('precandidate');
   });
@@ -80,9 +80,9 @@ describe('a member with a new data directory', () => {
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
     const first = register(7);
-    const [bound] = persistEffects(first, 'directory');
-    expect(bound?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sendEffects(first, 'registered', 2).map((send) => send.after)).toEqual([bound?.mark]);
+    const [binding] = persistEffects(first, 'directory');
+    expect(binding?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
+    expect(sendEffects(first, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
     expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
     expect(persistEffects(register(7), 'directory')).toEqual([]);
     expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
@@ -108,13 +108,11 @@ describe('a member with a new data directory', () => {
   });
 
   it('is ignored until its directory is bound, because it may be a wiped initial member (R26, RI20)', () => {
-    const leader = new RaftBench({ members: 5, directories: NO_BINDINGS });
+    const voter = new RaftBench({ members: 5, directories: NO_BINDINGS });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
-    expect(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
-    leader.receive(2, { type: 'register' });
-    expect(sendEffects(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(
-      1,
-    );
+    expect(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
+    voter.receive(2, { type: 'register' });
+    expect(sendEffects(voter.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
   });
 
   it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
@@ -156,8 +154,8 @@ describe('a member with a new data directory', () => {
       expect(ackCount).toBeLessThanOrEqual(members - 1);
       // Each peer binds only one of the two directories, unless it was wiped in between. At most a minority of the
       // members, including this one, may be wiped.
-      const wiped = Math.max(0, Math.floor((members - 1) / 2) - 1);
-      if (members > 1) expect(2 * ackCount).toBeGreaterThan(members - 1 + wiped);
+      const maxWipedPeers = Math.max(0, Math.floor((members - 1) / 2) - 1);
+      if (members > 1) expect(2 * ackCount).toBeGreaterThan(members - 1 + maxWipedPeers);
     },
   );
 

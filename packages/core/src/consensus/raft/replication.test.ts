@@ -12,29 +12,29 @@ describe('commitment', () => {
     const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftBench => {
       const leader = new RaftBench({ log: [1, 2], term: 3, rules }).lead();
       expect(leader.status()).toMatchObject({ term: 4, lastIndex: 3 });
-      leader.appended(2, 2);
-      leader.appended(3, 2);
+      leader.ackFrom(2, 2);
+      leader.ackFrom(3, 2);
       return leader;
     };
     const leader = withOldEntryEverywhere({});
     expect(leader.commitIndex).toBe(0);
     expect(withOldEntryEverywhere({ mayCommit: () => true }).commitIndex).toBe(2);
     // An entry of its own term commits the older ones too.
-    leader.appended(2, 3);
+    leader.ackFrom(2, 3);
     expect(leader.commitIndex).toBe(0);
-    leader.persisted();
+    leader.confirmPersisted();
     expect(leader.commitIndex).toBe(3);
   });
 
   it('the leader counts its own copy only once it is durable (R2, RI7)', () => {
     const leader = new RaftBench({ members: 5 }).lead();
-    leader.appended(2);
-    leader.appended(3, 0);
+    leader.ackFrom(2);
+    leader.ackFrom(3, 0);
     expect(leader.commitIndex).toBe(0);
-    leader.persisted();
-    leader.appended(3, 0);
+    leader.confirmPersisted();
+    leader.ackFrom(3, 0);
     expect(leader.commitIndex).toBe(0);
-    leader.appended(3);
+    leader.ackFrom(3);
     expect(leader.commitIndex).toBe(1);
   });
 
@@ -42,8 +42,8 @@ describe('commitment', () => {
     const leader = new RaftBench().lead();
     leader.propose(1);
     // Both followers persist the entry before the leader does.
-    leader.appended(2);
-    const applied = effectsOfType(leader.appended(3), 'apply');
+    leader.ackFrom(2);
+    const applied = effectsOfType(leader.ackFrom(3), 'apply');
     const marks = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
     expect(applied.map((apply) => apply.after)).toEqual(marks);
     expect(applied.map((apply) => apply.entry.index)).toEqual([1, 2]);
@@ -65,16 +65,16 @@ describe('a new commit index', () => {
     leader.advanceClock(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
-    leader.persisted();
-    const committed = leader.appended(2);
-    expect([leader.commitIndex, sentCommitIndexes(committed, 2), sentCommitIndexes(committed, 3)]).toEqual([
+    leader.confirmPersisted();
+    const commitEffects = leader.ackFrom(2);
+    expect([leader.commitIndex, sentCommitIndexes(commitEffects, 2), sentCommitIndexes(commitEffects, 3)]).toEqual([
       2,
       [2],
       [],
     ]);
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
-    leader.persisted();
-    const localCommitEffects = leader.appended(2);
+    leader.confirmPersisted();
+    const localCommitEffects = leader.ackFrom(2);
     expect([
       leader.commitIndex,
       sentCommitIndexes(localCommitEffects, 2),
@@ -87,10 +87,10 @@ describe('a new commit index', () => {
   it('is sent immediately to a peer that requests a read index', () => {
     const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
-    leader.appended(2);
+    leader.ackFrom(2);
     leader.propose(1);
-    leader.persisted();
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
     const effects = leader.receive(3, { type: 'readIndex', boot: 1, batch: 1 });
     expect([sentCommitIndexes(effects, 2), sentCommitIndexes(effects, 3)]).toEqual([[], [2]]);
   });
@@ -107,13 +107,13 @@ describe('a follower', () => {
   });
 
   it('truncates nothing for a stale or reordered append (R5, RI8)', () => {
-    const afterStale = (rules: Partial<RaftRules>): number => {
+    const lastIndexAfterStaleAppend = (rules: Partial<RaftRules>): number => {
       const follower = new RaftBench({ log: [1, 1, 1], rules });
       follower.append(2, { entries: [entry(1, 1)] });
       return follower.lastIndex;
     };
-    expect(afterStale({})).toBe(3);
-    expect(afterStale({ mayTruncate: (existing) => existing > 0 })).toBe(1);
+    expect(lastIndexAfterStaleAppend({})).toBe(3);
+    expect(lastIndexAfterStaleAppend({ mayTruncate: (existing) => existing > 0 })).toBe(1);
     const follower = new RaftBench({ log: [1, 1, 1] });
     expect(effectsOfType(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
   });
@@ -142,23 +142,23 @@ describe('a follower', () => {
   });
 
   it("commits only entries that it has compared with this leader's (R6, RI9)", () => {
-    const afterHeartbeat = (rules: Partial<RaftRules>): number => {
+    const commitIndexAfterHeartbeat = (rules: Partial<RaftRules>): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
       follower.append(2, { previousIndex: 1, previousTerm: 1, commitIndex: 3 });
       return follower.commitIndex;
     };
-    expect(afterHeartbeat({})).toBe(1);
-    expect(afterHeartbeat({ followerCommit: (leaderCommit) => leaderCommit })).toBe(3);
+    expect(commitIndexAfterHeartbeat({})).toBe(1);
+    expect(commitIndexAfterHeartbeat({ followerCommit: (leaderCommit) => leaderCommit })).toBe(3);
   });
 
   it('acknowledges the entries that it received, not the end of its own log (R7, RI10)', () => {
-    const acknowledged = (rules: Partial<RaftRules>): number | undefined => {
+    const ackedIndex = (rules: Partial<RaftRules>): number | undefined => {
       const follower = new RaftBench({ log: [1, 1, 1, 1], rules });
       const effects = follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 1)] });
       return sendEffects(effects, 'appended')[0]?.message.matchIndex;
     };
-    expect(acknowledged({})).toBe(2);
-    expect(acknowledged({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
+    expect(ackedIndex({})).toBe(2);
+    expect(ackedIndex({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
   });
 
   it('returns a conflict hint if the previous entry is missing or has a different term (R7, RI10)', () => {
@@ -196,10 +196,10 @@ describe('a leader', () => {
   it('ignores a stale acknowledgement of a lower index (R7, RI10)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
-    leader.appended(2, 2);
-    leader.appended(2, 1);
+    leader.ackFrom(2, 2);
+    leader.ackFrom(2, 1);
     expect(leader.commitIndex).toBe(1);
-    leader.persisted();
+    leader.confirmPersisted();
     expect(leader.commitIndex).toBe(2);
   });
 
@@ -216,18 +216,18 @@ describe('a leader', () => {
     });
     const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
-    leader.appended(2, 4);
-    const laterSends = sendEffects(leader.appended(2, 4), 'append', 2);
+    leader.ackFrom(2, 4);
+    const laterSends = sendEffects(leader.ackFrom(2, 4), 'append', 2);
     expect(laterSends.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
   it('warns about a follower that lost acknowledged entries, and resends them (RI34)', () => {
     const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadAndCommit();
     leader.propose(1);
-    leader.persisted();
-    leader.appended(2, 6);
+    leader.confirmPersisted();
+    leader.ackFrom(2, 6);
     const deliverRejection = (): RaftEffect[] => {
-      const { round, previousIndex } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
+      const { round, previousIndex } = leader.sentMessages('append', 2).at(-1) as MessageOf<'append'>;
       return leader.receive(2, { type: 'conflict', term: 2, round, previousIndex, hintTerm: 0, hintIndex: 4 });
     };
     for (let beats = 0; beats < 10; beats++) {
@@ -239,30 +239,30 @@ describe('a leader', () => {
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
-    leader.appended(3, 6);
+    leader.ackFrom(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
     expect(leader.commitIndex).toBe(5);
-    leader.appended(2, 6);
+    leader.ackFrom(2, 6);
     expect(leader.commitIndex).toBe(6);
   });
 
   it('does not mistake duplicated stale rejections for lost entries (R7, RI34)', () => {
     const leader = new RaftBench({ log: [1, 1, 1, 1] }).leadAndCommit();
-    const { round } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
+    const { round } = leader.sentMessages('append', 2).at(-1) as MessageOf<'append'>;
     for (let times = 0; times < 20; times++) {
       const staleReply = { type: 'conflict', term: 2, round, previousIndex: 4, hintTerm: 0, hintIndex: 1 } as const;
       leader.receive(2, staleReply);
       leader.advanceClock(HEARTBEAT_US);
     }
     expect(effectsOfType(leader.effects, 'warning')).toEqual([]);
-    expect(leader.sent('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
+    expect(leader.sentMessages('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
   });
 
   it('sends a snapshot to a peer that needs compacted entries, and meanwhile only heartbeats (R18, RI17)', () => {
     // A peer that fell behind needs everything from index 1 on.
     const leader = new RaftBench({ log: [1, 1, 1] }).lead();
-    leader.persisted();
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = leader.receive(3, { type: 'conflict', term: leader.term, ...conflict });

@@ -72,8 +72,8 @@ describe('a snapshot received from the leader', () => {
   it('is requested again from the start if it is damaged, while the member keeps running (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     receiveWhole(follower);
-    const refused = follower.step({ ...stored, nextOffset: 0 });
-    expect(sendEffects(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
+    const effects = follower.step({ ...stored, nextOffset: 0 });
+    expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
     follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
   });
@@ -126,8 +126,8 @@ describe('a leader that sends a snapshot', () => {
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
     const leader = new RaftBench({ log: [1, 1, 1], snapshots }).lead();
-    leader.persisted();
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
     const { term } = leader;
     leader.receive(3, { type: 'conflict', term, round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 });
@@ -154,9 +154,9 @@ describe('a leader that sends a snapshot', () => {
     expect(sendEffects(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
     expect(requestedChunks(reply(10))).toEqual([]);
     leader.propose(1);
-    const installed = reply(0, true);
-    expect(effectsOfType(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
-    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({
+    const effects = reply(0, true);
+    expect(effectsOfType(effects, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    expect(sendEffects(effects, 'append', 3)[0]?.message).toMatchObject({
       previousIndex: 4,
       entries: [{ index: 5 }],
     });
@@ -232,16 +232,16 @@ describe('a leader that sends a snapshot', () => {
   it('continues the transfer when there is a newer snapshot, and keeps the entries after the one being sent (R18, RI32)', () => {
     const { leader, reply } = startSending();
     for (let id = 1; id <= 5; id++) leader.propose(id);
-    leader.persisted();
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
-    const installed = reply(0, true);
-    expect(sendEffects(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
+    const effects = reply(0, true);
+    expect(sendEffects(effects, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
-    leader.appended(3);
+    leader.ackFrom(3);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(10);
   });
@@ -249,16 +249,16 @@ describe('a leader that sends a snapshot', () => {
   it('drops the retained entries beyond a size limit (R18, RI32)', () => {
     const { leader } = startSending({ heldBytes: 400 });
     for (let id = 1; id <= 5; id++) leader.propose(id);
-    leader.persisted();
-    leader.appended(2);
+    leader.confirmPersisted();
+    leader.ackFrom(2);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBeGreaterThan(6);
   });
 
   it('closes the snapshot when it stops leading (RI32)', () => {
     const { leader } = startSending();
-    const deposed = leader.append(2, { term: leader.term + 1 });
-    expect(effectsOfType(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
+    const effects = leader.append(2, { term: leader.term + 1 });
+    expect(effectsOfType(effects, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
   });
 });
 
@@ -277,7 +277,7 @@ describe('a member that is saved and reloaded', () => {
       const memberIndex = randomBelow(3);
       const bench = benches[memberIndex] as RaftBench;
       act(bench, randomBelow, step);
-      bench.persisted(Math.max(0, bench.lastMark - (randomBelow(4) === 0 ? 1 : 0)));
+      bench.confirmPersisted(Math.max(0, bench.lastMark - (randomBelow(4) === 0 ? 1 : 0)));
       for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
         if (randomBelow(10) > 0) inFlight.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }

@@ -3,8 +3,8 @@
  * tampers with what it sends, signing only with its own key. The simulator has stronger, colluding adversaries
  * (`verification/protocols/pbft/byzantine.ts`).
  */
-import { ByteReader, encoded } from '../../base/bytes.ts';
-import { contentOf, encodeBatch } from '../../consensus/pbft/codec.ts';
+import { ByteReader, encodeToBytes } from '../../base/bytes.ts';
+import { bytesToSign, encodeBatch } from '../../consensus/pbft/codec.ts';
 import {
   type PbftMessage,
   type Reply,
@@ -33,7 +33,7 @@ export interface ByzantineBehaviorOptions {
   readonly fault: ByzantineFault;
   readonly member: number;
   readonly members: readonly number[];
-  readonly seals: Signer;
+  readonly signer: Signer;
   /** Returns the member that owns a client ID. */
   readonly ownerOf: (client: number) => number;
   readonly nowUs: () => number;
@@ -97,7 +97,7 @@ export class ByzantineBehavior {
   #send(to: number, message: PbftMessage | Reply): void {
     this.#options.send(
       to,
-      encoded((writer) => writePbftMessage(writer, message)),
+      encodeToBytes((writer) => writePbftMessage(writer, message)),
     );
   }
 
@@ -125,7 +125,7 @@ export class ByzantineBehavior {
    * Votes for that half are sent by `onIncoming`.
    */
   #rewriteForOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
-    const { member, seals: signer, ownerOf } = this.#options;
+    const { member, signer, ownerOf } = this.#options;
     switch (message.type) {
       case 'proposal': {
         const batch = message.batch.filter(({ client }) => this.#getHalf(ownerOf(client)) !== this.#getHalf(member));
@@ -161,6 +161,6 @@ export class ByzantineBehavior {
 
   /** Signs a modified statement again. `bytesToSign` excludes the old signature. */
   #sign<S extends Statement>(statement: S): S {
-    return { ...statement, signature: this.#options.seals.sign(contentOf(statement)) };
+    return { ...statement, signature: this.#options.signer.sign(bytesToSign(statement)) };
   }
 }

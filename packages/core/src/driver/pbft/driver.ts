@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { ByteReader, encoded, equalBytes } from '../../base/bytes.ts';
+import { ByteReader, encodeToBytes, equalBytes } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { fixedClusterId } from '../../consensus/cluster-identity.ts';
 import { type Archive, Archived, archivePart, list, map, varint } from '../../consensus/codecs.ts';
@@ -33,7 +33,7 @@ import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
-import { ANSWERED_ORDER, type AnsweredOrder, CLIENT_POOL_SIZE, Requests } from './requests.ts';
+import { CLIENT_POOL_SIZE, CONFIRMED_BATCH, type ConfirmedBatch, Requests } from './requests.ts';
 
 /** The lowest client ID. Member IDs are below it. */
 const FIRST_CLIENT_ID = 2 ** 20;
@@ -96,11 +96,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #changes: number[] = [];
   #queries = new Map<number, Query>();
   /** Batches that have a confirmed receipt, but that this member has not executed yet. */
-  #answeredOrders: AnsweredOrder[] = [];
+  #confirmedBatches: ConfirmedBatch[] = [];
   #stopped = false;
   /** Only feeds the status, since the other members replace a primary whose disk hangs. Not part of the saved state. */
   readonly #stallDetector: StallDetector;
-  #diskResults = 0;
+  #diskResultCount = 0;
   /** The injected fault, or null if this member is correct. */
   #byzantine: ByzantineBehavior | null = null;
 
@@ -133,7 +133,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       timing,
       shape,
       seals: this.#signer,
-      onRecordedMembersDiffer: (initialMembers) => this.#onFounded(initialMembers),
+      onRecordedMembersDiffer: (initialMembers) => this.#adoptRecordedMembers(initialMembers),
       service: this.#executor,
       world: { ...world, clock: world.clock, disk: world.disk, random: world.random, network },
       onStopped: (error) => this.#stop(error),
@@ -149,14 +149,14 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       seals: this.#signer,
       retryUs: viewTimeoutUs / 4,
       timeoutUs: proposalTimeoutUs,
-      numberOf: (client) => this.#clientId(client),
+      getClientId: (client) => this.#clientId(client),
       send: (to, request) => this.#send(to, encodeRequest(request)),
       reject: (...rejected) => this.#reject(...rejected),
     });
   }
 
   /** Called if the log's members differ from the list that this member was started with. */
-  #onFounded(initialMembers: readonly number[]): Partial<PbftShape> {
+  #adoptRecordedMembers(initialMembers: readonly number[]): Partial<PbftShape> {
     this.#members = initialMembers;
     this.#requests = this.#newRequests();
     this.#configuration = initialConfiguration(initialMembers, this.#options.contextOf);
@@ -184,7 +184,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   onDisk(token: number, result: DiskResult): void {
-    this.#diskResults++;
+    this.#diskResultCount++;
     this.#host.onDisk(token, result);
   }
 
@@ -279,7 +279,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
         fault,
         member,
         members: this.#members,
-        seals,
+        signer: seals,
         ownerOf: (client) => this.#getOwner(client),
         nowUs: () => world.clock.monotonicUs(),
         delayUs: Math.floor(pbftTiming(timing).viewTimeoutUs * SLOW_DELAY_FRACTION),
@@ -296,7 +296,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#takeInputs(nowUs);
     const { view, active } = this.#host.status();
     if (active) this.#requests.setView(view);
-    if (this.#boot > 0) this.#requests.turn(nowUs);
+    if (this.#boot > 0) this.#requests.tick(nowUs);
     this.#byzantine?.onTick();
     this.#host.turn();
     if (this.#stopped) return;
@@ -317,7 +317,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   #checkDiskStall(nowUs: number): void {
     const wasStalled = this.#stallDetector.log;
-    this.#stallDetector.observe(nowUs, { log: this.#host.isWriting ? this.#diskResults : 0, checkpoint: 0, apply: 0 });
+    this.#stallDetector.observe(nowUs, {
+      log: this.#host.isWriting ? this.#diskResultCount : 0,
+      checkpoint: 0,
+      apply: 0,
+    });
     if (this.#stallDetector.log !== wasStalled)
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
@@ -358,15 +362,15 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Responds to the callers of all confirmed batches that this member has also executed. */
   #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
-    const all = [...this.#answeredOrders, ...this.#requests.takeAnswered()];
-    const isDone = ({ receipt }: AnsweredOrder): boolean => decodeReceipt(receipt).index <= index;
-    this.#answeredOrders = all.filter((answered) => !isDone(answered));
-    for (const answered of all.filter(isDone)) this.#settle(answered);
+    const all = [...this.#confirmedBatches, ...this.#requests.takeConfirmed()];
+    const isDone = ({ receipt }: ConfirmedBatch): boolean => decodeReceipt(receipt).index <= index;
+    this.#confirmedBatches = all.filter((batch) => !isDone(batch));
+    for (const batch of all.filter(isDone)) this.#settle(batch);
   }
 
-  #settle({ order, commands, reads, receipt }: AnsweredOrder): void {
+  #settle({ batchId, commands, reads, receipt }: ConfirmedBatch): void {
     const { clients } = this.#options;
-    const results = this.#executor.take(order);
+    const results = this.#executor.takeResults(batchId);
     if (results !== null && !equalBytes(results.receipt, receipt)) return this.#stop(divergedError());
     for (const [i, id] of commands.entries()) {
       if (!this.#requests.settle(id)) continue;
@@ -409,7 +413,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#nextId = field(varint, this.#nextId);
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
-    this.#answeredOrders = field(list(ANSWERED_ORDER), this.#answeredOrders);
+    this.#confirmedBatches = field(list(CONFIRMED_BATCH), this.#confirmedBatches);
     // Loading the host may change the members and so replace `#requests`, which must therefore load afterwards.
     archivePart(field, this.#host);
     for (const part of [this.#executor, this.#requests]) archivePart(field, part);
@@ -418,10 +422,10 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   // ── client and member IDs ───────────────────────────────────────────────────────────────────────────────
 
-  #clientId(client: number): number {
+  #clientId(poolIndex: number): number {
     const { member, directory } = this.#options;
     const owner = (directory % DIRECTORY_ID_MODULUS) * MAX_MEMBERS + this.#members.indexOf(member);
-    return FIRST_CLIENT_ID + owner * CLIENT_POOL_SIZE + client;
+    return FIRST_CLIENT_ID + owner * CLIENT_POOL_SIZE + poolIndex;
   }
 
   /** Maps a member ID or a client ID to its member. */
@@ -439,7 +443,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 }
 
 function encodeRequest(request: Request): Uint8Array {
-  return encoded((writer) => writePbftMessage(writer, request));
+  return encodeToBytes((writer) => writePbftMessage(writer, request));
 }
 
 function tryDecode(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null {

@@ -8,7 +8,7 @@
  * time-triggered commands.
  */
 import { AssertionError } from '../../base/assert.ts';
-import { ByteReader, type ByteWriter, encoded, text, utf8 } from '../../base/bytes.ts';
+import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { type Archive, Archived, bytes, list, map, record, varint } from '../../consensus/codecs.ts';
 import type { Service, Signer } from '../../consensus/pbft/index.ts';
@@ -17,14 +17,14 @@ import type { StateMachine } from '../../consensus/state-machine.ts';
 
 // ── batches and receipts ───────────────────────────────────────────────────────────────────────────────────
 
-export interface OrderedCommand {
+export interface BatchedCommand {
   /** Increases within one incarnation of the member, as in `Origin`. */
   readonly sequence: number;
   readonly command: Uint8Array;
 }
 
 /** A batch of one member's commands, sent as one PBFT request so that one signature covers them all. */
-export interface Order {
+export interface CommandBatch {
   /** The member's incarnation number. */
   readonly boot: number;
   /** Increases within one incarnation of the member. */
@@ -32,9 +32,9 @@ export interface Order {
   /** The member knows the final outcome of all sequence numbers up to this one, as in `Origin`. */
   readonly acknowledgedThrough: number;
   /** The new term that this member requests in order to become the timekeeper, or 0 if it requests none. */
-  readonly begins: number;
+  readonly requestedTerm: number;
   /** Empty for a read barrier, which only tells the member up to which index it must execute before it reads. */
-  readonly commands: readonly OrderedCommand[];
+  readonly commands: readonly BatchedCommand[];
 }
 
 /** The result of a batch, which is identical on all correct members. */
@@ -48,25 +48,25 @@ interface Receipt {
 /** Maximum number of commands in one batch. */
 export const COMMANDS_MAX = 1_024;
 
-const ORDER = record<Order>({
+const COMMAND_BATCH = record<CommandBatch>({
   boot: varint,
   id: varint,
   acknowledgedThrough: varint,
-  begins: varint,
-  commands: list(record<OrderedCommand>({ sequence: varint, command: bytes }), COMMANDS_MAX),
+  requestedTerm: varint,
+  commands: list(record<BatchedCommand>({ sequence: varint, command: bytes }), COMMANDS_MAX),
 });
 
-export function encodeOrder(order: Order): Uint8Array {
-  return encoded((writer) => ORDER.encode(writer, order));
+export function encodeCommandBatch(batch: CommandBatch): Uint8Array {
+  return encodeToBytes((writer) => COMMAND_BATCH.encode(writer, batch));
 }
 
 /** Returns null if the bytes are not a batch, because a Byzantine member may send anything. */
-function decodeOrder(operation: Uint8Array): Order | null {
+function decodeCommandBatch(operation: Uint8Array): CommandBatch | null {
   try {
     const reader = new ByteReader(operation);
-    const order = ORDER.decode(reader);
+    const batch = COMMAND_BATCH.decode(reader);
     reader.end();
-    return order;
+    return batch;
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;
@@ -98,7 +98,7 @@ interface AppliedCommand<Result> {
  * The local results of one of this member's batches. An element of `applied` is null for a rejected or duplicate
  * command.
  */
-export interface OrderResults<Result> {
+export interface BatchResults<Result> {
   readonly receipt: Uint8Array;
   readonly applied: readonly (AppliedCommand<Result> | null)[];
 }
@@ -123,7 +123,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   /** The member that began the term, or 0. */
   #timekeeper = 0;
   /** Results by batch ID, kept until `takeResults`. */
-  #results = new Map<number, OrderResults<Result>>();
+  #results = new Map<number, BatchResults<Result>>();
 
   constructor(options: ExecutorOptions<Result, Query, Answer>) {
     super();
@@ -145,17 +145,17 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
 
   execute(operation: Uint8Array, client: number): Uint8Array {
     const { member, stateMachine, digest, ownerOf } = this.#options;
-    const order = decodeOrder(operation);
-    if (order === null) return EMPTY_RECEIPT;
+    const batch = decodeCommandBatch(operation);
+    if (batch === null) return EMPTY_RECEIPT;
     const owner = ownerOf(client);
-    if (order.begins === this.#term + 1) {
+    if (batch.requestedTerm === this.#term + 1) {
       this.#term++;
       this.#timekeeper = owner;
     }
-    const applied = order.commands.map((command) => this.#apply(owner, order, command));
-    const results = encoded((writer) => plainValueCodec().encode(writer, applied));
+    const applied = batch.commands.map((command) => this.#apply(owner, batch, command));
+    const results = encodeToBytes((writer) => plainValueCodec().encode(writer, applied));
     const receipt = encodeReceipt({ index: stateMachine.appliedIndex(), digest: digest(results) });
-    if (owner === member && order.boot === this.#boot) this.#results.set(order.id, { receipt, applied });
+    if (owner === member && batch.boot === this.#boot) this.#results.set(batch.id, { receipt, applied });
     return receipt;
   }
 
@@ -163,17 +163,17 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
    * Removes and returns the results of a batch. Returns null if this member skipped the batch by catching up through
    * state transfer.
    */
-  take(order: number): OrderResults<Result> | null {
-    const orderResults = this.#results.get(order) ?? null;
-    this.#results.delete(order);
-    return orderResults;
+  takeResults(batchId: number): BatchResults<Result> | null {
+    const batchResults = this.#results.get(batchId) ?? null;
+    this.#results.delete(batchId);
+    return batchResults;
   }
 
   snapshot(): Uint8Array {
     const source = this.#options.stateMachine.openSnapshot();
     try {
       while (source.prepare?.() === false);
-      return encoded((writer) => {
+      return encodeToBytes((writer) => {
         writer.varint(this.#term);
         writer.varint(this.#timekeeper);
         writer.raw(source.rest());
@@ -194,8 +194,8 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
 
   #apply(
     member: number,
-    { boot, acknowledgedThrough }: Order,
-    { sequence, command }: OrderedCommand,
+    { boot, acknowledgedThrough }: CommandBatch,
+    { sequence, command }: BatchedCommand,
   ): AppliedCommand<Result> | null {
     const { stateMachine, onApplied } = this.#options;
     const index = stateMachine.appliedIndex() + 1;
@@ -214,9 +214,9 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   }
 
   archive(field: Archive): void {
-    const orderResults = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
+    const resultsCodec = record<BatchResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
-    this.#results = field(map(varint, orderResults), this.#results);
+    this.#results = field(map(varint, resultsCodec), this.#results);
   }
 }
 

@@ -197,8 +197,8 @@ export function inferMembers(
   records: readonly PbftRecord[],
   { member, members, rules = PBFT_RULES }: Pick<PbftOptions, 'member' | 'members' | 'rules'>,
 ): readonly number[] {
-  const signers = records.flatMap(listProofSigners).map((proof) => new Set(proof).size);
-  const minSigners = Math.min(...signers);
+  const signerCounts = records.flatMap(listProofSigners).map((proof) => new Set(proof).size);
+  const minSigners = Math.min(...signerCounts);
   if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
   if (minSigners === 1) return [member];
   const problem = `The log was written by a cluster in which ${minSigners} members formed a quorum, but the list has ${members.length}`;

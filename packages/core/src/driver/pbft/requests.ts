@@ -16,12 +16,12 @@ import {
 } from '../../consensus/codecs.ts';
 import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.ts';
 import type { Rejection } from '../../consensus/replica.ts';
-import { COMMANDS_MAX, encodeOrder, type OrderedCommand } from './executor.ts';
+import { type BatchedCommand, COMMANDS_MAX, encodeCommandBatch } from './executor.ts';
 
 export const CLIENT_POOL_SIZE = 16;
 const PENDING_MAX = 8_192;
 /** Maximum size of a batch. A single larger command is sent in a batch of its own. */
-const ORDER_BYTES = 256 * 1_024;
+const MAX_BATCH_BYTES = 256 * 1_024;
 /** Number of client timestamps reserved for each incarnation. */
 const TIMESTAMPS_PER_BOOT = 2 ** 30;
 
@@ -33,24 +33,24 @@ interface PendingRequest {
   sent: boolean;
 }
 
-interface SentOrder {
-  readonly order: number;
+interface SentBatch {
+  readonly batchId: number;
   readonly commands: readonly number[];
   readonly reads: readonly number[];
 }
 
 /** A batch for which f + 1 members returned the same receipt (applied index and digest of the results). */
-export interface AnsweredOrder extends SentOrder {
+export interface ConfirmedBatch extends SentBatch {
   readonly receipt: Uint8Array;
 }
 
 const PENDING = record<PendingRequest>({ id: varint, deadlineUs: varint, command: orNull(bytes), sent: bool });
-const SENT_ORDER_FIELDS = { order: varint, commands: list(varint), reads: list(varint) };
-export const ANSWERED_ORDER = record<AnsweredOrder>({ ...SENT_ORDER_FIELDS, receipt: bytes });
+const SENT_BATCH_FIELDS = { batchId: varint, commands: list(varint), reads: list(varint) };
+export const CONFIRMED_BATCH = record<ConfirmedBatch>({ ...SENT_BATCH_FIELDS, receipt: bytes });
 
 export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'seals' | 'retryUs' | 'send'> {
   /** Returns the client ID for an index in this member's pool. */
-  readonly numberOf: (client: number) => number;
+  readonly getClientId: (poolIndex: number) => number;
   readonly timeoutUs: number;
   readonly reject: (id: number, reason: Rejection, isRead: boolean) => void;
 }
@@ -64,20 +64,20 @@ export class Requests extends Archived {
   #boot = 0;
   #clients: PbftClient[] = [];
   /** Each client's batch in flight. */
-  #ordersInFlight: (SentOrder | null)[] = [];
+  #batchesInFlight: (SentBatch | null)[] = [];
   /** Requests without an outcome, oldest first. */
   #pending = new Map<number, PendingRequest>();
   /** Pending requests that are not in a batch yet. */
   #unsent: PendingRequest[] = [];
   #highestId = 0;
-  #orderCount = 0;
+  #batchCount = 0;
   /** The term to ask for in the next batch, or 0. */
   #termToRequest = 0;
   /** The most recently requested term. */
   #requestedTerm = 0;
   /** Whether a batch is due even if it is empty. */
   #isProbeDue = false;
-  #answered: AnsweredOrder[] = [];
+  #confirmedBatches: ConfirmedBatch[] = [];
 
   constructor(options: RequestsOptions) {
     super();
@@ -87,7 +87,7 @@ export class Requests extends Archived {
   begin(boot: number): void {
     this.#boot = boot;
     this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, client) => this.#newClient(client));
-    this.#ordersInFlight = this.#clients.map(() => null);
+    this.#batchesInFlight = this.#clients.map(() => null);
   }
 
   add(nowUs: number, id: number, command: Uint8Array | null): void {
@@ -105,7 +105,7 @@ export class Requests extends Archived {
 
   /** Sends an empty batch, unless another batch is in flight. */
   probe(): void {
-    this.#isProbeDue = this.#clients.every((client) => client.idle);
+    this.#isProbeDue = this.#clients.every((client) => client.isIdle);
   }
 
   /** Removes the request. Returns whether it was still pending. */
@@ -114,31 +114,31 @@ export class Requests extends Archived {
   }
 
   /** Returns the batches that were confirmed since the last call. */
-  takeAnswered(): readonly AnsweredOrder[] {
-    const answered = this.#answered;
-    this.#answered = [];
-    return answered;
+  takeConfirmed(): readonly ConfirmedBatch[] {
+    const confirmed = this.#confirmedBatches;
+    this.#confirmedBatches = [];
+    return confirmed;
   }
 
   onReply(...[reply]: Parameters<PbftClient['onReply']>): void {
-    const client = this.#clients.findIndex((_, i) => this.#options.numberOf(i) === reply.client);
-    this.#clients[client]?.onReply(reply);
+    const poolIndex = this.#clients.findIndex((_, i) => this.#options.getClientId(i) === reply.client);
+    this.#clients[poolIndex]?.onReply(reply);
   }
 
   /** Passes this member's current view to the clients. */
   setView(view: number): void {
-    for (const client of this.#clients) client.follow(view);
+    for (const client of this.#clients) client.adoptView(view);
   }
 
-  turn(nowUs: number): void {
+  tick(nowUs: number): void {
     for (const client of this.#clients) client.onTick(nowUs);
     this.expire(nowUs);
     for (const [i, client] of this.#clients.entries()) {
       if (!this.#hasWork) return;
-      if (!client.idle) continue;
-      const { operation, ...sent } = this.#nextOrder();
-      this.#ordersInFlight[i] = sent;
-      client.ask(nowUs, operation);
+      if (!client.isIdle) continue;
+      const { operation, ...sent } = this.#buildNextBatch();
+      this.#batchesInFlight[i] = sent;
+      client.submit(nowUs, operation);
     }
   }
 
@@ -154,7 +154,7 @@ export class Requests extends Archived {
 
   /** Whether there is something to send and an idle client to send it. */
   get canSend(): boolean {
-    return this.#hasWork && this.#clients.some((client) => client.idle);
+    return this.#hasWork && this.#clients.some((client) => client.isIdle);
   }
 
   get #hasWork(): boolean {
@@ -169,14 +169,15 @@ export class Requests extends Archived {
     return deadlineUs;
   }
 
-  #nextOrder(): SentOrder & { readonly operation: Uint8Array } {
-    const commands: OrderedCommand[] = [];
+  #buildNextBatch(): SentBatch & { readonly operation: Uint8Array } {
+    const commands: BatchedCommand[] = [];
     const reads: number[] = [];
     let bytes = 0;
     let takenCount = 0;
     for (const pending of this.#unsent) {
       const { id: sequence, command } = pending;
-      const isFull = commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > ORDER_BYTES);
+      const isFull =
+        commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > MAX_BATCH_BYTES);
       if (isFull) break;
       takenCount++;
       pending.sent = true;
@@ -185,14 +186,20 @@ export class Requests extends Archived {
       bytes += command?.length ?? 0;
     }
     this.#unsent = this.#unsent.slice(takenCount);
-    const order = ++this.#orderCount;
-    const begins = this.#termToRequest;
+    const batchId = ++this.#batchCount;
+    const requestedTerm = this.#termToRequest;
     this.#termToRequest = 0;
     this.#isProbeDue = false;
-    this.#requestedTerm = Math.max(this.#requestedTerm, begins);
+    this.#requestedTerm = Math.max(this.#requestedTerm, requestedTerm);
     const acknowledgedThrough = this.#acknowledgedThrough;
-    const operation = encodeOrder({ boot: this.#boot, id: order, acknowledgedThrough, begins, commands });
-    return { order, commands: commands.map(({ sequence }) => sequence), reads, operation };
+    const operation = encodeCommandBatch({
+      boot: this.#boot,
+      id: batchId,
+      acknowledgedThrough,
+      requestedTerm,
+      commands,
+    });
+    return { batchId, commands: commands.map(({ sequence }) => sequence), reads, operation };
   }
 
   /** The request ID up to which all requests have a final outcome. */
@@ -201,19 +208,19 @@ export class Requests extends Archived {
     return this.#highestId;
   }
 
-  #newClient(client: number): PbftClient {
-    const { members, seals, retryUs, send, numberOf } = this.#options;
+  #newClient(poolIndex: number): PbftClient {
+    const { members, seals, retryUs, send, getClientId } = this.#options;
     return new PbftClient({
-      client: numberOf(client),
+      client: getClientId(poolIndex),
       members,
       seals,
       retryUs,
       send,
       firstTimestamp: this.#boot * TIMESTAMPS_PER_BOOT,
       onResult: (receipt) => {
-        const sent = this.#ordersInFlight[client];
-        this.#ordersInFlight[client] = null;
-        if (sent !== null && sent !== undefined) this.#answered.push({ ...sent, receipt });
+        const sent = this.#batchesInFlight[poolIndex];
+        this.#batchesInFlight[poolIndex] = null;
+        if (sent !== null && sent !== undefined) this.#confirmedBatches.push({ ...sent, receipt });
       },
     });
   }
@@ -221,15 +228,15 @@ export class Requests extends Archived {
   archive(field: Archive): void {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);
-    this.#ordersInFlight = field(list(orNull(record<SentOrder>(SENT_ORDER_FIELDS))), this.#ordersInFlight);
+    this.#batchesInFlight = field(list(orNull(record<SentBatch>(SENT_BATCH_FIELDS))), this.#batchesInFlight);
     this.#pending = field(map(varint, PENDING), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ sent }) => !sent);
     this.#highestId = field(varint, this.#highestId);
-    this.#orderCount = field(varint, this.#orderCount);
+    this.#batchCount = field(varint, this.#batchCount);
     this.#termToRequest = field(varint, this.#termToRequest);
     this.#requestedTerm = field(varint, this.#requestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
-    this.#answered = field(list(ANSWERED_ORDER), this.#answered);
+    this.#confirmedBatches = field(list(CONFIRMED_BATCH), this.#confirmedBatches);
     for (const client of this.#clients) archivePart(field, client);
   }
 }

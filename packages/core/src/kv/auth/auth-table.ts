@@ -52,17 +52,17 @@ export class AuthTable extends Archived {
    * Returns the caller's permissions under the given rules version, or null if the user was deleted or has changed its
    * password.
    */
-  rightsOf({ user: name, since }: Caller, rules: number): Rights | null {
+  rightsOf({ user: name, since }: Caller, rulesVersion: number): Rights | null {
     const user = this.#users.get(name);
     if (user === undefined || user.since !== since) return null;
-    if (rules !== this.#cachedRulesVersion) this.#rightsCache.clear();
-    this.#cachedRulesVersion = rules;
+    if (rulesVersion !== this.#cachedRulesVersion) this.#rightsCache.clear();
+    this.#cachedRulesVersion = rulesVersion;
     let rights = this.#rightsCache.get(name);
     if (rights === undefined) {
       const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
       // A permission for the empty key grants nothing, because no key is empty. The first release treated such a
       // permission as covering all keys.
-      rights = new Rights(user, rules >= 1 ? permissions.filter(({ key }) => key.length > 0) : permissions);
+      rights = new Rights(user, rulesVersion >= 1 ? permissions.filter(({ key }) => key.length > 0) : permissions);
       this.#rightsCache.set(name, rights);
     }
     return rights;

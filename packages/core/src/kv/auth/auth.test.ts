@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../base/bytes.ts';
-import { encodeRaise } from '../../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { decodeKvRequest, encodeKvRequest } from '../codec.ts';
 import type { AuthRequest, KvRequest, KvResult, OwnRequest, RequestOp } from '../request.ts';
-import { KvSnapshotFounder } from '../snapshot-files.ts';
+import { KvSnapshotRestorer } from '../snapshot-files.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { type Caller, NOBODY, type Permission } from './auth.ts';
 import { MAX_AUTH_BYTES } from './auth-table.ts';
@@ -45,7 +45,7 @@ class TestMachine {
     return result;
   }
 
-  ann(request: OwnRequest): KvResult {
+  executeAsAnn(request: OwnRequest): KvResult {
     return this.executeAs(this.caller('ann'), request);
   }
 
@@ -97,21 +97,21 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): RequestOp => ({
 test('a permission for an empty key grants nothing from rules version 1 on (AU13)', () => {
   subject.grant('readWrite', '', '\0');
   const read = { type: 'range', key: utf8('secret') } as const;
-  expect(subject.ann(read)).toMatchObject(OK);
+  expect(subject.executeAsAnn(read)).toMatchObject(OK);
   const index = subject.machine.appliedIndex() + 1;
   const origin = { member: 1, boot: 2, sequence: 1, acknowledgedThrough: 0 };
-  subject.machine.apply({ term: 1, index, origin, command: encodeRaise(1) });
-  expect(subject.ann(read)).toEqual(DENIED);
+  subject.machine.apply({ term: 1, index, origin, command: encodeVersionUpgrade(1) });
+  expect(subject.executeAsAnn(read)).toEqual(DENIED);
 });
 
 describe('authentication', () => {
   test('cannot be enabled until the root user exists and has the root role (AU1)', () => {
-    const fresh = new TestMachine();
-    expect(fresh.auth({ do: 'enable' })).toEqual(error('rootUserMissing'));
-    fresh.auth({ do: 'addUser', user: 'root', password: null });
-    expect(fresh.auth({ do: 'enable' })).toEqual(error('rootRoleMissing'));
-    fresh.auth({ do: 'grantRole', user: 'root', role: 'root' });
-    expect(fresh.auth({ do: 'enable' })).toMatchObject(OK);
+    const emptyMachine = new TestMachine();
+    expect(emptyMachine.auth({ do: 'enable' })).toEqual(error('rootUserMissing'));
+    emptyMachine.auth({ do: 'addUser', user: 'root', password: null });
+    expect(emptyMachine.auth({ do: 'enable' })).toEqual(error('rootRoleMissing'));
+    emptyMachine.auth({ do: 'grantRole', user: 'root', role: 'root' });
+    expect(emptyMachine.auth({ do: 'enable' })).toMatchObject(OK);
   });
 
   test('while auth is enabled, root can neither be deleted nor lose its role (AU1)', () => {
@@ -136,23 +136,23 @@ describe('authentication', () => {
 
   test('tokens become invalid when the password changes or the user is deleted (AU3)', () => {
     subject.grant('readWrite', 'a');
-    const before = subject.caller('ann');
+    const callerWithOldPassword = subject.caller('ann');
     subject.auth({ do: 'changePassword', user: 'ann', password: utf8('#new') });
-    expect(subject.executeAs(before, put('a'))).toEqual(error('invalidAuthToken'));
-    const between = subject.caller('ann');
+    expect(subject.executeAs(callerWithOldPassword, put('a'))).toEqual(error('invalidAuthToken'));
+    const callerBeforeDeletion = subject.caller('ann');
     subject.auth({ do: 'deleteUser', user: 'ann' });
     subject.auth({ do: 'addUser', user: 'ann', password: utf8('#ann') });
     subject.auth({ do: 'grantRole', user: 'ann', role: 'some' });
-    expect(subject.executeAs(between, put('a'))).toEqual(error('invalidAuthToken'));
-    expect(subject.ann(put('a'))).toMatchObject(OK);
+    expect(subject.executeAs(callerBeforeDeletion, put('a'))).toEqual(error('invalidAuthToken'));
+    expect(subject.executeAsAnn(put('a'))).toMatchObject(OK);
   });
 
   test('a login fails if the password was changed after it was checked (AU3)', () => {
     const { since } = subject.caller('ann');
-    const letIn = { do: 'letIn', user: 'ann', since, token: utf8('#token') } as const;
-    expect(subject.auth(letIn)).toMatchObject({ response: { answer: { caller: { user: 'ann', since } } } });
+    const login = { do: 'letIn', user: 'ann', since, token: utf8('#token') } as const;
+    expect(subject.auth(login)).toMatchObject({ response: { answer: { caller: { user: 'ann', since } } } });
     subject.auth({ do: 'changePassword', user: 'ann', password: utf8('#new') });
-    expect(subject.auth(letIn)).toEqual(error('authFailed'));
+    expect(subject.auth(login)).toEqual(error('authFailed'));
   });
 
   test('a permission is valid from the entry that grants it until the one that revokes it (etcd issue 13300) (AU4)', () => {
@@ -173,19 +173,19 @@ describe('permissions of a client', () => {
     subject.grant('read', 'a', 'c');
     subject.grant('write', 'x', 'y');
     expect(
-      [range('a'), range('a', 'c'), put('x1'), del('x', { rangeEnd: utf8('y') })].map((r) => subject.ann(r)),
+      [range('a'), range('a', 'c'), put('x1'), del('x', { rangeEnd: utf8('y') })].map((r) => subject.executeAsAnn(r)),
     ).toEqual(Array(4).fill(expect.objectContaining(OK)));
     const forbidden = [range('a', 'd'), range('a', '\0'), range('c'), range('x'), put('a'), del('a'), put('y')];
-    for (const request of forbidden) expect(subject.ann(request), JSON.stringify(request)).toEqual(DENIED);
+    for (const request of forbidden) expect(subject.executeAsAnn(request), JSON.stringify(request)).toEqual(DENIED);
   });
 
   test('adjacent ranges count as one range, and a gap between ranges is not granted (AU5)', () => {
     subject.grant('read', 'a', 'c');
     subject.grant('read', 'c', 'e');
     subject.grant('read', 'f', '\0');
-    expect(subject.ann(range('a', 'e'))).toMatchObject(OK);
-    expect(subject.ann(range('f', '\0'))).toMatchObject(OK);
-    expect(subject.ann(range('a', 'g'))).toEqual(DENIED);
+    expect(subject.executeAsAnn(range('a', 'e'))).toMatchObject(OK);
+    expect(subject.executeAsAnn(range('f', '\0'))).toMatchObject(OK);
+    expect(subject.executeAsAnn(range('a', 'g'))).toEqual(DENIED);
   });
 
   test('a permission for one key does not include the keys after it (GHSA-xg4h-6gfc-h4m8) (AU5)', () => {
@@ -196,31 +196,31 @@ describe('permissions of a client', () => {
 
   test('returning the previous value needs read permission, even for a put in a transaction (GHSA-x35m-3gp4-4fh5) (AU6)', () => {
     subject.grant('write', 'secret');
-    expect(subject.ann(put('secret'))).toMatchObject(OK);
+    expect(subject.executeAsAnn(put('secret'))).toMatchObject(OK);
     for (const request of [put('secret', { prevKv: true }), del('secret', { prevKv: true })]) {
-      expect(subject.ann(request)).toEqual(DENIED);
-      expect(subject.ann(txn([request]))).toEqual(DENIED);
+      expect(subject.executeAsAnn(request)).toEqual(DENIED);
+      expect(subject.executeAsAnn(txn([request]))).toEqual(DENIED);
     }
   });
 
   test('a transaction needs permission for compares, both branches, and nested transactions (GHSA-rfx7-8w68-q57q) (AU6)', () => {
     subject.grant('readWrite', 'a');
-    expect(subject.ann(txn([put('a')], [range('a')]))).toMatchObject(OK);
-    expect(subject.ann(txn([], [range('secret')]))).toEqual(DENIED);
-    expect(subject.ann(txn([txn([txn([], [put('secret')])])]))).toEqual(DENIED);
+    expect(subject.executeAsAnn(txn([put('a')], [range('a')]))).toMatchObject(OK);
+    expect(subject.executeAsAnn(txn([], [range('secret')]))).toEqual(DENIED);
+    expect(subject.executeAsAnn(txn([txn([txn([], [put('secret')])])]))).toEqual(DENIED);
     const compare = [{ key: utf8('secret'), target: 'value', result: 'greater', value: utf8('a') }] as const;
-    expect(subject.ann({ type: 'txn', compare, success: [], failure: [] })).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'txn', compare, success: [], failure: [] })).toEqual(DENIED);
     expect(subject.machine.revision()).toBe(5);
   });
 
   test('revoking a lease, or adding a key to it, needs write permission for all its keys (etcd pull 8031, 21677) (AU7)', () => {
     subject.grant('readWrite', 'a');
-    expect(subject.ann({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(OK);
-    expect(subject.ann(put('a', { lease: LEASE }))).toMatchObject(OK);
+    expect(subject.executeAsAnn({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(OK);
+    expect(subject.executeAsAnn(put('a', { lease: LEASE }))).toMatchObject(OK);
     subject.apply(put('secret', { lease: LEASE }));
-    expect(subject.ann(put('a', { lease: LEASE }))).toEqual(DENIED);
-    expect(subject.ann(txn([put('a', { lease: LEASE })]))).toEqual(DENIED);
-    expect(subject.ann({ type: 'leaseRevoke', id: LEASE })).toEqual(DENIED);
+    expect(subject.executeAsAnn(put('a', { lease: LEASE }))).toEqual(DENIED);
+    expect(subject.executeAsAnn(txn([put('a', { lease: LEASE })]))).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'leaseRevoke', id: LEASE })).toEqual(DENIED);
     expect(subject.apply({ type: 'leaseRevoke', id: LEASE })).toMatchObject(OK);
   });
 
@@ -228,12 +228,12 @@ describe('permissions of a client', () => {
     subject.grant('read', 'a');
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     subject.apply(put('a', { lease: LEASE }));
-    expect(subject.ann({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(OK);
-    expect(subject.ann({ type: 'leaseList' })).toMatchObject(OK);
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(OK);
+    expect(subject.executeAsAnn({ type: 'leaseList' })).toMatchObject(OK);
     subject.apply(put('secret', { lease: LEASE }));
-    expect(subject.ann({ type: 'leaseGet', id: LEASE, keys: true })).toEqual(DENIED);
-    expect(subject.ann({ type: 'leaseList' })).toEqual(DENIED);
-    expect(subject.ann({ type: 'leaseGet', id: LEASE })).toMatchObject({ response: { keys: [] } });
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE, keys: true })).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'leaseList' })).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'leaseGet', id: LEASE })).toMatchObject({ response: { keys: [] } });
   });
 
   test('user and role management and compaction need root; users may read their own roles (GHSA-q8m4-xhhv-38mg) (AU8)', () => {
@@ -247,10 +247,11 @@ describe('permissions of a client', () => {
       { do: 'changePassword', user: 'ann', password: utf8('#mine') },
       { do: 'letIn', user: 'root', since: subject.caller('root').since, token: utf8('#forged') },
     ];
-    for (const command of forbidden) expect(subject.ann({ type: 'auth', command }), command.do).toEqual(DENIED);
-    expect(subject.ann({ type: 'compact', revision: 2 })).toEqual(DENIED);
-    expect(subject.ann({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(OK);
-    expect(subject.ann({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(OK);
+    for (const command of forbidden)
+      expect(subject.executeAsAnn({ type: 'auth', command }), command.do).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'compact', revision: 2 })).toEqual(DENIED);
+    expect(subject.executeAsAnn({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(OK);
+    expect(subject.executeAsAnn({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(OK);
     expect(subject.executeAs(subject.caller('root'), { type: 'compact', revision: 2 })).toMatchObject(OK);
   });
 });
@@ -272,7 +273,7 @@ describe('users and roles', () => {
   test('stay in force in a new cluster that is restored from a snapshot (AU9)', () => {
     const copy = new KvStateMachine();
     const stage = copy.stageSnapshot();
-    new KvSnapshotFounder(stage).write(subject.machine.openSnapshot().rest());
+    new KvSnapshotRestorer(stage).write(subject.machine.openSnapshot().rest());
     stage.install();
     expect(copy.refusal(NOBODY, range('secret'))).toBe('userEmpty');
   });
@@ -280,9 +281,9 @@ describe('users and roles', () => {
   test('have a size limit; a change beyond it has no effect (AU10)', () => {
     const password = new Uint8Array(MAX_AUTH_BYTES / 2);
     expect(subject.auth({ do: 'addUser', user: 'large', password })).toMatchObject(OK);
-    const before = subject.machine.auth.revision;
+    const revisionBefore = subject.machine.auth.revision;
     expect(subject.auth({ do: 'addUser', user: 'larger', password })).toEqual(error('authFull'));
-    expect(subject.machine.auth.revision).toBe(before);
+    expect(subject.machine.auth.revision).toBe(revisionBefore);
     expect(subject.machine.auth.user('larger')).toBeUndefined();
   });
 

@@ -77,9 +77,9 @@ const FIELDS: Readonly<Record<Field, Codec<unknown>>> = {
 };
 
 export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
-  const number = COMMANDS.findIndex(([name]) => name === command.do);
-  const [, ...fields] = defined(COMMANDS[number], 'every command has a tag');
-  writer.u8(number);
+  const tag = COMMANDS.findIndex(([name]) => name === command.do);
+  const [, ...fields] = defined(COMMANDS[tag], 'every command has a tag');
+  writer.u8(tag);
   const values = command as Readonly<Partial<Record<Field, unknown>>>;
   for (const field of fields) FIELDS[field].encode(writer, values[field]);
 }
@@ -88,10 +88,7 @@ export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
 export function readCommand(reader: ByteReader): AuthCommand {
   const definition = COMMANDS[reader.u8()];
   if (definition === undefined)
-    throw new PolderError(
-      'MalformedBytes',
-      'Unknown auth command. Another version of Polder may have written it.',
-    );
+    throw new PolderError('MalformedBytes', 'Unknown auth command. Another version of Polder may have written it.');
   const [name, ...fields] = definition;
   return Object.fromEntries([
     ['do', name],

@@ -84,12 +84,12 @@ function executeUserCommand(auth: AuthTable, command: UserCommand, index: number
   const user = auth.user(command.user);
   if (user === undefined) return 'userNotFound';
   const { name, roles } = user;
-  const isRoot = auth.enabled && name === ROOT;
+  const isProtectedRoot = auth.enabled && name === ROOT;
   switch (command.do) {
     case 'getUser':
       return { type: 'names', names: roles, hasPassword: user.password !== null };
     case 'deleteUser':
-      if (isRoot) return 'invalidAuthManagement';
+      if (isProtectedRoot) return 'invalidAuthManagement';
       auth.deleteUser(name);
       return DONE;
     case 'changePassword':
@@ -100,7 +100,7 @@ function executeUserCommand(auth: AuthTable, command: UserCommand, index: number
       if (roles.includes(command.role)) return DONE;
       return toPutOutcome(auth.putUser({ ...user, roles: [...roles, command.role].sort() }));
     case 'revokeRole':
-      if (isRoot && command.role === ROOT) return 'invalidAuthManagement';
+      if (isProtectedRoot && command.role === ROOT) return 'invalidAuthManagement';
       if (!roles.includes(command.role)) return 'roleNotGranted';
       return toPutOutcome(auth.putUser({ ...user, roles: roles.filter((role) => role !== command.role) }));
     default:

@@ -12,7 +12,7 @@ const INDEXES = [0, 1, 2];
 const ACCESS = [null, 'read', 'write', 'readWrite'] as const;
 /** The lease to which the keys `b` and `c` are attached. */
 const LEASE = 7n;
-const LEASED = [1, 2];
+const LEASED_KEYS = [1, 2];
 
 type Access = (typeof ACCESS)[number];
 
@@ -34,7 +34,7 @@ function apply(machine: KvStateMachine, request: KvRequest): void {
 function machineWith(accessByKey: readonly Access[]): KvStateMachine {
   const machine = new KvStateMachine();
   apply(machine, { type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
-  for (const index of LEASED) apply(machine, { type: 'put', key: keyAt(index), value: utf8('v'), lease: LEASE });
+  for (const index of LEASED_KEYS) apply(machine, { type: 'put', key: keyAt(index), value: utf8('v'), lease: LEASE });
   const grants = accessByKey.flatMap((access, index): AuthCommand[] => {
     if (access === null) return [];
     return [
@@ -76,7 +76,7 @@ const operations: Case<RequestOp>[] = [
     return [
       { request: put, reads: [], writes: [index] },
       { request: { ...put, prevKv: true }, reads: [index], writes: [index] },
-      { request: { ...put, lease: LEASE }, reads: [], writes: [index, ...LEASED] },
+      { request: { ...put, lease: LEASE }, reads: [], writes: [index, ...LEASED_KEYS] },
     ];
   }),
 ];
@@ -101,10 +101,10 @@ const cases: Case[] = [
     reads: keys,
     writes: [],
   })),
-  { request: { type: 'leaseRevoke', id: LEASE }, reads: [], writes: LEASED },
-  { request: { type: 'leaseGet', id: LEASE, keys: true }, reads: LEASED, writes: [] },
+  { request: { type: 'leaseRevoke', id: LEASE }, reads: [], writes: LEASED_KEYS },
+  { request: { type: 'leaseGet', id: LEASE, keys: true }, reads: LEASED_KEYS, writes: [] },
   { request: { type: 'leaseGet', id: LEASE }, reads: [], writes: [] },
-  { request: { type: 'leaseList' }, reads: LEASED, writes: [] },
+  { request: { type: 'leaseList' }, reads: LEASED_KEYS, writes: [] },
 ];
 
 test('a request is allowed iff the user may read each key that it reveals and write each key that it changes', () => {

@@ -11,9 +11,9 @@ import type { AuthTable } from './auth-table.ts';
 import type { AuthCommand } from './command.ts';
 
 /** A probe request that is permitted for any logged-in user, and for nobody else. */
-export const FOR_USERS: OwnRequest = { type: 'txn', compare: [], success: [], failure: [] };
+export const AUTHENTICATED_PROBE: OwnRequest = { type: 'txn', compare: [], success: [], failure: [] };
 /** A probe request that is permitted only for users with the root role. */
-export const FOR_ROOT: OwnRequest = { type: 'auth', command: { do: 'status' } };
+export const ROOT_PROBE: OwnRequest = { type: 'auth', command: { do: 'status' } };
 
 interface State {
   readonly auth: AuthTable;

@@ -52,8 +52,8 @@ export class BucketReader {
   }
 
   /** Returns the key after the first `keyCount` keys of the range, or null if it has fewer. */
-  skip(range: KeyRange, keys: number): Uint8Array | null {
-    let remaining = keys;
+  skip(range: KeyRange, keyCount: number): Uint8Array | null {
+    let remaining = keyCount;
     let next: Uint8Array | null = null;
     this.#digests.ascend(range.from, range.to, (bucket) => {
       const count = this.#countIn(bucket, range);

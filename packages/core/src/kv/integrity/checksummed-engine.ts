@@ -110,20 +110,20 @@ export class ChecksummedEngine {
 
   tree(name: string): VerifiedTree {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
-    const [index, commits] = [trees.indexOf(name), this.#commitCount];
-    const entries = this.#indexes[index] ?? null;
+    const [treeIndex, commits] = [trees.indexOf(name), this.#commitCount];
+    const entryIndex = this.#indexes[treeIndex] ?? null;
     const currentIndex = (): EntryIndex | null =>
-      commits === this.#commitCount && entries?.isComplete === true ? entries : null;
+      commits === this.#commitCount && entryIndex?.isComplete === true ? entryIndex : null;
     let ranges = currentIndex()?.ranges ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
       name,
-      format: new EntryFormat(index, this.#watermark, this.#engine, rules),
+      format: new EntryFormat(treeIndex, this.#watermark, this.#engine, rules),
       verifiesNeighbours: rules.verifiesNeighbours,
       isReferenced: name === referencedTree,
-      isMutable: entries?.hasKeyChecksums === true,
-      digest: this.#digests[index] as number,
-      index: entries?.hasKeyChecksums === true ? currentIndex : () => null,
+      isMutable: entryIndex?.hasKeyChecksums === true,
+      digest: this.#digests[treeIndex] as number,
+      index: entryIndex?.hasKeyChecksums === true ? currentIndex : () => null,
       ranges: () => {
         ranges ??= currentIndex()?.ranges ?? null;
         return ranges;
@@ -148,12 +148,12 @@ export class ChecksummedEngine {
     const { trees, mutableTrees } = this.#options;
     // Index the history last, because it can be much larger and only reads of earlier revisions depend on it.
     for (const name of new Set([...mutableTrees, ...trees])) {
-      const index = trees.indexOf(name);
-      const entries = index < this.#watermark.tree ? this.#indexes[index] : null;
-      if (entries?.isComplete !== false) continue;
+      const treeIndex = trees.indexOf(name);
+      const entryIndex = treeIndex < this.#watermark.tree ? this.#indexes[treeIndex] : null;
+      if (entryIndex?.isComplete !== false) continue;
       const tree = this.tree(name);
       try {
-        remainingBytes -= entries.build(tree, remainingBytes);
+        remainingBytes -= entryIndex.build(tree, remainingBytes);
       } finally {
         tree.close();
       }
@@ -195,18 +195,20 @@ export class ChecksummedEngine {
    */
   commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
     const { trees } = this.#options;
-    const before = trees.map((name) => this.#countKeys(name));
-    const isNew = sizes !== null && before.every((size) => size === 0);
+    const keyCountsBefore = trees.map((name) => this.#countKeys(name));
+    const isNew = sizes !== null && keyCountsBefore.every((size) => size === 0);
     const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#plannedWatermark;
     this.#scrub.onCommit();
     const digests = [...this.#digests];
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
-      if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
+      if (keyCountsBefore[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const treeChanges = transaction.changes.get(name);
       const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
       const allChanges =
-        isBackfilled && before[index] !== 0 ? merge(treeChanges ?? [], this.#backfill(index, watermark)) : treeChanges;
+        isBackfilled && keyCountsBefore[index] !== 0
+          ? merge(treeChanges ?? [], this.#backfill(index, watermark))
+          : treeChanges;
       if (allChanges !== undefined) changes.set(name, this.#encode(index, allChanges, watermark, digests));
     }
     const state = transaction.record;
@@ -247,7 +249,7 @@ export class ChecksummedEngine {
     writer.bool(this.#pendingRecord !== null);
     if (this.#pendingRecord !== null) writer.bytes(this.#pendingRecord);
     this.#scrub.save(writer);
-    for (const entries of this.#indexes) entries?.save(writer);
+    for (const entryIndex of this.#indexes) entryIndex?.save(writer);
   }
 
   load(reader: ByteReader): void {
@@ -255,27 +257,29 @@ export class ChecksummedEngine {
     this.#plannedBytes = reader.varint();
     this.#pendingRecord = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
-    for (const entries of this.#indexes) entries?.load(reader);
+    for (const entryIndex of this.#indexes) entryIndex?.load(reader);
   }
 
   /** Adds the checksums to a tree's changes, and accounts for each one in `digests`, the scrub and the index. */
-  *#encode(index: number, changes: Iterable<Change>, watermark: Watermark, digests: number[]): Generator<Change> {
-    const oldFormat = new EntryFormat(index, this.#watermark, this.#engine, this.#options.rules);
-    const format = new EntryFormat(index, watermark, this.#engine, this.#options.rules);
-    const entries = format.hasChecksums ? (this.#indexes[index] ?? null) : null;
+  *#encode(treeIndex: number, changes: Iterable<Change>, watermark: Watermark, digests: number[]): Generator<Change> {
+    const oldFormat = new EntryFormat(treeIndex, this.#watermark, this.#engine, this.#options.rules);
+    const format = new EntryFormat(treeIndex, watermark, this.#engine, this.#options.rules);
+    const entryIndex = format.hasChecksums ? (this.#indexes[treeIndex] ?? null) : null;
     for (const { key, bytes, existed } of changes) {
-      const hash = entries?.hasKeyChecksums === true ? entries.hash(key) : null;
+      const hash = entryIndex?.hasKeyChecksums === true ? entryIndex.hash(key) : null;
       let before: number | null = null;
       if (existed && oldFormat.covers(key)) {
         before =
-          hash === null ? format.keyChecksum(key) | 0 : (entries?.findChecksum(hash) ?? this.#readChecksum(index, key));
+          hash === null
+            ? format.keyChecksum(key) | 0
+            : (entryIndex?.findChecksum(hash) ?? this.#readChecksum(treeIndex, key));
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
       const after = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
       const change = { key, addedKeys: Number(bytes !== null) - Number(existed), before, after };
-      digests[index] = updateDigest(digests[index] as number, before, after);
-      this.#scrub.onChange(index, change);
-      entries?.onChange(hash, change);
+      digests[treeIndex] = updateDigest(digests[treeIndex] as number, before, after);
+      this.#scrub.onChange(treeIndex, change);
+      entryIndex?.onChange(hash, change);
       yield { key, bytes: stored, existed };
     }
   }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32c.ts';
-import { encodeRaise } from '../../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { encodeKvRequest } from '../codec.ts';
 import { MemoryEngine } from '../memory-engine.ts';
 import { KV_TREES, OpenStore } from '../open-store.ts';
@@ -56,7 +56,7 @@ function scrubAll(store: OpenStore): void {
 }
 
 /** Returns a store with entries in all trees. */
-function createFilledStore(rules: number): OpenStore {
+function createFilledStore(rulesVersion: number): OpenStore {
   const store = open();
   const requests: KvRequest[] = [
     ...Array.from({ length: 40 }, (_, n) => put(2 * n)),
@@ -66,7 +66,7 @@ function createFilledStore(rules: number): OpenStore {
     { type: 'put', key: makeKey(8), lease: 7n },
     { type: 'deleteRange', key: makeKey(10) },
   ];
-  for (const request of [encodeRaise(rules), ...requests]) apply(store.machine, request);
+  for (const request of [encodeVersionUpgrade(rulesVersion), ...requests]) apply(store.machine, request);
   checkpoint(store);
   return store;
 }
@@ -78,7 +78,7 @@ function storedArrays(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
   return arrays;
 }
 
-function flip(bytes: Uint8Array, bit: number): void {
+function flipBit(bytes: Uint8Array, bit: number): void {
   const offset = (bit >> 3) % bytes.length;
   bytes[offset] = (bytes[offset] as number) ^ (1 << (bit & 7));
 }
@@ -116,7 +116,7 @@ describe('a store with checksums', () => {
       fc.property(fc.nat(), fc.nat(20_000), (arrayIndex, bit) => {
         const engine = copyEngine(intactStore);
         const arrays = storedArrays(engine);
-        flip(arrays[arrayIndex % arrays.length] as Uint8Array, bit);
+        flipBit(arrays[arrayIndex % arrays.length] as Uint8Array, bit);
         expect(findWrongResults(open(engine), expected)).toEqual([]);
         expect(() => scrubAll(open(engine))).toThrow(corruptError);
       }),
@@ -136,7 +136,7 @@ describe('a store with checksums', () => {
         }
         const keys = storedArrays(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
         const answers = QUERIES.map((query) => model.machine.query(query));
-        flip(keys[arrayIndex % keys.length] as Uint8Array, bit);
+        flipBit(keys[arrayIndex % keys.length] as Uint8Array, bit);
         expect(findWrongResults(store, answers)).toEqual([]);
       }),
     );
@@ -144,7 +144,7 @@ describe('a store with checksums', () => {
 
   it('misses a damaged key if it does not verify the neighbours of a gap (I2)', () => {
     const engine = copyEngine(intactStore);
-    flip(storedArrays(engine)[20] as Uint8Array, 16);
+    flipBit(storedArrays(engine)[20] as Uint8Array, 16);
     expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual(
       [],
     );
@@ -154,9 +154,9 @@ describe('a store with checksums', () => {
     const engine = copyEngine(intactStore);
     const record = engine.record as Uint8Array;
     for (let bit = 0; bit < record.length * 8; bit++) {
-      flip(record, bit);
+      flipBit(record, bit);
       expect(() => open(engine), `bit ${bit}`).toThrow(corruptError);
-      flip(record, bit);
+      flipBit(record, bit);
     }
   });
 
@@ -169,7 +169,7 @@ describe('a store with checksums', () => {
 
   it('puts no damaged value into a snapshot (I1)', () => {
     const engine = copyEngine(intactStore);
-    flip(storedArrays(engine, ['values'])[1] as Uint8Array, 999);
+    flipBit(storedArrays(engine, ['values'])[1] as Uint8Array, 999);
     expect(() => serialize(open(engine).machine)).toThrow(corruptError);
   });
 
@@ -214,7 +214,7 @@ describe('a store without checksums', () => {
   it('gets no checksums until the rules version allows them and a backfill is started (I4)', () => {
     const store = createFilledStore(3);
     expect(store.addChecksums(1_000)).toBe(false);
-    apply(store.machine, encodeRaise(4));
+    apply(store.machine, encodeVersionUpgrade(4));
     checkpoint(store);
     expect(store.checksums.state).toBe('none');
   });
@@ -224,7 +224,7 @@ describe('a store without checksums', () => {
     fc.assert(
       fc.property(steps, (list) => {
         let store = createFilledStore(3);
-        apply(store.machine, encodeRaise(4));
+        apply(store.machine, encodeVersionUpgrade(4));
         const model = new KvStateMachine();
         model.load(new ByteReader(serialize(store.machine)));
         let isCommitting = false;

@@ -25,9 +25,9 @@ export class EntryIndex {
   /** The changes of the transaction in progress. */
   #pending: (readonly [KeyHash | null, EntryChange])[] = [];
 
-  constructor(hasKeys: boolean, seed: HashSeed) {
-    this.hasKeyChecksums = hasKeys;
-    this.#ranges = new RangeDigests(hasKeys ? BUCKET_KEYS.mutable : BUCKET_KEYS.history);
+  constructor(hasKeyChecksums: boolean, seed: HashSeed) {
+    this.hasKeyChecksums = hasKeyChecksums;
+    this.#ranges = new RangeDigests(hasKeyChecksums ? BUCKET_KEYS.mutable : BUCKET_KEYS.history);
     this.#seed = seed;
   }
 
@@ -86,14 +86,14 @@ export class EntryIndex {
   }
 
   /** `readOldBucket` reads the tree without the transaction's changes. It is null if the transaction failed. */
-  onSettled(before: BucketSource | null): void {
+  onSettled(readOldBucket: BucketSource | null): void {
     const buildTally = this.#buildTally;
     const changes =
       buildTally === null ? this.#pending : this.#pending.filter(([, { key }]) => buildTally.hasPassed(key));
     this.#pending = [];
-    if (before === null) return;
+    if (readOldBucket === null) return;
     // While the index is being built, its last bucket also covers entries that it has not counted yet.
-    const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : before(bucket));
+    const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : readOldBucket(bucket));
     this.#ranges = this.#ranges.after(
       changes.map(([, change]) => change),
       source,

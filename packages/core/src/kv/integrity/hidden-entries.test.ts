@@ -4,8 +4,8 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteReader, encoded, utf8 } from '../../base/bytes.ts';
-import { encodeRaise } from '../../consensus/rules-version.ts';
+import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
+import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
 import { leaseIdBytes } from '../lease/lease.ts';
 import { MemoryEngine } from '../memory-engine.ts';
@@ -29,7 +29,7 @@ function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
 } {
   const engine = new MisleadingEngine();
   const store = open(engine);
-  checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
+  checkpoint(store, encodeVersionUpgrade(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
   const old = engine.tree('current').get(KEY) as Uint8Array;
   checkpoint(store, damage === 'resurrected' ? { type: 'deleteRange', key: KEY } : put(7, 'new'));
   engine.override('current', KEY, damage === 'hidden' ? null : old);
@@ -93,7 +93,7 @@ it('revoking a lease fails if one of its keys is hidden (I9)', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
   const puts = [6, 7, 8].map((n): KvRequest => ({ type: 'put', key: makeKey(n), lease: 7n }));
-  checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
+  checkpoint(store, encodeVersionUpgrade(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 }, ...puts);
   engine.override('leased', Uint8Array.of(...leaseIdBytes(7n), ...KEY), null);
   expect(() => apply(store.machine, { type: 'leaseRevoke', id: 7n })).toThrow(corruptError);
 });
@@ -101,7 +101,7 @@ it('revoking a lease fails if one of its keys is hidden (I9)', () => {
 it('a hidden lease is not reported as expired (I9)', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
-  checkpoint(store, encodeRaise(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
+  checkpoint(store, encodeVersionUpgrade(4), { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   engine.override('leases', leaseIdBytes(7n), null);
   expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corruptError);
 });
@@ -111,7 +111,7 @@ it('overwriting an outdated entry before the index is complete does not hide the
   const store = open(engine);
   checkpoint(store, { type: 'compact', revision: store.machine.revision() }, put(7, 'newest'));
   const healed = new MemoryEngine(() => undefined);
-  healed.load(new ByteReader(encoded((writer) => engine.save(writer))));
+  healed.load(new ByteReader(encodeToBytes((writer) => engine.save(writer))));
   expect(() => scrubAll(open(healed))).toThrow(corruptError);
 });
 
@@ -140,7 +140,7 @@ it('looking up an absent key reads nothing from the engine', () => {
 it('a short range reads one bucket, however the tree has grown', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
-  checkpoint(store, encodeRaise(4));
+  checkpoint(store, encodeVersionUpgrade(4));
   for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
   // Hides two distant entries. Reading their buckets would fail.
   engine.overrides.set(
@@ -162,7 +162,7 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
       const model = new KvStateMachine();
       let store = open(engine);
       let isCommitting = false;
-      for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
+      for (const machine of [store.machine, model]) apply(machine, encodeVersionUpgrade(4));
       const views = [[store.machine.versions.view(), model.versions.view()] as const];
       for (const [kind, n] of steps) {
         const request: KvRequest = kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, `${kind}`);
@@ -171,9 +171,9 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
         else if (kind === 6) store.checksums.buildIndexes(1 + 9 * n);
         else if (kind === 7) views.push([store.machine.versions.view(), model.versions.view()]);
         else if (kind === 8) {
-          const image = encoded((writer) => store.save(writer));
+          const image = encodeToBytes((writer) => store.save(writer));
           store = OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => undefined });
-          expect(encoded((writer) => store.save(writer))).toEqual(image);
+          expect(encodeToBytes((writer) => store.save(writer))).toEqual(image);
         } else if (kind === 9 && !isCommitting) {
           checkpoint(store);
           store = open(engine);
@@ -210,16 +210,16 @@ it('the checksum table behaves like a list of pairs, even when hashes collide', 
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const table = new ChecksumTable();
       const model = new Map<string, number[]>();
-      return steps.every(([adds, high, low, checksum]) => {
+      return steps.every(([isAdd, high, low, checksum]) => {
         const hash = { high, low };
         const list = model.get(`${high} ${low}`) ?? [];
         model.set(`${high} ${low}`, list);
         const matchesModel =
           table.has(hash, checksum) === list.includes(checksum) &&
           table.soleChecksum(hash) === (list.length === 1 ? list[0] : null);
-        if (adds) list.push(checksum);
+        if (isAdd) list.push(checksum);
         else if (list.includes(checksum)) list.splice(list.indexOf(checksum), 1);
-        table[adds ? 'add' : 'remove'](hash, checksum);
+        table[isAdd ? 'add' : 'remove'](hash, checksum);
         return matchesModel;
       });
     }),

@@ -3,10 +3,10 @@
  * in-memory store.
  */
 import { describe, expect, it } from 'vitest';
-import { ByteReader, compareBytes, EMPTY_BYTES, encoded, utf8 } from '../../base/bytes.ts';
+import { ByteReader, compareBytes, EMPTY_BYTES, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
 import { draw, scaled } from '../../base/random.ts';
-import { encodeRaise } from '../../consensus/rules-version.ts';
+import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { successor } from '../bounds.ts';
 import { MemoryStorage } from '../memory-storage.test-support.ts';
 import { OpenStore } from '../open-store.ts';
@@ -77,9 +77,9 @@ function txn(success: readonly RequestOp[]): KvRequest & RequestOp {
 function watchFrom(machine: KvStateMachine, { key, rangeEnd, revision }: Target): unknown {
   const watch = new Watches(machine).open({ keys: { from: key, to: rangeEnd }, fromRevision: revision }, () => {});
   const events = [];
-  for (let news = watch.read(); news.type === 'events'; news = watch.read()) {
-    events.push(...news.events);
-    if (!news.more) break;
+  for (let update = watch.read(); update.type === 'events'; update = watch.read()) {
+    events.push(...update.events);
+    if (!update.more) break;
   }
   return events;
 }
@@ -165,7 +165,7 @@ function createFilledStore(seed: number, randomBelow: RandomBelow) {
   const model = new KvStateMachine();
   let store = open(engine);
   let olderEntries = new Map<string, StoredEntry[]>();
-  for (const machine of [store.machine, model]) apply(machine, encodeRaise(4));
+  for (const machine of [store.machine, model]) apply(machine, encodeVersionUpgrade(4));
   for (let round = 0; round < 6; round++) {
     if (round === 3 && seed % 2 === 0) store = open(engine);
     if (round === 4) olderEntries = new Map(TREES.map((name) => [name, engine.realEntries(name)]));
@@ -176,20 +176,20 @@ function createFilledStore(seed: number, randomBelow: RandomBelow) {
   }
   store.checksums.buildIndexes(1e9);
   const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
-  const [image, state] = [encoded((writer) => store.save(writer)), encoded((writer) => model.save(writer))];
+  const [image, state] = [encodeToBytes((writer) => store.save(writer)), encodeToBytes((writer) => model.save(writer))];
   const copyStore = () => OpenStore.load(new ByteReader(image), storage, { supportedRules: 4, onDamage: () => {} });
   const copyModel = (): KvStateMachine => {
     const copy = new KvStateMachine();
     copy.load(new ByteReader(state));
     return copy;
   };
-  return { engine, older: olderEntries, store, model, copyStore, copyModel };
+  return { engine, olderEntries, store, model, copyStore, copyModel };
 }
 
 describe.each(SEEDS)('seed %i', (seed) => {
   it('every kind of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
     const randomBelow = seededRandom(seed);
-    const { engine, older: olderEntries, model, copyStore, copyModel } = createFilledStore(seed, randomBelow);
+    const { engine, olderEntries, model, copyStore, copyModel } = createFilledStore(seed, randomBelow);
     const current = engine.realEntries('current');
     const position = 1 + randomBelow(current.length - 1);
     const key = current[position]?.[0] ?? EMPTY_BYTES;

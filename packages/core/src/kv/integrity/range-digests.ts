@@ -83,15 +83,19 @@ export class RangeDigests {
     const next = new RangeDigests(this.#targetKeys);
     next.#buckets = this.#buckets.snapshot();
     for (let start = 0, end = 0; start < changes.length; start = end) {
-      const old = this.bucketAt((changes[start] as EntryChange).key);
-      let { keys, digest } = old;
-      for (let change = changes[end]; change !== undefined && isWithin(old, change.key); change = changes[++end]) {
+      const oldBucket = this.bucketAt((changes[start] as EntryChange).key);
+      let { keys, digest } = oldBucket;
+      for (
+        let change = changes[end];
+        change !== undefined && isWithin(oldBucket, change.key);
+        change = changes[++end]
+      ) {
         keys += change.addedKeys;
         digest = updateDigest(digest, change.before, change.after);
       }
-      const entries = keys > MAX_GROWTH * this.#targetKeys ? source(old) : null;
-      if (entries === null) next.#replace({ from: old.from, to: old.to, keys, digest });
-      else next.#split(old, merge(entries, changes.slice(start, end)));
+      const entries = keys > MAX_GROWTH * this.#targetKeys ? source(oldBucket) : null;
+      if (entries === null) next.#replace({ from: oldBucket.from, to: oldBucket.to, keys, digest });
+      else next.#split(oldBucket, merge(entries, changes.slice(start, end)));
     }
     return next;
   }

@@ -108,15 +108,15 @@ export class VerifiedTree implements Tree {
    */
   has(key: Uint8Array): boolean {
     if (this.#verifiesGaps && !this.#context.isReferenced) return this.get(key) !== undefined;
-    return this.#guard(() => this.#tree.has(key));
+    return this.#withDamageReporting(() => this.#tree.has(key));
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     const buckets = this.#bucketReader();
-    if (buckets !== null) return this.#guard(() => buckets.scan({ from, to }, visit));
-    this.#guard(() => {
+    if (buckets !== null) return this.#withDamageReporting(() => buckets.scan({ from, to }, visit));
+    this.#withDamageReporting(() => {
       if (from.length === 0) this.#scanTally = new Tally();
       const tally = this.#scanTally;
       const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
@@ -132,7 +132,7 @@ export class VerifiedTree implements Tree {
 
   /** Adds about `maxBytes` of entries to a tally, which may have begun on an older version of the tree. */
   advance(tally: Tally, maxBytes: number, visit?: (entry: FingerprintedEntry) => void): TallyStep {
-    return this.#guard(() => {
+    return this.#withDamageReporting(() => {
       let sizeBytes = 0;
       const isComplete = this.#ascend(tally.next, null, (key, value, stored) => {
         const fingerprint = this.#fingerprint(key, stored);
@@ -148,7 +148,7 @@ export class VerifiedTree implements Tree {
 
   /** Returns all entries of a bucket of this version. */
   readBucket(bucket: Bucket): VerifiedEntry[] {
-    return this.#guard(() => {
+    return this.#withDamageReporting(() => {
       const entries: VerifiedEntry[] = [];
       let digest = 0;
       this.#tree.scan(bucket.from, bucket.to, (key, stored) => {
@@ -171,8 +171,8 @@ export class VerifiedTree implements Tree {
     if (to !== null && compareBytes(from, to) >= 0) return;
     if (this.#isPointRead(from, to)) return this.#visitKey(from, visit);
     const buckets = this.#bucketReader();
-    if (buckets !== null) return this.#guard(() => buckets.scanBackward({ from, to }, visit));
-    this.#guard(() => {
+    if (buckets !== null) return this.#withDamageReporting(() => buckets.scanBackward({ from, to }, visit));
+    this.#withDamageReporting(() => {
       if (this.#verifiesGaps && to !== null) this.#firstKeyFrom(to);
       const lowest = this.#verifiesGaps ? EMPTY_BYTES : from;
       this.#descend(lowest, to, (key, value) => compareBytes(key, from) >= 0 && visit(key, value));
@@ -187,22 +187,22 @@ export class VerifiedTree implements Tree {
     if (this.#isPointRead(from, to)) return Number(this.has(from));
     const buckets = this.#bucketReader();
     if (buckets !== null) return buckets.count({ from, to });
-    return this.#guard(() => {
+    return this.#withDamageReporting(() => {
       const count = this.#tree.count(from, to);
       if (this.#verifiesGaps && isBelow(from, to)) this.#verifyCount(from, to, count);
       return count;
     });
   }
 
-  skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
+  skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null {
     const buckets = this.#bucketReader();
-    if (buckets !== null) return buckets.skip({ from, to }, keys);
-    const next = this.#guard(() => this.#tree.skip(from, to, keys));
+    if (buckets !== null) return buckets.skip({ from, to }, keyCount);
+    const next = this.#withDamageReporting(() => this.#tree.skip(from, to, keyCount));
     if (!this.#verifiesGaps) return next;
-    return this.#guard(() => {
-      const isConsistent = next === null ? this.count(from, to) <= keys : isSame(this.#firstKeyFrom(next), next);
+    return this.#withDamageReporting(() => {
+      const isConsistent = next === null ? this.count(from, to) <= keyCount : isSame(this.#firstKeyFrom(next), next);
       if (!isConsistent) throw this.#damageError('keys are out of order');
-      if (next !== null) this.#verifyCount(from, next, keys);
+      if (next !== null) this.#verifyCount(from, next, keyCount);
       return next;
     });
   }
@@ -229,7 +229,7 @@ export class VerifiedTree implements Tree {
 
   #visitKey(key: Uint8Array, visit: Visit<Uint8Array>): void {
     const value = this.get(key);
-    if (value !== undefined) this.#guard(() => visit(key, value));
+    if (value !== undefined) this.#withDamageReporting(() => visit(key, value));
   }
 
   /**
@@ -330,7 +330,7 @@ export class VerifiedTree implements Tree {
     return corruptStore(this.#context.store, `${evidence} in the tree "${this.#context.name}"`);
   }
 
-  #guard<Result>(read: () => Result): Result {
+  #withDamageReporting<Result>(read: () => Result): Result {
     try {
       return read();
     } catch (error) {

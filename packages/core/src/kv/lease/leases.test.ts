@@ -144,8 +144,8 @@ describe('a lease', () => {
   test('expires only if the revocation matches the current term and grant (LE4)', () => {
     subject.apply({ type: 'leaseGrant', id: A, ttlSeconds: 2 }, 3);
     put('a', { lease: A });
-    const expire = (grantedAt: number, term: number, inTerm: number) =>
-      subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, inTerm);
+    const expire = (grantedAt: number, term: number, entryTerm: number) =>
+      subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, entryTerm);
     // The next leader has reset the lease's TTL.
     expect(expire(1, 3, 4)).toEqual(error('leaseNotFound'));
     // The same id now belongs to a different grant.

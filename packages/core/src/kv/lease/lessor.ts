@@ -91,7 +91,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
     const leaderTerm = role === 'leader' ? term : 0;
     if (leaderTerm !== this.#term) this.#onLeadershipChange(nowUs, leaderTerm, state);
-    return nowUs < this.dueUs ? NO_COMMANDS : this.#check(nowUs - this.#unservedUs);
+    return nowUs < this.dueUs ? NO_COMMANDS : this.#revokeExpired(nowUs - this.#unservedUs);
   }
 
   onUnserved(nowUs: number, durationUs: number): void {
@@ -105,7 +105,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     const { response } = result;
     if (response.type === 'leaseGrant') {
       this.counts.granted++;
-      if (this.leads) this.#start(nowUs, response.lease);
+      if (this.leads) this.#startTimer(nowUs, response.lease);
     }
     if (response.type === 'leaseRevoke') {
       this.counts.revoked++;
@@ -149,17 +149,20 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     this.#nextCheckUs = NEVER;
     if (term === 0) return;
     const result = state.query({ type: 'leaseList' });
-    assert(result.type === 'ok' && result.response.type === 'leaseList', 'a leaseList query returns a leaseList response');
-    for (const lease of result.response.leases) this.#start(nowUs, lease);
+    assert(
+      result.type === 'ok' && result.response.type === 'leaseList',
+      'a leaseList query returns a leaseList response',
+    );
+    for (const lease of result.response.leases) this.#startTimer(nowUs, lease);
   }
 
-  #start(nowUs: number, lease: Lease): void {
+  #startTimer(nowUs: number, lease: Lease): void {
     const deadlineUs = computeDeadline(nowUs - this.#unservedUs, lease);
     this.#leases.set(lease.id, { lease, deadlineUs, hasExpired: false });
     this.#nextCheckUs = Math.min(this.#nextCheckUs, deadlineUs);
   }
 
-  #check(nowUs: number): readonly Uint8Array[] {
+  #revokeExpired(nowUs: number): readonly Uint8Array[] {
     const commands: Uint8Array[] = [];
     let nextUs = NEVER;
     for (const timer of this.#leases.values()) {

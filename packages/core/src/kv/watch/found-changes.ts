@@ -60,9 +60,9 @@ export class FoundChanges {
   }
 
   /** Yields the changes from `revision` on in order, each once. */
-  *from(revision: number): Generator<FoundChange> {
+  *since(revision: number): Generator<FoundChange> {
     const order = this.#sortedBlocks();
-    for (let index = firstNotBelow(order, startOfBlock(revision)); index < order.length; index++) {
+    for (let index = lowerBound(order, startOfBlock(revision)); index < order.length; index++) {
       const block = this.#blocks.get(order[index] as number) as Block;
       if (!block.isSorted) this.#sort(block);
       for (const change of block.changes) if (change.revision >= revision) yield change;
@@ -115,7 +115,7 @@ function startOfBlock(revision: number): number {
   return revision - (revision % BLOCK_REVISIONS);
 }
 
-function firstNotBelow(numbers: Float64Array, bound: number): number {
+function lowerBound(numbers: Float64Array, bound: number): number {
   let low = 0;
   let high = numbers.length;
   while (low < high) {

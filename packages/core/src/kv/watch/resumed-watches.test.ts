@@ -19,8 +19,8 @@ function put(key: string, value: string): void {
 
 /** Formats events like `3 a=x (was y)`. */
 function formatEvent({ revision, key, previous, ...event }: WatchEvent): string {
-  const was = previous === null ? '' : ` (was ${text(previous.value)})`;
-  return `${revision} ${text(key)}=${event.type === 'put' ? text(event.kv.value) : ''}${was}`;
+  const previousSuffix = previous === null ? '' : ` (was ${text(previous.value)})`;
+  return `${revision} ${text(key)}=${event.type === 'put' ? text(event.kv.value) : ''}${previousSuffix}`;
 }
 
 describe('the change history', () => {
@@ -41,10 +41,10 @@ describe('the change history', () => {
     );
     const events: string[] = [];
     for (let reads = 1; ; reads++) {
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      events.push(...news.events.map(formatEvent));
-      if (!news.more) return { events, reads };
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      events.push(...batch.events.map(formatEvent));
+      if (!batch.more) return { events, reads };
     }
   }
 
@@ -68,10 +68,10 @@ describe('watches of the same keys', () => {
     put('a', '3');
     const watches = new Watches(machine);
     const readEvents = (options: Omit<WatchOptions, 'keys'>, from = 'a'): readonly WatchEvent[] => {
-      const news = watches
+      const batch = watches
         .open({ keys: { from: utf8(from), to: utf8('z') }, fromRevision: 3, ...options }, () => {})
         .read();
-      return news.type === 'events' ? news.events : [];
+      return batch.type === 'events' ? batch.events : [];
     };
     readEvents({});
     const events = readEvents({});
@@ -81,8 +81,8 @@ describe('watches of the same keys', () => {
     expect(readEvents({ without: ['put'] })).toEqual([]);
     expect(readEvents({ fromRevision: 4 }).map(formatEvent)).toEqual(['4 a=3']);
     expect(readEvents({}, 'b').map(formatEvent)).toEqual(['3 b=2']);
-    const same = readEvents({});
+    const eventsBeforeWrite = readEvents({});
     put('a', '5');
-    expect(readEvents({})).not.toBe(same);
+    expect(readEvents({})).not.toBe(eventsBeforeWrite);
   });
 });

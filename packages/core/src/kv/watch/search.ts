@@ -12,7 +12,7 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
-import { beforeGeneration, beforeRevisions, nextGeneration, pastKey, revisionToGeneration } from '../past-key.ts';
+import { generationPrefix, nextGeneration, pastKey, pastKeyPrefix, revisionToGeneration } from '../past-key.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
@@ -35,7 +35,7 @@ export class Search {
   readonly #historyCursor: HistoryCursor | null;
   #stage: 'listed' | 'current' | 'past' | 'done';
   /** The key at which the current stage continues. */
-  #next: Uint8Array;
+  #nextKey: Uint8Array;
   /** The generation of past versions that is being scanned. */
   #generation = 0;
   #through: number;
@@ -56,7 +56,7 @@ export class Search {
     this.#keys = keys;
     this.#historyCursor = historyCursor;
     this.#stage = historyCursor === null ? 'current' : 'listed';
-    this.#next = keys.from;
+    this.#nextKey = keys.from;
     this.#from = fromRevision;
     this.#through = throughRevision;
   }
@@ -90,7 +90,7 @@ export class Search {
   /** Returns the changes from `revision` on, in order. */
   changes(revision: number): Iterable<FoundChange> {
     assert(this.#stage === 'done', 'the order is known only after all versions were read');
-    return this.#found.from(revision);
+    return this.#found.since(revision);
   }
 
   /** Keeps only about the first `count` changes. Another search has to find the later ones. */
@@ -123,14 +123,14 @@ export class Search {
 
   #walk(stores: VersionStores, stage: 'current' | 'past', maxVersions: number): number {
     let remaining = maxVersions;
-    stores[stage].scan(this.#next, this.#scanEnd(stage), (key, version) => {
+    stores[stage].scan(this.#nextKey, this.#scanEnd(stage), (key, version) => {
       this.#add(version);
-      this.#next = key;
+      this.#nextKey = key;
       remaining -= 1 + Math.floor((version.value?.length ?? 0) / LARGE_BYTES);
       return remaining > 0;
     });
     if (remaining <= 0) {
-      this.#next = successor(this.#next);
+      this.#nextKey = successor(this.#nextKey);
       return 0;
     }
     // A version created at revision `#from` or later cannot have been superseded in an earlier generation.
@@ -142,7 +142,7 @@ export class Search {
   #scanEnd(stage: 'current' | 'past'): Uint8Array | null {
     const { to } = this.#keys;
     if (stage === 'current') return to;
-    return to === null ? beforeGeneration(this.#generation + 1) : beforeRevisions(this.#generation, to);
+    return to === null ? generationPrefix(this.#generation + 1) : pastKeyPrefix(this.#generation, to);
   }
 
   #enterGeneration(generation: number | null): void {
@@ -152,7 +152,7 @@ export class Search {
     const { from, to } = this.#keys;
     // The versions of one key are ordered by revision, so the older ones can be skipped.
     const isOneKey = to !== null && equalBytes(to, successor(from));
-    this.#next = isOneKey ? pastKey(generation, from, this.#from, 0) : beforeRevisions(generation, from);
+    this.#nextKey = isOneKey ? pastKey(generation, from, this.#from, 0) : pastKeyPrefix(generation, from);
   }
 
   #add({ key, modRevision: revision, sub, endRevision }: Version): void {

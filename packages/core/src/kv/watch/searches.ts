@@ -2,9 +2,9 @@
 import type { KeyRange } from '../bounds.ts';
 import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
-import { LoadedVersions } from './loaded-versions.ts';
 import type { RecentLimits } from './recent-changes.ts';
 import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, loadVersion, Search } from './search.ts';
+import { VersionCache } from './version-cache.ts';
 import type { WatchedRange } from './watched-ranges.ts';
 
 /**
@@ -28,14 +28,14 @@ export interface SearchLimits {
 export class Searches {
   readonly #limits: SearchLimits;
   readonly #searches = new Set<Search>();
-  readonly #versionCache: LoadedVersions;
+  readonly #versionCache: VersionCache;
   /** The change history, or null if it is not enabled. */
   history: ChangeHistory | null = null;
 
   /** `cacheLimits` limits the versions that are cached for other watches. */
   constructor(limits: SearchLimits, cacheLimits: RecentLimits) {
     this.#limits = limits;
-    this.#versionCache = new LoadedVersions(cacheLimits);
+    this.#versionCache = new VersionCache(cacheLimits);
   }
 
   /**

@@ -18,7 +18,7 @@ export interface WatchOptions {
 }
 
 /** The result of one read of a watch. The events of one revision are never split between reads. */
-export type WatchNews =
+export type WatchBatch =
   /**
    * All events up to revision `through` have been reported. If `more` is set, read again immediately. Otherwise wait
    * for `onNews`.
@@ -85,9 +85,9 @@ export class Watch {
   readonly onNews: () => void;
   readonly #feed: WatchFeed;
   readonly #withPrevious: boolean;
-  readonly #without: readonly WatchEvent['type'][];
+  readonly #excludedTypes: readonly WatchEvent['type'][];
   readonly #from: number;
-  readonly #isTooOld: boolean;
+  readonly #isStartCompacted: boolean;
   #reportedRevision: number;
   #isWaiting = false;
   /** Whether the last read could not report everything. */
@@ -102,9 +102,9 @@ export class Watch {
     this.onNews = onNews;
     this.#feed = feed;
     this.#withPrevious = withPrevious;
-    this.#without = without;
+    this.#excludedTypes = without;
     this.#from = fromRevision > 0 ? fromRevision : revision + 1;
-    this.#isTooOld = this.#from < compacted;
+    this.#isStartCompacted = this.#from < compacted;
     this.#reportedRevision = Math.min(revision, this.#from - 1);
   }
 
@@ -130,16 +130,16 @@ export class Watch {
   /** Whether the change matches this watch and has not been reported yet. */
   wants(version: Version): boolean {
     if (version.modRevision < this.#from || version.modRevision <= this.#reportedRevision) return false;
-    return isWithin(this.keys, version.key) && !this.#without.includes(version.value === null ? 'delete' : 'put');
+    return isWithin(this.keys, version.key) && !this.#excludedTypes.includes(version.value === null ? 'delete' : 'put');
   }
 
   /** Returns the next events. The work and the result size are limited, except that a revision is never split. */
-  read(): WatchNews {
+  read(): WatchBatch {
     const { recent } = this.#feed;
     const { compacted, revision } = this.#feed.store();
     const next = this.#nextRevision;
     if (next > revision) return this.#report([], revision);
-    if (next >= recent.first && !this.#isTooOld) {
+    if (next >= recent.first && !this.#isStartCompacted) {
       // Recent changes are still in memory, even if they have just been compacted.
       this.#leaveSearch();
       return this.#reportVersions(recent.since(next), revision, Number.POSITIVE_INFINITY);
@@ -167,7 +167,7 @@ export class Watch {
     this.#search = null;
   }
 
-  #readPast(next: number): WatchNews {
+  #readPast(next: number): WatchBatch {
     const { recent, searches, limits } = this.#feed;
     const { stores } = this.#feed.store();
     // The search may have been truncated before this watch's position, in which case another one is needed.
@@ -175,9 +175,9 @@ export class Watch {
     this.#search ??= searches.join(this.range, next, recent.first - 1, stores);
     const search = this.#search;
     if (!searches.advance(search, stores, limits.searched)) return this.#report([], this.#reportedRevision);
-    const news = this.#reportVersions(searches.versions(search, stores, next), search.through, limits.searched);
-    if (news.through >= search.through) this.#leaveSearch();
-    return news;
+    const batch = this.#reportVersions(searches.versions(search, stores, next), search.through, limits.searched);
+    if (batch.through >= search.through) this.#leaveSearch();
+    return batch;
   }
 
   /** Reports the matching `versions`, up to revision `end` or until a limit is reached. */
@@ -185,7 +185,7 @@ export class Watch {
     versions: Iterable<Version>,
     end: number,
     maxVersions: number,
-  ): Extract<WatchNews, { type: 'events' }> {
+  ): Extract<WatchBatch, { type: 'events' }> {
     const { limits, shared } = this.#feed;
     if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
     const next = this.#nextRevision;
@@ -213,19 +213,19 @@ export class Watch {
   }
 
   #share(events: Pick<SharedEvents, 'next' | 'revision' | 'events' | 'through'>): void {
-    if (this.range.watches === 1 || this.#without.length > 0) return;
+    if (this.range.watches === 1 || this.#excludedTypes.length > 0) return;
     const { compacted } = this.#feed.store();
     this.#feed.shared = { ...events, range: this.range, withPrevious: this.#withPrevious, compacted };
   }
 
   #mayShare({ range, next, withPrevious, compacted, revision }: SharedEvents): boolean {
-    if (range !== this.range || next !== this.#nextRevision || this.#without.length > 0) return false;
+    if (range !== this.range || next !== this.#nextRevision || this.#excludedTypes.length > 0) return false;
     const store = this.#feed.store();
     const isSame = withPrevious === this.#withPrevious && compacted === store.compacted;
     return isSame && (revision === null || revision === store.revision);
   }
 
-  #report(events: readonly WatchEvent[], through: number): Extract<WatchNews, { type: 'events' }> {
+  #report(events: readonly WatchEvent[], through: number): Extract<WatchBatch, { type: 'events' }> {
     this.#reportedRevision = through;
     const more = through < this.#feed.store().revision;
     this.#hasMore = more;

@@ -14,14 +14,14 @@ it('the interval tree finds the same ranges as a linear scan (W9)', () => {
   fc.assert(
     fc.property(steps, fc.array(keys), (list, probes) => {
       const tree = new WatchedRanges();
-      const entered: WatchedRange[] = [];
+      const registeredRanges: WatchedRange[] = [];
       for (const step of list) {
-        if (typeof step !== 'number') entered.push(tree.enter(step));
-        else for (const removed of entered.splice(step, 1)) tree.leave(removed);
+        if (typeof step !== 'number') registeredRanges.push(tree.register(step));
+        else for (const removed of registeredRanges.splice(step, 1)) tree.unregister(removed);
       }
       for (const key of probes) {
-        const expected = new Set(entered.filter((range) => isWithin(range.keys, key)));
-        const found = tree.containing(key);
+        const expected = new Set(registeredRanges.filter((range) => isWithin(range.keys, key)));
+        const found = tree.findContaining(key);
         expect([found.length, new Set(found)]).toEqual([expected.size, expected]);
       }
     }),
@@ -50,10 +50,10 @@ it('a lookup visits only a few ranges, whatever the insertion order (W9)', () =>
   ];
   for (const order of orders) {
     const tree = new WatchedRanges();
-    for (const i of order) tree.enter(range(i));
+    for (const i of order) tree.register(range(i));
     visits = 0;
     for (let i = 0; i < count; i += 100)
-      expect(tree.containing(utf8(`${i}`.padStart(6, '0').concat('/x'))).length).toBe(1);
+      expect(tree.findContaining(utf8(`${i}`.padStart(6, '0').concat('/x'))).length).toBe(1);
     expect(visits / (count / 100)).toBeLessThan(60);
   }
 });

@@ -21,7 +21,7 @@ export interface WatchedRange {
 }
 
 interface Node extends Omit<WatchedRange, 'watches'> {
-  readonly rank: number;
+  readonly priority: number;
   watches: number;
   left: Node | null;
   right: Node | null;
@@ -34,26 +34,33 @@ export class WatchedRanges {
   #random = 1;
 
   /** Registers a watch of these keys, and returns its range. `unregister` must be called with the result. */
-  enter(keys: KeyRange): WatchedRange {
+  register(keys: KeyRange): WatchedRange {
     const existing = this.#find(keys);
     if (existing !== null) {
       existing.watches++;
       return existing;
     }
     const group = { keys, waiting: new Set<Watch>(), searches: new Set<Search>() };
-    const node: Node = { ...group, rank: this.#nextRank(), watches: 1, left: null, right: null, maxEnd: keys.to };
+    const node: Node = {
+      ...group,
+      priority: this.#nextPriority(),
+      watches: 1,
+      left: null,
+      right: null,
+      maxEnd: keys.to,
+    };
     this.#root = insert(this.#root, node);
     return node;
   }
 
-  leave({ keys }: WatchedRange): void {
+  unregister({ keys }: WatchedRange): void {
     const node = this.#find(keys);
     if (node === null || --node.watches > 0) return;
     this.#root = remove(this.#root, node);
   }
 
   /** Returns the ranges that contain the key. */
-  containing(key: Uint8Array): readonly WatchedRange[] {
+  findContaining(key: Uint8Array): readonly WatchedRange[] {
     const matches: WatchedRange[] = [];
     collect(this.#root, key, matches);
     return matches;
@@ -70,7 +77,7 @@ export class WatchedRanges {
   }
 
   /** Returns the next number of Marsaglia's xorshift. Priorities need not be unpredictable, only irregular. */
-  #nextRank(): number {
+  #nextPriority(): number {
     this.#random ^= this.#random << 13;
     this.#random ^= this.#random >>> 17;
     this.#random ^= this.#random << 5;
@@ -89,7 +96,7 @@ function collect(node: Node | null, key: Uint8Array, matches: WatchedRange[]): v
 
 function insert(root: Node | null, node: Node): Node {
   if (root === null) return node;
-  if (node.rank > root.rank) {
+  if (node.priority > root.priority) {
     [node.left, node.right] = split(root, node.keys);
     return updateMaxEnd(node);
   }
@@ -122,7 +129,7 @@ function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
 /** All ranges of `before` must come before those of `after`. */
 function merge(before: Node | null, after: Node | null): Node | null {
   if (before === null || after === null) return before ?? after;
-  if (before.rank > after.rank) {
+  if (before.priority > after.priority) {
     before.right = merge(before.right, after);
     return updateMaxEnd(before);
   }

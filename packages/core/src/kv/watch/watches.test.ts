@@ -32,18 +32,18 @@ const ALL = keys('\0', '\0');
 
 /** Formats events like `3 a=x (was y)`. */
 function formatEvent({ revision, key, previous, ...event }: WatchEvent): string {
-  const was = previous === null ? '' : ` (was ${text(previous.value)})`;
-  return `${revision} ${text(key)}${event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted'}${was}`;
+  const previousSuffix = previous === null ? '' : ` (was ${text(previous.value)})`;
+  return `${revision} ${text(key)}${event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted'}${previousSuffix}`;
 }
 
 /** Reads until no events remain, or until the next events are compacted. */
 function readAll(watch: Watch): string[] {
   const lines: string[] = [];
   for (;;) {
-    const news = watch.read();
-    if (news.type === 'compacted') return [...lines, `compacted, from ${news.from}`];
-    lines.push(...news.events.map(formatEvent));
-    if (!news.more) return lines;
+    const batch = watch.read();
+    if (batch.type === 'compacted') return [...lines, `compacted, from ${batch.from}`];
+    lines.push(...batch.events.map(formatEvent));
+    if (!batch.more) return lines;
   }
 }
 
@@ -64,9 +64,9 @@ function installFromPeer(...requests: readonly KvRequest[]): void {
   machine.save(writer);
   peer.load(new ByteReader(writer.finish()));
   for (const request of requests) peer.apply(entry(peer.appliedIndex() + 1, request));
-  const ahead = new ByteWriter();
-  peer.save(ahead);
-  machine.load(new ByteReader(ahead.finish()));
+  const peerSnapshot = new ByteWriter();
+  peer.save(peerSnapshot);
+  machine.load(new ByteReader(peerSnapshot.finish()));
 }
 
 describe('a watch that is up to date', () => {
@@ -74,17 +74,17 @@ describe('a watch that is up to date', () => {
     const watches = new Watches(machine);
     const calls: string[] = [];
     const open = (name: string, options: WatchOptions): Watch => watches.open(options, () => calls.push(name));
-    const [one, some] = [open('one', { keys: keys('b') }), open('some', { keys: keys('b', 'd') })];
-    expect([readAll(one), readAll(some)]).toEqual([[], []]);
+    const [keyWatch, rangeWatch] = [open('one', { keys: keys('b') }), open('some', { keys: keys('b', 'd') })];
+    expect([readAll(keyWatch), readAll(rangeWatch)]).toEqual([[], []]);
     apply(put('a', '1'), put('d', '1'));
     watches.observe();
     expect(calls).toEqual([]);
     apply(put('c', '1'), put('b', '1'), put('b', '2'), del('b'));
     watches.observe();
     expect(calls.toSorted()).toEqual(['one', 'some']);
-    expect(readAll(one)).toEqual(['5 b=1', '6 b=2', '7 b deleted']);
-    expect(readAll(some)).toEqual(['4 c=1', '5 b=1', '6 b=2', '7 b deleted']);
-    expect([one.told, some.told]).toEqual([7, 7]);
+    expect(readAll(keyWatch)).toEqual(['5 b=1', '6 b=2', '7 b deleted']);
+    expect(readAll(rangeWatch)).toEqual(['4 c=1', '5 b=1', '6 b=2', '7 b deleted']);
+    expect([keyWatch.told, rangeWatch.told]).toEqual([7, 7]);
     watches.observe();
     expect(calls.length).toBe(2);
   });
@@ -97,13 +97,13 @@ describe('a watch that is up to date', () => {
     watches.observe();
     const sizes = new Map<number, number>();
     for (let more = true; more; ) {
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      for (const revision of new Set(news.events.map((event) => event.revision))) {
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      for (const revision of new Set(batch.events.map((event) => event.revision))) {
         expect(sizes.has(revision)).toBe(false);
-        sizes.set(revision, news.events.filter((event) => event.revision === revision).length);
+        sizes.set(revision, batch.events.filter((event) => event.revision === revision).length);
       }
-      more = news.more;
+      more = batch.more;
     }
     expect([...sizes]).toEqual([...[2, 3, 4, 5, 6, 7, 8].map((revision) => [revision, 1]), [9, 6], [10, 1]]);
   });
@@ -142,13 +142,13 @@ describe('a watch that is behind', () => {
   it('gets the same events from a past revision as a watch that was open at the time (W2)', () => {
     apply(put('a', '1'), put('b', '1'), put('a', '2'), del('a'), put('a', '3'), put('c', '1'));
     const watches = new Watches(machine, SMALL_LIMITS);
-    const from = (fromRevision: number, options = ALL) =>
-      readAll(watches.open({ keys: options, fromRevision }, () => {}));
+    const readFrom = (fromRevision: number, keyRange = ALL) =>
+      readAll(watches.open({ keys: keyRange, fromRevision }, () => {}));
     const all = ['2 a=1', '3 b=1', '4 a=2', '5 a deleted', '6 a=3', '7 c=1'];
-    expect(from(1)).toEqual(all);
-    expect(from(4)).toEqual(all.slice(2));
-    expect(from(4, keys('a'))).toEqual(['4 a=2', '5 a deleted', '6 a=3']);
-    expect(from(2, keys('b', 'd'))).toEqual(['3 b=1', '7 c=1']);
+    expect(readFrom(1)).toEqual(all);
+    expect(readFrom(4)).toEqual(all.slice(2));
+    expect(readFrom(4, keys('a'))).toEqual(['4 a=2', '5 a deleted', '6 a=3']);
+    expect(readFrom(2, keys('b', 'd'))).toEqual(['3 b=1', '7 c=1']);
   });
 
   it('finds all events across a generation boundary, even if keys change during the search (W2)', () => {
@@ -157,9 +157,9 @@ describe('a watch that is behind', () => {
     const expected: string[] = [];
     const change = (revision: number): void => {
       const [key, value] = [`k${revision % 3}`, `${revision}`];
-      const was = revision - 3 < first ? '' : ` (was ${revision - 3})`;
+      const previousSuffix = revision - 3 < first ? '' : ` (was ${revision - 3})`;
       apply(put(key, value));
-      expected.push(`${revision} ${key}=${value}${was}`);
+      expected.push(`${revision} ${key}=${value}${previousSuffix}`);
     };
     for (let revision = first; revision < first + 20; revision++) change(revision);
     const watch = new Watches(machine, SMALL_LIMITS).open(
@@ -168,10 +168,10 @@ describe('a watch that is behind', () => {
     );
     const seen: string[] = [];
     for (let more = true, revision = first + 20; more; revision++) {
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      seen.push(...news.events.map(formatEvent));
-      more = news.more;
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      seen.push(...batch.events.map(formatEvent));
+      more = batch.more;
       if (revision < first + 30) change(revision);
     }
     expect([...seen, ...readAll(watch)]).toEqual(expected);
@@ -188,8 +188,8 @@ describe('a watch that is behind', () => {
       expected.push(`${i + 2} k${i % 5}=${i}`);
       watches.observe();
       if (i % 9 !== 0) continue;
-      const news = watch.read();
-      if (news.type === 'events') seen.push(...news.events.map(formatEvent));
+      const batch = watch.read();
+      if (batch.type === 'events') seen.push(...batch.events.map(formatEvent));
     }
     expect(seen.length).toBeLessThan(100);
     expect([...seen, ...readAll(watch)]).toEqual(expected);
@@ -198,9 +198,9 @@ describe('a watch that is behind', () => {
   it('may start at the compacted revision, but gets a compaction notice if it starts earlier (W5)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('b', '1'), compact(4));
     const watches = new Watches(machine, SMALL_LIMITS);
-    const from = (fromRevision: number) => readAll(watches.open({ keys: ALL, fromRevision }, () => {}));
-    expect(from(3)).toEqual(['compacted, from 4']);
-    expect(from(4)).toEqual(['4 a deleted', '5 b=1']);
+    const readFrom = (fromRevision: number) => readAll(watches.open({ keys: ALL, fromRevision }, () => {}));
+    expect(readFrom(3)).toEqual(['compacted, from 4']);
+    expect(readFrom(4)).toEqual(['4 a deleted', '5 b=1']);
     expect(watches.size).toBe(1);
   });
 
@@ -220,10 +220,10 @@ describe('a watch that is behind', () => {
     let reads = 0;
     const events: string[] = [];
     for (let more = true; more; reads++) {
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      events.push(...news.events.map(formatEvent));
-      more = news.more;
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      events.push(...batch.events.map(formatEvent));
+      more = batch.more;
     }
     expect(events).toEqual(['50 k48=', '51 k49=']);
     expect(reads).toBeGreaterThan(50 / 3);
@@ -269,16 +269,16 @@ describe('many watches', () => {
         });
       });
       const watches = new Watches(machine);
-      const opened = Array.from({ length: count }, (_, i) =>
+      const openWatches = Array.from({ length: count }, (_, i) =>
         watches.open({ keys: ALL, fromRevision: 2 + i }, () => {}),
       );
-      const seen = opened.map((): string[] => []);
-      for (const behind = new Set(opened.keys()); behind.size > 0; ) {
-        for (const i of behind) {
-          const news = (opened[i] as Watch).read();
-          if (news.type !== 'events') throw new Error('unexpected compaction');
-          seen[i]?.push(...news.events.map(formatEvent));
-          if (!news.more) behind.delete(i);
+      const seen = openWatches.map((): string[] => []);
+      for (const laggingIndexes = new Set(openWatches.keys()); laggingIndexes.size > 0; ) {
+        for (const i of laggingIndexes) {
+          const batch = (openWatches[i] as Watch).read();
+          if (batch.type !== 'events') throw new Error('unexpected compaction');
+          seen[i]?.push(...batch.events.map(formatEvent));
+          if (!batch.more) laggingIndexes.delete(i);
         }
       }
       for (const [i, lines] of seen.entries()) {
@@ -303,10 +303,10 @@ describe('a search for old changes', () => {
     let expected = 900;
     for (let reads = 0; ; reads++) {
       expect(reads).toBeLessThan(200);
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      for (const { revision } of news.events) expect(revision).toBe(expected++);
-      if (!news.more) break;
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      for (const { revision } of batch.events) expect(revision).toBe(expected++);
+      if (!batch.more) break;
       // By the time the search has read all keys, these writes overflow the recent changes.
       for (let i = 0; i < 3; i++) apply(put(`k${reads * 3 + i}`, 'new'));
       watches.observe();
@@ -324,10 +324,10 @@ describe('a search for old changes', () => {
     let reads = 0;
     let events = 0;
     for (let more = true; more; reads++) {
-      const news = watch.read();
-      if (news.type !== 'events') throw new Error('unexpected compaction');
-      events += news.events.length;
-      more = news.more;
+      const batch = watch.read();
+      if (batch.type !== 'events') throw new Error('unexpected compaction');
+      events += batch.events.length;
+      more = batch.more;
     }
     expect(events).toBe(2_000);
     // One search of these keys takes at least 20 reads, and delivering 2,000 events takes another 20.
@@ -393,11 +393,11 @@ describe('the previous key-value pair of an event', () => {
   it('is the pair at the previous revision; it is missing at creation and after compaction (W6)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('a', '3'), put('a', '4'));
     const watches = new Watches(machine);
-    const from = (fromRevision: number) =>
+    const readFrom = (fromRevision: number) =>
       readAll(watches.open({ keys: ALL, fromRevision, withPrevious: true }, () => {}));
-    expect(from(2)).toEqual(['2 a=1', '3 a=2 (was 1)', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
+    expect(readFrom(2)).toEqual(['2 a=1', '3 a=2 (was 1)', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
     apply(compact(3));
-    expect(from(3)).toEqual(['3 a=2', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
+    expect(readFrom(3)).toEqual(['3 a=2', '4 a deleted (was 2)', '5 a=3', '6 a=4 (was 3)']);
   });
 });
 
@@ -413,11 +413,11 @@ it('a store does not record its changes while there are no watches (W8)', () => 
   apply(put('a', '1'));
   watches.observe();
   expect(recorded).toEqual([]);
-  const [one, other] = [watches.open({ keys: ALL }, () => {}), watches.open({ keys: ALL }, () => {})];
-  one.close();
+  const [first, second] = [watches.open({ keys: ALL }, () => {}), watches.open({ keys: ALL }, () => {})];
+  first.close();
   expect(recorded).toEqual([true]);
-  other.close();
-  other.close();
+  second.close();
+  second.close();
   expect(recorded).toEqual([true, false]);
 });
 
@@ -462,16 +462,16 @@ class EventModel {
     const response = result.type === 'ok' ? result.response : null;
     if (response?.type !== 'range') throw new Error('expected a range response');
     const { revision } = response.header;
-    const now = new Map(
+    const currentPairs = new Map(
       response.kvs.map(({ key, value, modRevision }) => [text(key), `${modRevision}=${text(value)}`]),
     );
-    for (const name of [...new Set([...this.#pairs.keys(), ...now.keys()])].toSorted()) {
-      const pair = now.get(name);
+    for (const name of [...new Set([...this.#pairs.keys(), ...currentPairs.keys()])].toSorted()) {
+      const pair = currentPairs.get(name);
       if (pair === this.#pairs.get(name)) continue;
-      const what = pair === undefined ? ' deleted' : pair.slice(pair.indexOf('='));
-      this.events.push({ revision, key: utf8(name), line: `${revision} ${name}${what}` });
+      const suffix = pair === undefined ? ' deleted' : pair.slice(pair.indexOf('='));
+      this.events.push({ revision, key: utf8(name), line: `${revision} ${name}${suffix}` });
     }
-    this.#pairs = now;
+    this.#pairs = currentPairs;
   }
 }
 
@@ -491,23 +491,23 @@ it('each watch gets every change of its keys once and in order, or a compaction 
       const model = new EventModel();
       const watches = new Watches(machine, SMALL_LIMITS);
       if (history > 0) watches.keepHistory({ changes: history, keysBytes: 2 * history });
-      const opened: OpenWatch[] = [];
-      const perform = (request: KvRequest, on: KvStateMachine): void => {
-        on.apply(entry(on.appliedIndex() + 1, request));
-        model.observe(on);
+      const openWatches: OpenWatch[] = [];
+      const perform = (request: KvRequest, target: KvStateMachine): void => {
+        target.apply(entry(target.appliedIndex() + 1, request));
+        model.observe(target);
       };
-      const read = (each: OpenWatch): boolean => {
-        const news = each.watch.read();
-        if (news.type === 'compacted') {
-          expect(news.from).toBe(machine.compactRevision());
-          expect(each.watch.told + 1).toBeLessThan(news.from);
-          each.isEnded = true;
+      const read = (openWatch: OpenWatch): boolean => {
+        const batch = openWatch.watch.read();
+        if (batch.type === 'compacted') {
+          expect(batch.from).toBe(machine.compactRevision());
+          expect(openWatch.watch.told + 1).toBeLessThan(batch.from);
+          openWatch.isEnded = true;
           return false;
         }
-        each.lines.push(...news.events.map(formatEvent));
-        expect(each.lines).toEqual(each.expected(each.from, news.through));
-        each.isNotified = news.more;
-        return news.more;
+        openWatch.lines.push(...batch.events.map(formatEvent));
+        expect(openWatch.lines).toEqual(openWatch.expected(openWatch.from, batch.through));
+        openWatch.isNotified = batch.more;
+        return batch.more;
       };
       for (const step of list) {
         if (step.type === 'apply') for (const request of step.requests) perform(request, machine);
@@ -529,25 +529,25 @@ it('each watch gets every change of its keys once and in order, or a compaction 
           const expected = (first: number, through: number): readonly string[] =>
             model.events
               .filter(({ revision, key }) => {
-                const isIn =
+                const isInRange =
                   compareBytes(key, range.from) >= 0 && (range.to === null || compareBytes(key, range.to) < 0);
-                return isIn && revision >= first && revision <= through;
+                return isInRange && revision >= first && revision <= through;
               })
               .map((event) => event.line);
           const watch = watches.open({ keys: range, fromRevision: step.from }, () => {
-            (opened.find((each) => each.watch === watch) as OpenWatch).isNotified = true;
+            (openWatches.find((each) => each.watch === watch) as OpenWatch).isNotified = true;
           });
-          opened.push({ watch, expected, lines: [], from, isNotified: true, isEnded: false });
+          openWatches.push({ watch, expected, lines: [], from, isNotified: true, isEnded: false });
         }
         watches.observe();
-        const reader = step.type === 'read' ? opened[step.which] : undefined;
+        const reader = step.type === 'read' ? openWatches[step.which] : undefined;
         if (reader?.isNotified === true && !reader.isEnded) read(reader);
       }
-      for (const each of opened) {
-        if (each.isEnded) continue;
-        while (each.isNotified && read(each));
-        if (each.isEnded) continue;
-        expect(each.lines).toEqual(each.expected(each.from, machine.revision()));
+      for (const openWatch of openWatches) {
+        if (openWatch.isEnded) continue;
+        while (openWatch.isNotified && read(openWatch));
+        if (openWatch.isEnded) continue;
+        expect(openWatch.lines).toEqual(openWatch.expected(openWatch.from, machine.revision()));
       }
     }),
     { numRuns: 200 },

@@ -56,7 +56,7 @@ export class Watches {
   #store: VersionedStore | null = null;
   #seenRevision = 0;
   /** Watches whose keys have changed. The next `observe` call notifies them. */
-  #woken: Watch[] = [];
+  #pendingNotifications: Watch[] = [];
 
   constructor(source: Watchable, limits: WatchLimits = WATCH_LIMITS, rules: WatchRules = WATCH_RULES) {
     this.#source = source;
@@ -103,7 +103,7 @@ export class Watches {
    */
   open(options: WatchOptions, onNews: () => void): Watch {
     if (this.#watches.size === 0) this.#seenRevision = this.#currentStore().revision;
-    const watch = new Watch(this.#feed, this.#ranges.enter(options.keys), options, onNews);
+    const watch = new Watch(this.#feed, this.#ranges.register(options.keys), options, onNews);
     this.#watches.add(watch);
     return watch;
   }
@@ -117,12 +117,12 @@ export class Watches {
       this.#seenRevision = revision;
       return;
     }
-    const seen = this.#seenRevision;
-    if (this.#rules.hasGap(this.#recent.first, seen)) this.#wakeAll(seen);
-    else this.#wakeMatching(this.#recent.since(seen + 1));
+    const seenRevision = this.#seenRevision;
+    if (this.#rules.hasGap(this.#recent.first, seenRevision)) this.#wakeAll(seenRevision);
+    else this.#wakeMatching(this.#recent.since(seenRevision + 1));
     this.#seenRevision = revision;
-    const woken = this.#woken;
-    this.#woken = [];
+    const woken = this.#pendingNotifications;
+    this.#pendingNotifications = [];
     for (const watch of woken) if (this.#watches.has(watch)) watch.onNews();
   }
 
@@ -139,19 +139,19 @@ export class Watches {
     return versions;
   }
 
-  #wakeAll(seen: number): void {
+  #wakeAll(seenRevision: number): void {
     const waiting = [...this.#watches].filter((watch) => watch.waits);
-    for (const watch of waiting) watch.wake(seen);
-    this.#woken.push(...waiting);
+    for (const watch of waiting) watch.wake(seenRevision);
+    this.#pendingNotifications.push(...waiting);
   }
 
   #wakeMatching(versions: Iterable<Version>): void {
     for (const version of versions) {
-      for (const { waiting } of this.#ranges.containing(version.key)) {
+      for (const { waiting } of this.#ranges.findContaining(version.key)) {
         for (const watch of waiting) {
           if (!watch.wants(version)) continue;
           watch.wake(version.modRevision - 1);
-          this.#woken.push(watch);
+          this.#pendingNotifications.push(watch);
         }
       }
     }
@@ -170,7 +170,7 @@ export class Watches {
 
   #close(watch: Watch): void {
     if (!this.#watches.delete(watch)) return;
-    this.#ranges.leave(watch.range);
+    this.#ranges.unregister(watch.range);
     this.#searches.tidy(watch.range);
     if (this.#feed.shared?.range === watch.range) this.#feed.shared = null;
     if (!this.#isIdle) return;

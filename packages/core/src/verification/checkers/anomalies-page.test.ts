@@ -1,4 +1,4 @@
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
 import {
   type CausalModel,
@@ -20,14 +20,14 @@ interface Example {
 }
 
 function parseExamples(): Example[] {
-  const found: Example[] = [];
-  const [, catalogue = ''] = text('docs/CHECKERS.md').split('\n## Anomalies\n');
+  const examples: Example[] = [];
+  const [, catalogue = ''] = readRepoFile('docs/CHECKERS.md').split('\n## Anomalies\n');
   for (const section of catalogue.split(/^## /m).slice(1)) {
     for (const part of section.split(/^### /m).slice(1)) {
       const block = /```(\w+)( \w+)?\n([^`]*)```/.exec(part);
       for (const name of (part.split('\n')[0] ?? '').split(', ')) {
         const language = (block?.[2] ?? block?.[1] ?? '').trim();
-        found.push({
+        examples.push({
           section: section.split('\n')[0] ?? '',
           name,
           language,
@@ -36,7 +36,7 @@ function parseExamples(): Example[] {
       }
     }
   }
-  return found;
+  return examples;
 }
 
 function parseOperations(lines: readonly string[]): VersionedOperation[] {
@@ -58,7 +58,7 @@ function parseOperations(lines: readonly string[]): VersionedOperation[] {
 }
 
 /** Returns the names of all anomalies that the section's checker finds. */
-function found({ section, name, language }: Example, operations: readonly VersionedOperation[]): string[] {
+function findAnomalies({ section, name, language }: Example, operations: readonly VersionedOperation[]): string[] {
   switch (section) {
     case 'Transactions': {
       const order = /-(process|realtime)$/.exec(name)?.[1];
@@ -90,9 +90,9 @@ describe('the anomalies in docs/CHECKERS.md', () => {
   test.each(parseExamples().map((example) => [example.name, example] as const))(
     'the example for %s shows that anomaly, and every line is needed',
     (name, example) => {
-      expect(found(example, parseOperations(example.lines))).toContain(name);
+      expect(findAnomalies(example, parseOperations(example.lines))).toContain(name);
       for (let omittedIndex = 0; omittedIndex < example.lines.length; omittedIndex++) {
-        const anomaliesWithoutLine = found(
+        const anomaliesWithoutLine = findAnomalies(
           example,
           parseOperations(example.lines).filter((_, index) => index !== omittedIndex),
         );

@@ -2,17 +2,17 @@
 import {
   ANYTHING,
   checkArgument,
+  createValidator,
   FUNCTION,
   ITERABLE,
   invalidArgument,
-  type Kind,
-  kind,
   objectWith,
+  type Validator,
 } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 
-export const POSITIVE = kind((value) => typeof value === 'number' && value >= 1, 'a number >= 1');
-export const ARRAY = kind(Array.isArray, 'an array');
+export const POSITIVE = createValidator((value) => typeof value === 'number' && value >= 1, 'a number >= 1');
+export const ARRAY = createValidator(Array.isArray, 'an array');
 
 const CUSTOM_MODEL = objectWith(
   'the name of a model, or a Model',
@@ -22,7 +22,7 @@ const CUSTOM_MODEL = objectWith(
   'identity',
   'complaint',
 );
-export const MODEL: Kind = (value, name) => (typeof value === 'string' ? null : CUSTOM_MODEL(value, name));
+export const MODEL: Validator = (value, name) => (typeof value === 'string' ? null : CUSTOM_MODEL(value, name));
 
 /** The options that both linearizability checkers have. */
 export const SEARCH_OPTIONS = {
@@ -65,7 +65,7 @@ function isOperation(value: unknown): boolean {
   );
 }
 
-export const TEXT_OR_BYTES = kind(
+export const TEXT_OR_BYTES = createValidator(
   (value) => typeof value === 'string' || ArrayBuffer.isView(value),
   'a string or a Uint8Array',
 );
@@ -76,4 +76,4 @@ export function checkHistoryDrawing(drawing: unknown, name: string): void {
   checkOperations((drawing as { readonly operations: unknown }).operations, usage);
 }
 
-export const WIDTH = kind((value) => typeof value === 'number' && value >= 40, 'at least 40 columns');
+export const WIDTH = createValidator((value) => typeof value === 'number' && value >= 40, 'at least 40 columns');

@@ -135,10 +135,10 @@ export interface OperationTemplate {
  * Builds a history from an interleaving, in which each operation's number appears twice: for its invocation, and then
  * for its completion. Each operation has its own process.
  */
-export function buildHistory(interleaving: readonly number[], kinds: readonly OperationTemplate[]): HistoryEvent[] {
+export function buildHistory(interleaving: readonly number[], templates: readonly OperationTemplate[]): HistoryEvent[] {
   const invokedProcesses = new Set<number>();
   return interleaving.map((process, index) => {
-    const { f, argument, outcome, result } = kinds[process] as OperationTemplate;
+    const { f, argument, outcome, result } = templates[process] as OperationTemplate;
     const type = invokedProcesses.has(process) ? outcome : 'invoke';
     invokedProcesses.add(process);
     const value = type === 'ok' ? (result === undefined ? argument : result) : argument;
@@ -179,7 +179,7 @@ function createQueryTemplates(f: string, ...results: unknown[]): OperationTempla
 }
 
 /** The operations to sample for each model. They use few values, so that they conflict often. */
-export const KINDS: Readonly<Record<string, readonly OperationTemplate[]>> = {
+export const OPERATION_TEMPLATES: Readonly<Record<string, readonly OperationTemplate[]>> = {
   register: [
     ...createQueryTemplates('read', null, 1, 2, 3),
     ...createMutationTemplates('write', 1, 2),

@@ -4,14 +4,14 @@ import type { HistoryEvent } from './index.ts';
 
 export type RandomInt = (bound: number) => number;
 
-export function createPicker(seed: number): RandomInt {
+export function createRandomInt(seed: number): RandomInt {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
 
 interface InFlightOperation {
   readonly process: number;
-  readonly kind: OperationTemplate;
+  readonly template: OperationTemplate;
   state: 'asked' | 'happened' | 'refused';
   result: unknown;
 }
@@ -34,7 +34,7 @@ const UNIQUE_ARGUMENT_FUNCTIONS: readonly string[] = ['enqueue', 'append'];
  */
 export function generateHistory(
   model: ReferenceModel,
-  kinds: readonly OperationTemplate[],
+  templates: readonly OperationTemplate[],
   randomInt: RandomInt,
   operations: number,
   clients: number,
@@ -44,11 +44,11 @@ export function generateHistory(
   const timedOut: InFlightOperation[] = [];
   let state = model.initial;
   let invokedCount = 0;
-  const emit = ({ process, kind }: InFlightOperation, type: HistoryEvent['type'], value: unknown): void => {
-    events.push({ index: events.length, process, type, f: kind.f, key: '', value, time: events.length });
+  const emit = ({ process, template }: InFlightOperation, type: HistoryEvent['type'], value: unknown): void => {
+    events.push({ index: events.length, process, type, f: template.f, key: '', value, time: events.length });
   };
   const takeEffect = (operation: InFlightOperation): boolean => {
-    const { f, argument } = operation.kind;
+    const { f, argument } = operation.template;
     const next = model.apply(state, { f, argument, result: undefined, from: 0, to: 0, isRequired: true });
     if (next === null) return false;
     operation.result = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
@@ -60,13 +60,13 @@ export function generateHistory(
     const timedOutOperation = timedOut[randomInt(3 * clients)];
     if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
     if (invokedCount < operations && running.length < clients && randomInt(2) === 0) {
-      const template = kinds[randomInt(kinds.length)] as OperationTemplate;
-      const uniqueArgument = typeof template.argument === 'string' ? `${invokedCount};` : invokedCount;
-      const kind = UNIQUE_ARGUMENT_FUNCTIONS.includes(template.f)
-        ? { ...template, argument: uniqueArgument }
-        : template;
-      const operation: InFlightOperation = { process: invokedCount++, kind, state: 'asked', result: null };
-      emit(operation, 'invoke', kind.argument);
+      const baseTemplate = templates[randomInt(templates.length)] as OperationTemplate;
+      const uniqueArgument = typeof baseTemplate.argument === 'string' ? `${invokedCount};` : invokedCount;
+      const template = UNIQUE_ARGUMENT_FUNCTIONS.includes(baseTemplate.f)
+        ? { ...baseTemplate, argument: uniqueArgument }
+        : baseTemplate;
+      const operation: InFlightOperation = { process: invokedCount++, template, state: 'asked', result: null };
+      emit(operation, 'invoke', template.argument);
       running.push(operation);
       continue;
     }
@@ -79,13 +79,13 @@ export function generateHistory(
     }
     running.splice(index, 1);
     if (operation.state === 'asked' || randomInt(25) === 0) {
-      emit(operation, 'info', operation.kind.argument);
+      emit(operation, 'info', operation.template.argument);
       if (operation.state === 'asked') timedOut.push(operation);
     } else {
       emit(
         operation,
         operation.state === 'happened' ? 'ok' : 'fail',
-        operation.state === 'happened' ? operation.result : operation.kind.argument,
+        operation.state === 'happened' ? operation.result : operation.template.argument,
       );
     }
   }

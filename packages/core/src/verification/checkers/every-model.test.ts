@@ -4,13 +4,13 @@ import {
   allInterleavings,
   buildHistory,
   isLinearizable,
-  KINDS,
+  OPERATION_TEMPLATES,
   type OperationTemplate,
   REFERENCE_MODELS,
   type ReferenceModel,
   toSpans,
 } from './brute-force.test-support.ts';
-import { createPicker, generateHistory, type RandomInt } from './clients.test-support.ts';
+import { createRandomInt, generateHistory, type RandomInt } from './clients.test-support.ts';
 import {
   checkLinearizable,
   formatHistory,
@@ -37,7 +37,7 @@ interface VerdictCounts {
   unknown: number;
 }
 
-const MODELS = Object.keys(KINDS);
+const MODELS = Object.keys(OPERATION_TEMPLATES);
 
 /** An initial value for each model, as a read returns it. */
 const INITIAL_VALUES: Readonly<Record<string, unknown>> = {
@@ -55,10 +55,10 @@ function getReferenceModel(model: string): ReferenceModel {
   return REFERENCE_MODELS[model] as ReferenceModel;
 }
 
-function expectAgreement(model: string, events: readonly HistoryEvent[], seen: VerdictCounts): void {
+function expectAgreement(model: string, events: readonly HistoryEvent[], verdictCounts: VerdictCounts): void {
   const reference = getReferenceModel(model);
   const verdict = checkLinearizable(events, { model });
-  seen[verdict.result]++;
+  verdictCounts[verdict.result]++;
   if (verdict.result === 'unknown') {
     expect(Object.values(verdict.operations).every(({ ok }) => ok === 0)).toBe(true);
     return;
@@ -67,11 +67,11 @@ function expectAgreement(model: string, events: readonly HistoryEvent[], seen: V
   if (!isCorrect) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
   if (verdict.violation === undefined) return;
   const { prefixLength } = verdict.violation;
-  const shortest =
+  const isShortest =
     !isLinearizable(events, reference, prefixLength) && isLinearizable(events, reference, prefixLength - 1);
-  if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
-  const complaint = validateOrder(verdict.violation, events, reference);
-  if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
+  if (!isShortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
+  const problem = validateOrder(verdict.violation, events, reference);
+  if (problem !== null) expect.fail(`${model}: ${problem}\n${formatHistory(events)}`);
 }
 
 /**
@@ -104,46 +104,54 @@ function validateOrder(
 }
 
 /** Asserts that after each event the streaming checker agrees with brute force on the prefix so far. */
-function expectStreamingAgreement(model: string, events: readonly HistoryEvent[], reads: number): void {
+function expectStreamingAgreement(model: string, events: readonly HistoryEvent[], openReadCount: number): void {
   const checker = new LinearizabilityChecker(model);
-  for (let i = 0; i < reads; i++) {
-    const begun = { index: i, process: 1000 + i, type: 'invoke', f: 'read', key: '', value: null, time: 0 } as const;
-    expect(checker.add(begun)).toBeNull();
+  for (let i = 0; i < openReadCount; i++) {
+    const invocation = {
+      index: i,
+      process: 1000 + i,
+      type: 'invoke',
+      f: 'read',
+      key: '',
+      value: null,
+      time: 0,
+    } as const;
+    expect(checker.add(invocation)).toBeNull();
   }
-  let open = true;
+  let isValidSoFar = true;
   for (const [i, event] of events.entries()) {
-    const violation = checker.add({ ...event, index: event.index + reads });
+    const violation = checker.add({ ...event, index: event.index + openReadCount });
     const prefix = events.slice(0, i + 1);
-    if (open) open = isLinearizable(prefix, getReferenceModel(model));
-    if ((violation === null) !== open) expect.fail(`${model}: wrong at event ${i}\n${formatHistory(events)}`);
+    if (isValidSoFar) isValidSoFar = isLinearizable(prefix, getReferenceModel(model));
+    if ((violation === null) !== isValidSoFar) expect.fail(`${model}: wrong at event ${i}\n${formatHistory(events)}`);
     if (violation === null) continue;
-    expect(violation.prefixLength).toBe(reads + i + 1);
+    expect(violation.prefixLength).toBe(openReadCount + i + 1);
     expect(checker.verdict().violation).toBe(violation);
     return;
   }
   expect(checker.verdict().result).not.toBe('invalid');
 }
 
-function pickKinds(model: string, codes: readonly number[]): OperationTemplate[] {
-  const kinds = KINDS[model] as readonly OperationTemplate[];
+function pickTemplates(model: string, codes: readonly number[]): OperationTemplate[] {
+  const kinds = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
   return codes.map((code) => kinds[code % kinds.length] as OperationTemplate);
 }
 
 /** Builds an interleaving from random choices: each either invokes the next operation or completes an open one. */
-function buildShape(count: number, choices: readonly number[]): number[] {
-  const shape: number[] = [];
+function buildInterleaving(count: number, choices: readonly number[]): number[] {
+  const interleaving: number[] = [];
   const open: number[] = [];
-  let begun = 0;
-  for (let i = 0; shape.length < 2 * count; i++) {
+  let invokedCount = 0;
+  for (let i = 0; interleaving.length < 2 * count; i++) {
     const choice = choices[i % choices.length] as number;
-    if (begun < count && (open.length === 0 || choice % 5 < 3)) {
-      open.push(begun);
-      shape.push(begun++);
+    if (invokedCount < count && (open.length === 0 || choice % 5 < 3)) {
+      open.push(invokedCount);
+      interleaving.push(invokedCount++);
     } else {
-      shape.push(...open.splice(Math.floor(choice / 5) % open.length, 1));
+      interleaving.push(...open.splice(Math.floor(choice / 5) % open.length, 1));
     }
   }
-  return shape;
+  return interleaving;
 }
 
 /**
@@ -168,43 +176,43 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
         fc.array(fc.nat(1000), { minLength: 2 * count, maxLength: 2 * count }),
       ),
     )
-    .map(([codes, choices]) => buildHistory(buildShape(codes.length, choices), pickKinds(model, codes)));
+    .map(([codes, choices]) => buildHistory(buildInterleaving(codes.length, choices), pickTemplates(model, codes)));
 
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict and its counterexample are correct for every history of up to three operations (D6)', () => {
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
-    const kinds = (KINDS[model] as readonly OperationTemplate[]).length;
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
+    const kinds = (OPERATION_TEMPLATES[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {
-      for (const shape of allInterleavings(count)) {
+      for (const interleaving of allInterleavings(count)) {
         for (let code = 0; code < kinds ** count; code++) {
           const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
-          expectAgreement(model, buildHistory(shape, pickKinds(model, codes)), seen);
+          expectAgreement(model, buildHistory(interleaving, pickTemplates(model, codes)), verdictCounts);
         }
       }
     }
-    expect(seen.valid).toBeGreaterThan(500);
-    expect(seen.invalid).toBeGreaterThan(500);
+    expect(verdictCounts.valid).toBeGreaterThan(500);
+    expect(verdictCounts.invalid).toBeGreaterThan(500);
   });
 
   test('the verdict matches brute force on random histories of up to seven operations', () => {
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
-      fc.property(randomHistory(model, 7), (events) => expectAgreement(model, events, seen)),
+      fc.property(randomHistory(model, 7), (events) => expectAgreement(model, events, verdictCounts)),
       { seed: 7, numRuns: RANDOM_RUNS },
     );
-    expect(seen.invalid).toBeGreaterThan(RANDOM_RUNS / 20);
-    expect(seen.valid).toBeGreaterThan(RANDOM_RUNS / 20);
+    expect(verdictCounts.invalid).toBeGreaterThan(RANDOM_RUNS / 20);
+    expect(verdictCounts.valid).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
   test('the verdict matches brute force with a non-empty initial value', () => {
-    const first = INITIAL_VALUES[model];
-    const reference = { ...getReferenceModel(model), initial: first };
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const initialValue = INITIAL_VALUES[model];
+    const reference = { ...getReferenceModel(model), initial: initialValue };
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
       fc.property(randomHistory(model, 6), (events) => {
-        for (const values of [{ firstValue: first }, { firstValues: new Map([['', first]]) }]) {
+        for (const values of [{ firstValue: initialValue }, { firstValues: new Map([['', initialValue]]) }]) {
           const verdict = checkLinearizable(events, { model, ...values });
-          seen[verdict.result]++;
+          verdictCounts[verdict.result]++;
           if (verdict.result === 'unknown') return;
           if ((verdict.result === 'valid') !== isLinearizable(events, reference))
             expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
@@ -216,52 +224,58 @@ describe.each(MODELS)('%s (L1)', (model) => {
       }),
       { seed: 17, numRuns: RANDOM_RUNS },
     );
-    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
+    expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
   test('the best-first search matches brute force on the verdict and the violating operation', () => {
-    const hinted = modelNamed(model);
-    const { name, functions, partitioned, initial, identity, step, complaint } = hinted;
-    const plain: Model = { name, functions, partitioned, initial, identity, step, complaint };
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const modelWithHints = modelNamed(model);
+    const { name, functions, partitioned, initial, identity, step, complaint } = modelWithHints;
+    const modelWithoutHints: Model = { name, functions, partitioned, initial, identity, step, complaint };
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
-      fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, chosenModel) => {
-        const columns = toColumns(events, chosenModel, String);
-        const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, { maxBreadth: 0 });
-        // Advance one configuration at a time, to check that an interrupted search resumes correctly.
-        let found = search.run(1);
-        for (let last = 2; found === null; last++) found = search.run(last);
-        seen[found.type]++;
-        const reference = getReferenceModel(model);
-        const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
-        const isCorrect =
-          isLinearizable(events, reference, end) &&
-          (found.type === 'valid' || !isLinearizable(events, reference, end + 1));
-        if (!isCorrect) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
-      }),
+      fc.property(
+        randomHistory(model, 7),
+        fc.constantFrom(modelWithHints, modelWithoutHints),
+        (events, chosenModel) => {
+          const columns = toColumns(events, chosenModel, String);
+          const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, {
+            maxBreadth: 0,
+          });
+          // Advance one configuration at a time, to check that an interrupted search resumes correctly.
+          let result = search.run(1);
+          for (let last = 2; result === null; last++) result = search.run(last);
+          verdictCounts[result.type]++;
+          const reference = getReferenceModel(model);
+          const end = result.type === 'invalid' ? (columns.completedAt[result.operation] as number) : events.length;
+          const isCorrect =
+            isLinearizable(events, reference, end) &&
+            (result.type === 'valid' || !isLinearizable(events, reference, end + 1));
+          if (!isCorrect) expect.fail(`${model}: ${result.type} at ${end}\n${formatHistory(events)}`);
+        },
+      ),
       { seed: 13, numRuns: RANDOM_RUNS },
     );
-    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
+    expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
   test('a search that evicts old rounds gives the same verdicts (L1)', () => {
-    const plain = modelNamed(model);
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const resolvedModel = modelNamed(model);
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = createPicker(seed);
-      const kinds = KINDS[model] as readonly OperationTemplate[];
+      const pick = createRandomInt(seed);
+      const kinds = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
       const validHistory = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
       for (const events of [validHistory, withAlteredResult(validHistory, pick)]) {
-        const columns = toColumns(events, plain, String);
+        const columns = toColumns(events, resolvedModel, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
-          new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
-        const found = searchWith({ maxBreadth: 0, memory: 400 });
-        seen[found?.type ?? 'unknown']++;
-        if (found === null || found.type === 'unknown') continue;
-        expect(found, `seed ${seed}\n${formatHistory(events)}`).toEqual(searchWith({}));
+          new KeySearch(events, columns, columns.events[0] as Int32Array, resolvedModel, options).run(100_000);
+        const result = searchWith({ maxBreadth: 0, memory: 400 });
+        verdictCounts[result?.type ?? 'unknown']++;
+        if (result === null || result.type === 'unknown') continue;
+        expect(result, `seed ${seed}\n${formatHistory(events)}`).toEqual(searchWith({}));
       }
     }
-    expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(0);
+    expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(0);
   });
 
   test('the streaming checker is right after every event of random histories (L6)', () => {
@@ -281,8 +295,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const events = generateHistory(
         getReferenceModel(model),
-        KINDS[model] as readonly OperationTemplate[],
-        createPicker(seed),
+        OPERATION_TEMPLATES[model] as readonly OperationTemplate[],
+        createRandomInt(seed),
         model === 'queue' ? 25 : 60,
         clients,
       );
@@ -300,12 +314,12 @@ describe.each(MODELS)('%s (L1)', (model) => {
   });
 
   test('the batch and streaming checkers agree on a history with an altered result (L3)', () => {
-    let found = 0;
+    let violationCount = 0;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = createPicker(seed);
+      const pick = createRandomInt(seed);
       const events = generateHistory(
         getReferenceModel(model),
-        KINDS[model] as readonly OperationTemplate[],
+        OPERATION_TEMPLATES[model] as readonly OperationTemplate[],
         pick,
         40,
         model === 'queue' ? 2 : 4,
@@ -318,14 +332,16 @@ describe.each(MODELS)('%s (L1)', (model) => {
       // The streaming checker cannot see future results, so it gives up sooner on these models.
       if (streamed === 'unknown' && ['queue', 'append-log', 'text'].includes(model)) continue;
       if (streamed !== verdict.result)
-        expect.fail(`seed ${seed}: ${streamed} from the streaming checker, but the batch checker says ${verdict.result}\n${formatHistory(altered)}`);
+        expect.fail(
+          `seed ${seed}: ${streamed} from the streaming checker, but the batch checker says ${verdict.result}\n${formatHistory(altered)}`,
+        );
       if (verdict.violation !== undefined) {
-        found++;
-        const complaint = validateOrder(verdict.violation, altered, getReferenceModel(model));
-        if (complaint !== null) expect.fail(`seed ${seed}: ${complaint}\n${formatHistory(altered)}`);
+        violationCount++;
+        const problem = validateOrder(verdict.violation, altered, getReferenceModel(model));
+        if (problem !== null) expect.fail(`seed ${seed}: ${problem}\n${formatHistory(altered)}`);
       }
     }
-    expect(found).toBeGreaterThan(0);
+    expect(violationCount).toBeGreaterThan(0);
   });
 });
 

@@ -1,7 +1,7 @@
 import { checkArgument, FUNCTION } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
-import { integerOf } from '../../base/exact-json.ts';
+import { parseExactInteger } from '../../base/exact-json.ts';
 import { checkEvents } from './arguments.ts';
 
 /**
@@ -76,21 +76,21 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
 
 /** Pairs invocations with completions. Throws `MalformedHistory` if an event is inconsistent with earlier ones. */
 export class EventPairs {
-  readonly #where: Where;
+  readonly #describePosition: Where;
   readonly #open = new Map<number, { position: number; invoke: HistoryEvent }>();
   #lastIndex = -1;
 
   constructor(where: Where = byPosition) {
-    this.#where = where;
+    this.#describePosition = where;
   }
 
   /** Returns the position of the invocation that this event completes, or -1 if it is an invocation itself. */
   add(event: HistoryEvent, position: number): number {
-    checkEvent(event, position, this.#where);
+    checkEvent(event, position, this.#describePosition);
     const index = getIndex(event, position);
     if (index <= this.#lastIndex) {
       const order = `has index ${index} after ${this.#lastIndex}: put the events in order of index`;
-      throw malformed(this.#where(position), order);
+      throw malformedHistoryError(this.#describePosition(position), order);
     }
     this.#lastIndex = index;
     const current = this.#open.get(event.process);
@@ -101,8 +101,8 @@ export class EventPairs {
     }
     if (current === undefined) {
       const advice = 'record the invocation before the request is sent';
-      const what = `completes an operation that process ${clientOf(event)} never invoked: ${advice}`;
-      throw malformed(this.#where(position), what);
+      const problem = `completes an operation that process ${clientOf(event)} never invoked: ${advice}`;
+      throw malformedHistoryError(this.#describePosition(position), problem);
     }
     const { invoke } = current;
     if (invoke.f !== event.f || invoke.key !== event.key) throw this.#mismatchError(invoke, event, position);
@@ -110,16 +110,19 @@ export class EventPairs {
     return current.position;
   }
 
-  #stillOpenError(event: HistoryEvent, position: number, before: number): PolderError {
-    const open = `process ${clientOf(event)} still has the operation of ${this.#where(before)} open`;
-    return malformed(this.#where(position), `is an invocation, but ${open}: complete it (info if unknown) first`);
+  #stillOpenError(event: HistoryEvent, position: number, openPosition: number): PolderError {
+    const open = `process ${clientOf(event)} still has the operation of ${this.#describePosition(openPosition)} open`;
+    return malformedHistoryError(
+      this.#describePosition(position),
+      `is an invocation, but ${open}: complete it (info if unknown) first`,
+    );
   }
 
   #mismatchError(invoke: HistoryEvent, event: HistoryEvent, position: number): PolderError {
     const invoked = `${invoke.f} of key ${JSON.stringify(invoke.key)}`;
     const completed = `${event.f} of key ${JSON.stringify(event.key)}`;
-    const what = `completes a ${completed}, but process ${clientOf(event)} invoked a ${invoked}: make them the same`;
-    return malformed(this.#where(position), what);
+    const problem = `completes a ${completed}, but process ${clientOf(event)} invoked a ${invoked}: make them the same`;
+    return malformedHistoryError(this.#describePosition(position), problem);
   }
 }
 
@@ -150,23 +153,23 @@ export function pairOperations(history: readonly HistoryEvent[], where: Where = 
 export function buildOperation(
   invoke: HistoryEvent,
   invokedAt: number,
-  complete: HistoryEvent | null,
-  at: number,
+  completion: HistoryEvent | null,
+  completionPosition: number,
 ): Operation {
-  const outcome = complete === null || complete.type === 'invoke' ? 'info' : complete.type;
-  const completed = outcome !== 'info';
-  assert(!completed || at > invokedAt, 'an operation completes after its invocation');
+  const outcome = completion === null || completion.type === 'invoke' ? 'info' : completion.type;
+  const isCompleted = outcome !== 'info';
+  assert(!isCompleted || completionPosition > invokedAt, 'an operation completes after its invocation');
   return {
     f: invoke.f,
     key: invoke.key,
     process: invoke.process,
     ...(invoke.processName === undefined ? null : { processName: invoke.processName }),
     outcome,
-    value: getOperationValue(invoke, outcome === 'ok' ? complete : null),
+    value: getOperationValue(invoke, outcome === 'ok' ? completion : null),
     invokeIndex: getIndex(invoke, invokedAt),
-    completeIndex: complete === null ? null : getIndex(complete, at),
+    completeIndex: completion === null ? null : getIndex(completion, completionPosition),
     invokedAt,
-    completedAt: completed ? at : Number.POSITIVE_INFINITY,
+    completedAt: isCompleted ? completionPosition : Number.POSITIVE_INFINITY,
   };
 }
 
@@ -183,27 +186,30 @@ function getOperationValue(invoke: HistoryEvent, ok: HistoryEvent | null): unkno
 /** Checks that a value has the form of an event. The model checks the values of its operation. */
 export function checkEvent(value: unknown, position: number, where: Where): HistoryEvent {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw malformed(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
+    throw malformedHistoryError(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
   }
   const event = value as Record<keyof HistoryEvent, unknown>;
   if (event.index !== undefined && (!Number.isSafeInteger(event.index) || (event.index as number) < 0)) {
-    throw malformed(where(position), 'has no index: number the events from 0');
+    throw malformedHistoryError(where(position), 'has no index: number the events from 0');
   }
   // JavaScript callers may pass a name instead of a number. The checkers only compare and print it.
   if (!Number.isFinite(event.process) && (typeof event.process !== 'string' || event.process === '')) {
-    throw malformed(where(position), 'has no process: give each client a number or a name');
+    throw malformedHistoryError(where(position), 'has no process: give each client a number or a name');
   }
   if (!TYPES.includes(event.type as string)) {
     const known = `use one of ${TYPES.join(', ')}`;
-    throw malformed(where(position), `has the unknown type ${canonical(event.type)}: ${known}`);
+    throw malformedHistoryError(where(position), `has the unknown type ${canonicalJson(event.type)}: ${known}`);
   }
   if (typeof event.f !== 'string' || event.f === '') {
-    throw malformed(where(position), 'has no f: write what the operation does, such as "read"');
+    throw malformedHistoryError(where(position), 'has no f: write what the operation does, such as "read"');
   }
   if (typeof event.key !== 'string')
-    throw malformed(where(position), 'has no key: write a string, which may be empty if there is only one object');
+    throw malformedHistoryError(
+      where(position),
+      'has no key: write a string, which may be empty if there is only one object',
+    );
   if (event.time !== undefined && typeof event.time !== 'number')
-    throw malformed(where(position), 'has no time: write a number');
+    throw malformedHistoryError(where(position), 'has no time: write a number');
   return value as HistoryEvent;
 }
 
@@ -218,35 +224,35 @@ export function toStoredValue(value: unknown): unknown {
  * Converts a BigInt, Set or Map. JSON would reject the first, and serialize the others as `{}`, making them all equal.
  */
 function toJsonForm(value: unknown): unknown {
-  if (typeof value === 'bigint') return integerOf(`${value}`);
+  if (typeof value === 'bigint') return parseExactInteger(`${value}`);
   if (!(value instanceof Set || value instanceof Map)) return value;
   return { [value instanceof Set ? '#set' : '#map']: inCanonicalOrder(Array.from<unknown>(value)) };
 }
 
 /** Sorts the elements of an unordered collection, so that equal collections give equal JSON. */
 export function inCanonicalOrder(items: readonly unknown[]): unknown[] {
-  const sorted = items.map((item) => [canonical(item), item] as const).sort(([a], [b]) => (a < b ? -1 : 1));
+  const sorted = items.map((item) => [canonicalJson(item), item] as const).sort(([a], [b]) => (a < b ? -1 : 1));
   return sorted.map(([, item]) => item);
 }
 
 /** Serializes a value as canonical JSON, which does not depend on the order of object keys. */
-export function canonical(given: unknown): string {
-  return stringifyCanonical(toStoredValue(given));
+export function canonicalJson(value: unknown): string {
+  return stringifyCanonical(toStoredValue(value));
 }
 
 /** Like `canonicalJson`, for a result of `toStoredValue`. As in JSON, the value's own `toJSON` is not applied again. */
 export function stringifyCanonical(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
-  if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
+  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';
   // A number with more digits than a JavaScript number can hold.
   if (JSON.isRawJSON(value)) return value.rawJSON;
   const members = Object.entries(value)
     .filter(([, member]) => member !== undefined && typeof member !== 'function')
     .sort(([a], [b]) => (a < b ? -1 : 1));
-  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${canonical(member)}`).join(',')}}`;
+  return `{${members.map(([name, member]) => `${JSON.stringify(name)}:${canonicalJson(member)}`).join(',')}}`;
 }
 
-export function malformed(where: string, what: string, cause?: unknown): PolderError {
-  return new PolderError('MalformedHistory', `${where} ${what}`, { cause });
+export function malformedHistoryError(location: string, problem: string, cause?: unknown): PolderError {
+  return new PolderError('MalformedHistory', `${location} ${problem}`, { cause });
 }

@@ -1,5 +1,6 @@
 export * from './causal/index.ts';
 export * from './convergence/index.ts';
+export * from './deprecated.ts';
 export {
   type DrawnMessage,
   type DrawnOperation,
@@ -21,7 +22,7 @@ export {
 } from './drawing/index.ts';
 export { parseHistory } from './formats/json-lines.ts';
 export { FORMATS, formatOf, type HistoryFormat, readHistory } from './formats/read-history.ts';
-export type { RecordedHistory } from './formats/recorded.ts';
+export type { RecordedHistory } from './formats/recorded-history.ts';
 export {
   clientOf,
   formatHistory,
@@ -38,13 +39,18 @@ export { inModelWords, MODELS, modelNamed, otherModels } from './models/infer.ts
 export { type Call, type FunctionKind, IMPOSSIBLE, type Impossible, type Model } from './models/model.ts';
 export type { ConsistencyVerdict, RecordedOperation } from './recorded.ts';
 export { checkKv, isKvHistory, type KvOptions, type KvVerdict, type KvViolation } from './revisions/check-kv.ts';
-export type { CompareAsked, KeySeen, KvAnswered, KvAsked } from './revisions/kv-operation.ts';
+export type {
+  KvHistoryCompare,
+  KvHistoryRequest,
+  KvHistoryResponse,
+  ObservedKeyValue,
+} from './revisions/kv-operation.ts';
 export {
-  type Told,
-  type ToldChange,
+  type MemberReport,
+  type ReportedChange,
+  type RevisionCheckerState,
+  type RevisionGuarantee,
   ToldRevisions,
-  type ToldRule,
-  type ToldState,
 } from './revisions/reported-revisions.ts';
 export * from './sequential/index.ts';
 export * from './sessions/index.ts';

@@ -11,14 +11,14 @@ function counterHistory(additions: number, reads: readonly number[], key = 'x'):
   const operations = [
     ...Array.from({ length: additions }, (_, i) => ({
       f: 'add',
-      asked: 1 + (i % 5),
+      argument: 1 + (i % 5),
       type: 'info' as const,
       value: null,
     })),
-    ...reads.map((value) => ({ f: 'read', asked: null, type: 'ok' as const, value })),
+    ...reads.map((value) => ({ f: 'read', argument: null, type: 'ok' as const, value })),
   ];
-  return operations.flatMap(({ f, asked, type, value }, process) => [
-    { index: 2 * process, time: 0, process, f, key, type: 'invoke', value: asked },
+  return operations.flatMap(({ f, argument, type, value }, process) => [
+    { index: 2 * process, time: 0, process, f, key, type: 'invoke', value: argument },
     { index: 2 * process + 1, time: 0, process, f, key, type, value },
   ]);
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createPicker } from './clients.test-support.ts';
+import { createRandomInt } from './clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent, IMPOSSIBLE, LinearizabilityChecker, type Model } from './index.ts';
 
 type EventTuple = [number, HistoryEvent['type'], string, unknown?];
@@ -97,7 +97,7 @@ test('an operation that is open for too long makes the verdict unknown, but hide
 });
 
 test('the memory does not grow with the length of the history (L6)', () => {
-  const pick = createPicker(5);
+  const pick = createRandomInt(5);
   const checker = new LinearizabilityChecker('register');
   const peaks: number[] = [];
   const pendingOperations: { process: number; f: string; value: number | null }[] = [];

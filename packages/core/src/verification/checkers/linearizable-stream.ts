@@ -52,7 +52,7 @@ export class LinearizabilityChecker {
   readonly #maxStates: number;
   readonly #maxOpenReturns: number;
   readonly #minimumOk: number;
-  readonly #where: Where;
+  readonly #describePosition: Where;
   readonly #firstValues: FirstValues;
   readonly #pairs: EventPairs;
   readonly #objects = new Map<string, ObjectStream>();
@@ -74,9 +74,9 @@ export class LinearizabilityChecker {
     this.#maxStates = options.maxStates ?? DEFAULT_MAX_STATES;
     this.#maxOpenReturns = options.maxOpenReturns ?? DEFAULT_MAX_OPEN_RETURNS;
     this.#minimumOk = options.minimumOk ?? 1;
-    this.#where = options.where ?? byPosition;
+    this.#describePosition = options.where ?? byPosition;
     this.#firstValues = options;
-    this.#pairs = new EventPairs(this.#where);
+    this.#pairs = new EventPairs(this.#describePosition);
     this.#model = typeof model === 'string' ? modelNamed(model) : model;
   }
 
@@ -87,7 +87,7 @@ export class LinearizabilityChecker {
     const position = this.#position + this.#bufferedEvents.length;
     const invocation = this.#pairs.add(event, position);
     if (this.#model === null) {
-      this.#inference.add(event, position, this.#where);
+      this.#inference.add(event, position, this.#describePosition);
       this.#bufferedEvents.push(event);
       const { finalModel } = this.#inference;
       if (finalModel !== null) this.#setModel(finalModel);
@@ -122,9 +122,9 @@ export class LinearizabilityChecker {
 
   /** The number of configuration records that the checker retains, as a machine-independent measure of memory. */
   get kept(): number {
-    let kept = 0;
-    for (const object of this.#objects.values()) kept += object.kept;
-    return kept;
+    let retainedCount = 0;
+    for (const object of this.#objects.values()) retainedCount += object.retainedConfigurations;
+    return retainedCount;
   }
 
   #setModel(model: Model): Model {
@@ -142,7 +142,7 @@ export class LinearizabilityChecker {
     const invocation = this.#openOperations.get(event.process);
     assert(invocation !== undefined, 'a completion was paired with an invocation');
     this.#openOperations.delete(event.process);
-    if (event.type === 'ok') validateCall(model, invocation.event, event, position, this.#where);
+    if (event.type === 'ok') validateCall(model, invocation.event, event, position, this.#describePosition);
     this.#getCounts(event.f)[event.type]++;
     if (this.#violation !== null) return;
     const { object, pending } = invocation;
@@ -151,7 +151,7 @@ export class LinearizabilityChecker {
         object.complete(pending, toCall(invocation.event, event, model));
         break;
       case 'fail':
-        object.refuse(pending);
+        object.markFailed(pending);
         break;
       case 'info':
         object.leaveOpen(pending);
@@ -161,7 +161,7 @@ export class LinearizabilityChecker {
   }
 
   #invoke(event: HistoryEvent, position: number, model: Model): void {
-    validateCall(model, event, null, position, this.#where);
+    validateCall(model, event, null, position, this.#describePosition);
     const key = model.partitioned ? event.key : '';
     let object = this.#objects.get(key);
     if (object === undefined) {

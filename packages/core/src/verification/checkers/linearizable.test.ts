@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../base/random.ts';
 import { checkLinearizable, firstValuesSeen, formatHistory, type HistoryEvent, parseHistory } from './index.ts';
 
-type Kind = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
+type OperationTemplate = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
 type RandomInt = (bound: number) => number;
 
 /** An event as a tuple: process, type, f, value and key, which defaults to "a". */
@@ -17,19 +17,19 @@ function history(...events: EventTuple[]): HistoryEvent[] {
 /** A reference checker that tries every subset of the indeterminate operations, in every order. */
 function bruteForce(events: readonly HistoryEvent[]): boolean {
   return [...new Set(events.map((event) => event.key))].every((key) => {
-    const spans: { f: string; value: unknown; from: number; to: number; must: boolean }[] = [];
+    const spans: { f: string; value: unknown; from: number; to: number; isRequired: boolean }[] = [];
     for (const [from, event] of events.entries()) {
       if (event.type !== 'invoke' || event.key !== key) continue;
-      const after = events.findIndex((other, at) => at > from && other.process === event.process);
-      const end = after < 0 ? undefined : events[after];
+      const completionIndex = events.findIndex((other, position) => position > from && other.process === event.process);
+      const end = completionIndex < 0 ? undefined : events[completionIndex];
       if (end?.type === 'fail') continue;
-      const must = end?.type === 'ok';
+      const isRequired = end?.type === 'ok';
       const value = event.f === 'read' ? end?.value : event.value;
-      if (!must && event.f === 'read') continue;
-      spans.push({ f: event.f, value, from, to: must ? after : Number.POSITIVE_INFINITY, must });
+      if (!isRequired && event.f === 'read') continue;
+      spans.push({ f: event.f, value, from, to: isRequired ? completionIndex : Number.POSITIVE_INFINITY, isRequired });
     }
     const canLinearize = (rest: typeof spans, value: unknown): boolean => {
-      if (rest.every((span) => !span.must)) return true;
+      if (rest.every((span) => !span.isRequired)) return true;
       return rest.some((span, i) => {
         if (rest.some((other) => other.to < span.from)) return false;
         const others = rest.filter((_, j) => j !== i);
@@ -43,16 +43,16 @@ function bruteForce(events: readonly HistoryEvent[]): boolean {
   });
 }
 
-const KINDS: Kind[] = [
-  ...[null, 1, 2].map((value): Kind => ({ f: 'read', value, outcome: 'ok' })),
-  ...[1, 2].flatMap((value): Kind[] => [
+const TEMPLATES: OperationTemplate[] = [
+  ...[null, 1, 2].map((value): OperationTemplate => ({ f: 'read', value, outcome: 'ok' })),
+  ...[1, 2].flatMap((value): OperationTemplate[] => [
     { f: 'write', value, outcome: 'ok' },
     { f: 'write', value, outcome: 'info' },
   ]),
   ...[
     [1, 2],
     [null, 1],
-  ].flatMap((value): Kind[] => [
+  ].flatMap((value): OperationTemplate[] => [
     { f: 'cas', value, outcome: 'ok' },
     { f: 'cas', value, outcome: 'info' },
   ]),
@@ -80,10 +80,14 @@ function allInterleavings(operations: number): number[][] {
   return all;
 }
 
-function build(shape: readonly number[], kinds: readonly Kind[], keys: readonly string[] = []): HistoryEvent[] {
+function build(
+  shape: readonly number[],
+  kinds: readonly OperationTemplate[],
+  keys: readonly string[] = [],
+): HistoryEvent[] {
   const invoked = new Set<number>();
   return shape.map((process, index) => {
-    const { f, value, outcome } = kinds[process] as Kind;
+    const { f, value, outcome } = kinds[process] as OperationTemplate;
     const type = invoked.has(process) ? outcome : 'invoke';
     invoked.add(process);
     const isResultPending = f === 'read' && type === 'invoke';
@@ -126,23 +130,23 @@ function generateHistory(pick: RandomInt, operations: number, clients: number): 
   const registers = new Map<string, unknown>();
   type Call = { process: number; f: HistoryEvent['f']; key: string; value: unknown; done: boolean; result: unknown };
   const calls: Call[] = [];
-  const lost: Call[] = [];
+  const timedOutCalls: Call[] = [];
   let nextProcess = 0;
   let nextValue = 1;
   const emit = (call: Call, type: HistoryEvent['type'], value: unknown): void => {
     events.push({ index: events.length, process: call.process, type, f: call.f, key: call.key, value, time: 0 });
   };
   const apply = (call: Call): void => {
-    const present = registers.get(call.key) ?? null;
+    const currentValue = registers.get(call.key) ?? null;
     call.done = true;
-    call.result = present;
+    call.result = currentValue;
     if (call.f === 'write') registers.set(call.key, call.value);
     const [old, next] = call.f === 'cas' ? (call.value as unknown[]) : [];
-    if (call.f === 'cas' && old === present) registers.set(call.key, next);
+    if (call.f === 'cas' && old === currentValue) registers.set(call.key, next);
   };
   for (let invoked = 0; invoked < operations || calls.length > 0; ) {
-    const late = lost[pick(40)];
-    if (late !== undefined && !late.done) apply(late);
+    const timedOutCall = timedOutCalls[pick(40)];
+    if (timedOutCall !== undefined && !timedOutCall.done) apply(timedOutCall);
     if (invoked < operations && calls.length < clients && pick(2) === 0) {
       const f = (['read', 'write', 'cas'] as const)[pick(3)] as HistoryEvent['f'];
       const key = `k${pick(3)}`;
@@ -153,51 +157,53 @@ function generateHistory(pick: RandomInt, operations: number, clients: number): 
       invoked++;
       continue;
     }
-    const at = pick(clients);
-    const call = calls[at];
+    const index = pick(clients);
+    const call = calls[index];
     if (call === undefined) continue;
     if (pick(30) === 0) {
       emit(call, 'info', call.value);
-      lost.push(call);
-      calls.splice(at, 1);
+      timedOutCalls.push(call);
+      calls.splice(index, 1);
     } else if (!call.done) {
       apply(call);
     } else {
       const swapped = call.f !== 'cas' || (call.value as unknown[])[0] === call.result;
       emit(call, swapped ? 'ok' : 'fail', call.f === 'read' ? call.result : call.value);
-      calls.splice(at, 1);
+      calls.splice(index, 1);
     }
   }
   return events;
 }
 
-function createPicker(seed: number): RandomInt {
+function createRandomInt(seed: number): RandomInt {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
 
 describe('the verdict matches brute force (L1)', () => {
   test('on every history of up to three operations', () => {
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (const count of [1, 2, 3]) {
       for (const shape of allInterleavings(count)) {
-        for (let code = 0; code < KINDS.length ** count; code++) {
-          const kinds = shape.slice(0, count).map((_, i) => KINDS[Math.floor(code / KINDS.length ** i) % KINDS.length]);
-          seen[expectAgreement(build(shape, kinds as Kind[]), `shape ${shape} code ${code}`)]++;
+        for (let code = 0; code < TEMPLATES.length ** count; code++) {
+          const kinds = shape
+            .slice(0, count)
+            .map((_, i) => TEMPLATES[Math.floor(code / TEMPLATES.length ** i) % TEMPLATES.length]);
+          verdictCounts[expectAgreement(build(shape, kinds as OperationTemplate[]), `shape ${shape} code ${code}`)]++;
         }
       }
     }
-    expect(seen.valid).toBeGreaterThan(1000);
-    expect(seen.invalid).toBeGreaterThan(1000);
+    expect(verdictCounts.valid).toBeGreaterThan(1000);
+    expect(verdictCounts.invalid).toBeGreaterThan(1000);
   });
 
   test('on 30000 random histories of four to seven operations on one or two keys', () => {
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < 30_000; seed++) {
-      const pick = createPicker(seed);
+      const pick = createRandomInt(seed);
       const count = 4 + pick(4);
       const keys = Array.from({ length: count }, () => (pick(4) === 0 ? 'b' : 'a'));
-      const kinds = Array.from({ length: count }, () => KINDS[pick(KINDS.length)] as Kind);
+      const kinds = Array.from({ length: count }, () => TEMPLATES[pick(TEMPLATES.length)] as OperationTemplate);
       const shape: number[] = [];
       const open: number[] = [];
       for (let invoked = 0; shape.length < 2 * count; ) {
@@ -208,10 +214,10 @@ describe('the verdict matches brute force (L1)', () => {
           shape.push(...open.splice(pick(open.length), 1));
         }
       }
-      seen[expectAgreement(build(shape, kinds, keys), `seed ${seed}`)]++;
+      verdictCounts[expectAgreement(build(shape, kinds, keys), `seed ${seed}`)]++;
     }
-    expect(seen.valid).toBeGreaterThan(3000);
-    expect(seen.invalid).toBeGreaterThan(3000);
+    expect(verdictCounts.valid).toBeGreaterThan(3000);
+    expect(verdictCounts.invalid).toBeGreaterThan(3000);
   });
 });
 
@@ -246,8 +252,8 @@ describe('unknown outcomes (L2)', () => {
       [3, 'invoke', 'write', 2],
       [3, 'ok', 'write', 2],
     ];
-    const again = history(...timedOut, ...read(2, 1), ...overwritten, ...read(2, 2), ...read(2, 1));
-    expect(checkLinearizable(again).result).toBe('invalid');
+    const appliedTwiceHistory = history(...timedOut, ...read(2, 1), ...overwritten, ...read(2, 2), ...read(2, 1));
+    expect(checkLinearizable(appliedTwiceHistory).result).toBe('invalid');
   });
 
   test('a failed write definitely did not happen', () => {
@@ -271,8 +277,8 @@ describe('client histories (L3)', () => {
       [0, 'ok', 'read', read],
     );
     // Adding a cas forces the general search instead of the zone check.
-    const more = history([1, 'invoke', 'cas', [7, 8]]).map((event) => ({ ...event, index: events.length }));
-    for (const each of [events, [...events, ...more]]) {
+    const casEvents = history([1, 'invoke', 'cas', [7, 8]]).map((event) => ({ ...event, index: events.length }));
+    for (const each of [events, [...events, ...casEvents]]) {
       expect(checkLinearizable(each).result).toBe(result);
       expect(checkLinearizable(parseHistory(formatHistory(each))).result).toBe(result);
     }
@@ -280,7 +286,7 @@ describe('client histories (L3)', () => {
 
   test('a register that is linearizable by construction is valid, with unknown operations in it', () => {
     for (let seed = 0; seed < 20; seed++) {
-      const events = generateHistory(createPicker(seed), 1500, 5);
+      const events = generateHistory(createRandomInt(seed), 1500, 5);
       const verdict = checkLinearizable(events, { minimumOk: 500 });
       expect(verdict.result, `seed ${seed}: ${verdict.reason ?? verdict.violation?.sentence}`).toBe('valid');
       expect(verdict.operations.write?.info).toBeGreaterThan(0);
@@ -289,9 +295,9 @@ describe('client histories (L3)', () => {
 
   test('one altered read is reported as the violation', () => {
     for (let seed = 0; seed < 20; seed++) {
-      const events = generateHistory(createPicker(seed), 300, 5);
+      const events = generateHistory(createRandomInt(seed), 300, 5);
       const reads = events.filter((event) => event.type === 'ok' && event.f === 'read');
-      const altered = reads[createPicker(seed + 1000)(reads.length)] as HistoryEvent;
+      const altered = reads[createRandomInt(seed + 1000)(reads.length)] as HistoryEvent;
       const changed = events.map((event) => (event === altered ? { ...event, value: -1 } : event));
       const { result, violation } = checkLinearizable(changed);
       expect(result, `seed ${seed}`).toBe('invalid');
@@ -321,13 +327,17 @@ describe('client histories (L3)', () => {
   });
 
   test('removing an acknowledged write that was read makes the history invalid', () => {
-    const events = generateHistory(createPicker(7), 300, 5);
-    const seen = events.find((event) => event.type === 'ok' && event.f === 'read' && event.value !== null);
-    const lost = events.find((event) => event.f === 'write' && event.type === 'ok' && event.value === seen?.value);
-    const writer = lost ?? events.find((event) => event.f === 'cas' && (event.value as unknown[])[1] === seen?.value);
-    const without = events.filter((event) => event.process !== writer?.process);
-    expect(without.length).toBe(events.length - 2);
-    expect(checkLinearizable(without).result).toBe('invalid');
+    const events = generateHistory(createRandomInt(7), 300, 5);
+    const observedRead = events.find((event) => event.type === 'ok' && event.f === 'read' && event.value !== null);
+    const removedWrite = events.find(
+      (event) => event.f === 'write' && event.type === 'ok' && event.value === observedRead?.value,
+    );
+    const writer =
+      removedWrite ??
+      events.find((event) => event.f === 'cas' && (event.value as unknown[])[1] === observedRead?.value);
+    const remainingEvents = events.filter((event) => event.process !== writer?.process);
+    expect(remainingEvents.length).toBe(events.length - 2);
+    expect(checkLinearizable(remainingEvents).result).toBe('invalid');
   });
 
   test('two cas operations that expect the same value cannot both succeed', () => {
@@ -390,14 +400,14 @@ describe('a no-op is not linearized eagerly (L7)', () => {
 
   test('more than 32 concurrent operations are kept distinct', () => {
     const open = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'invoke', 'cas', [i === 0 ? null : i, i + 1]]);
-    const ends = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'ok', 'cas', [i === 0 ? null : i, i + 1]]);
-    expect(checkLinearizable(history(...open, ...ends)).result).toBe('valid');
-    expect(checkLinearizable(history(...open.slice(1), ...ends.slice(1))).result).toBe('invalid');
-    const twice: EventTuple[] = [
+    const completions = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'ok', 'cas', [i === 0 ? null : i, i + 1]]);
+    expect(checkLinearizable(history(...open, ...completions)).result).toBe('valid');
+    expect(checkLinearizable(history(...open.slice(1), ...completions.slice(1))).result).toBe('invalid');
+    const duplicateCas: EventTuple[] = [
       [99, 'invoke', 'cas', [35, 36]],
       [99, 'ok', 'cas', [35, 36]],
     ];
-    expect(checkLinearizable(history(...open, ...twice, ...ends)).result).toBe('invalid');
+    expect(checkLinearizable(history(...open, ...duplicateCas, ...completions)).result).toBe('invalid');
   });
 });
 
@@ -422,8 +432,8 @@ describe('a verdict is valid only with enough evidence (L4)', () => {
 
   test('a search that exceeds maxStates returns unknown and names the key', () => {
     const writes = Array.from({ length: 12 }, (_, i): EventTuple => [i, 'invoke', 'write', i % 6]);
-    const ends = Array.from({ length: 12 }, (_, i): EventTuple => [i, 'ok', 'write', i % 6]);
-    const verdict = checkLinearizable(history(...writes, ...ends), { maxStates: 50 });
+    const completions = Array.from({ length: 12 }, (_, i): EventTuple => [i, 'ok', 'write', i % 6]);
+    const verdict = checkLinearizable(history(...writes, ...completions), { maxStates: 50 });
     expect(verdict.result).toBe('unknown');
     expect(verdict.reason).toContain('key "a": no answer within 50 states');
   });
@@ -462,12 +472,12 @@ describe('a verdict is valid only with enough evidence (L4)', () => {
 });
 
 test('a history round-trips through formatHistory and parseHistory (L5)', () => {
-  const events = generateHistory(createPicker(3), 200, 4);
+  const events = generateHistory(createRandomInt(3), 200, 4);
   expect(parseHistory(formatHistory(events))).toEqual(events);
 });
 
 describe('initial values (L9)', () => {
-  const used = history(
+  const prepopulatedHistory = history(
     [0, 'invoke', 'read'],
     [0, 'ok', 'read', 0],
     [1, 'invoke', 'write', 5],
@@ -477,37 +487,47 @@ describe('initial values (L9)', () => {
   );
 
   test('initial values can be given for all keys or per key', () => {
-    expect(checkLinearizable(used, { firstValue: 0, firstValues: new Map([['b', 'old']]) }).result).toBe('valid');
-    expect(checkLinearizable(used, { firstValue: 0 })).toMatchObject({ result: 'invalid', violation: { key: 'b' } });
-    expect(() => checkLinearizable(used.slice(0, 2), { model: 'counter', firstValue: 'x' })).toThrow(
+    expect(checkLinearizable(prepopulatedHistory, { firstValue: 0, firstValues: new Map([['b', 'old']]) }).result).toBe(
+      'valid',
+    );
+    expect(checkLinearizable(prepopulatedHistory, { firstValue: 0 })).toMatchObject({
+      result: 'invalid',
+      violation: { key: 'b' },
+    });
+    expect(() => checkLinearizable(prepopulatedHistory.slice(0, 2), { model: 'counter', firstValue: 'x' })).toThrow(
       /not a valid first value for the model/,
     );
   });
 
   test('an assumed initial value is reported, unless an earlier operation reveals or replaces it', () => {
-    expect(checkLinearizable(used).assumed).toBe('key "a" held no value at first');
-    const shown = history([0, 'invoke', 'read'], [0, 'ok', 'read', null], ...[[1, 'invoke', 'read'] as const], [
-      1,
-      'ok',
-      'read',
-      3,
-    ]);
-    const replaced = history(
+    expect(checkLinearizable(prepopulatedHistory).assumed).toBe('key "a" held no value at first');
+    const revealedHistory = history(
+      [0, 'invoke', 'read'],
+      [0, 'ok', 'read', null],
+      ...[[1, 'invoke', 'read'] as const],
+      [1, 'ok', 'read', 3],
+    );
+    const overwrittenHistory = history(
       [0, 'invoke', 'write', 1],
       [0, 'ok', 'write', 1],
       [1, 'invoke', 'read'],
       [1, 'ok', 'read', 3],
     );
-    for (const events of [shown, replaced]) {
+    for (const events of [revealedHistory, overwrittenHistory]) {
       const verdict = checkLinearizable(events);
       expect([verdict.result, verdict.assumed]).toEqual(['invalid', undefined]);
     }
-    const added = history([0, 'invoke', 'add', 1], [0, 'ok', 'add', 1], [1, 'invoke', 'read'], [1, 'ok', 'read', 9]);
-    expect(checkLinearizable(added).assumed).toBe('key "a" was 0 at first');
+    const counterHistory = history(
+      [0, 'invoke', 'add', 1],
+      [0, 'ok', 'add', 1],
+      [1, 'invoke', 'read'],
+      [1, 'ok', 'read', 9],
+    );
+    expect(checkLinearizable(counterHistory).assumed).toBe('key "a" was 0 at first');
   });
 
   test('initial values are inferred from responses that no earlier write can explain', () => {
-    expect(firstValuesSeen(used)).toEqual(
+    expect(firstValuesSeen(prepopulatedHistory)).toEqual(
       new Map<string, unknown>([
         ['a', 0],
         ['b', 'old'],
@@ -526,18 +546,20 @@ describe('initial values (L9)', () => {
   });
 
   test('a recording that starts mid-run is valid with the inferred initial values', () => {
-    let used = 0;
+    let inferenceNeededCount = 0;
     for (let seed = 0; seed < 300; seed++) {
-      const events = generateHistory(createPicker(seed), 60, 2);
+      const events = generateHistory(createRandomInt(seed), 60, 2);
       // Cut where nothing is in flight, not even an indeterminate operation.
       let open = 0;
-      const quiet = events.map(({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0);
-      const rest = events.slice(quiet.lastIndexOf(true, events.length / 2) + 1);
+      const isQuiescentAfter = events.map(
+        ({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0,
+      );
+      const rest = events.slice(isQuiescentAfter.lastIndexOf(true, events.length / 2) + 1);
       const { result } = checkLinearizable(rest, { firstValues: firstValuesSeen(rest) });
       if (result !== 'valid') expect.fail(`seed ${seed}: ${result}\n${formatHistory(rest)}`);
-      if (checkLinearizable(rest).result === 'invalid') used++;
+      if (checkLinearizable(rest).result === 'invalid') inferenceNeededCount++;
     }
-    expect(used).toBeGreaterThan(50);
+    expect(inferenceNeededCount).toBeGreaterThan(50);
   });
 });
 

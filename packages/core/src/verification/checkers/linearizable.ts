@@ -156,17 +156,20 @@ function buildViolation(
     return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, complete, completedAt);
   };
   const keyOperations = [...events].filter((event) => event >= 0).map(operationAt);
-  const first = operationAt(operation);
-  assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to linearize');
+  const violatingOperation = operationAt(operation);
+  assert(
+    Number.isFinite(violatingOperation.completedAt),
+    'only an operation that returned can be impossible to linearize',
+  );
   const maxStates = resolveMaxStates(events, options.maxStates);
   const order = new KeyHistory(history, columns, events, model, maxStates).linearizeBefore(operation);
   const violation = {
-    key: first.key,
-    prefixLength: first.completedAt + 1,
-    operation: first,
+    key: violatingOperation.key,
+    prefixLength: violatingOperation.completedAt + 1,
+    operation: violatingOperation,
     order: order.map(operationAt),
-    sentence: explainViolation(first, keyOperations, model, getInitialValue(name, options)),
+    sentence: explainViolation(violatingOperation, keyOperations, model, getInitialValue(name, options)),
   };
-  const assumed = describeAssumption(model, first, keyOperations, options);
+  const assumed = describeAssumption(model, violatingOperation, keyOperations, options);
   return assumed === null ? { violation } : { violation, assumed };
 }

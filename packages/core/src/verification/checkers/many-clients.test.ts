@@ -1,10 +1,10 @@
-import { textLog } from '@polder/test-support/text-log';
+import { generateStringHistory } from '@polder/test-support/text-log';
 import { expect, test } from 'vitest';
-import { createPicker } from './clients.test-support.ts';
+import { createRandomInt } from './clients.test-support.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';
 
 /** A plain custom model, without optimization hints. */
-const TEXT: Model<string> = {
+const STRING_MODEL: Model<string> = {
   name: 'text',
   functions: {
     get: { reads: true, changes: false, answers: true },
@@ -22,21 +22,21 @@ const TEXT: Model<string> = {
 };
 
 test.each([1, 2, 3])('checking a log with 50 concurrent clients takes few states per request, seed %i (L8)', (seed) => {
-  const events = textLog(createPicker(seed), 50, 10, 1_000);
-  const { result, states } = checkLinearizable(events, { model: TEXT });
+  const events = generateStringHistory(createRandomInt(seed), 50, 10, 1_000);
+  const { result, states } = checkLinearizable(events, { model: STRING_MODEL });
   expect(result).toBe('valid');
   expect(states).toBeLessThan(60 * 1_000);
 });
 
 test.each([1, 2, 3])('a read that misses an append is detected among 50 clients, seed %i', (seed) => {
-  const events = textLog(createPicker(seed), 50, 10, 1_000);
+  const events = generateStringHistory(createRandomInt(seed), 50, 10, 1_000);
   const longReads = events.filter(
     ({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4,
   );
   const victim = longReads[Math.floor(longReads.length / 2)] as HistoryEvent;
   const value = `${victim.value}`.replace(/yx[^y]*y/, 'y');
   const alteredEvents = events.map((event) => (event === victim ? { ...event, value } : event));
-  const { result, violation } = checkLinearizable(alteredEvents, { model: TEXT });
+  const { result, violation } = checkLinearizable(alteredEvents, { model: STRING_MODEL });
   expect(result).toBe('invalid');
   expect(violation?.prefixLength).toBeLessThanOrEqual(victim.index + 1);
 });
@@ -55,7 +55,7 @@ function hardQueueHistory(key: string, clients: number, firstProcess: number): H
 }
 
 test('a log to which 50 clients append is checked using the order that reads reveal (L8)', () => {
-  const pick = createPicker(5);
+  const pick = createRandomInt(5);
   const [events, log, pendingAppends]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });

@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { canonical, clientOf, stringifyCanonical, toStoredValue } from './history.ts';
+import { canonicalJson, clientOf, stringifyCanonical, toStoredValue } from './history.ts';
 
 /**
  * The fields of an operation that the consistency checkers need. The result of `pairOperations` satisfies this type. An
@@ -54,7 +54,7 @@ export function toMapKey(input: unknown): unknown {
 
 /** Formats a value for messages. */
 export function formatValue(value: unknown): string {
-  return value === null || value === undefined ? 'nothing' : canonical(value);
+  return value === null || value === undefined ? 'nothing' : canonicalJson(value);
 }
 
 export function quoteKey(key: string): string {
@@ -103,7 +103,7 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
     const value = getWrittenValue(operation) ?? null;
     if (value === null)
       return `${describeOperation(operation)} looks like the initial value: write a non-null value, even for a delete`;
-    const name = canonical([operation.key, value]);
+    const name = canonicalJson([operation.key, value]);
     const other = writers.get(name);
     if (other !== undefined) {
       const bothWrites = `${describeOperation(other)} and ${describeOperation(operation)}`;

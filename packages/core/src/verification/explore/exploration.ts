@@ -48,7 +48,7 @@ export interface ExplorationReport {
 }
 
 /** Number of states between two calls of `onProgress`. */
-const PROGRESS_STATES = 256;
+const PROGRESS_INTERVAL = 256;
 
 /** Explores a model. `omissions` collects descriptions of what the model itself omits. */
 export function exploreModel<State, Action>(
@@ -58,7 +58,7 @@ export function exploreModel<State, Action>(
 ): ExplorationReport {
   const explorer = new Explorer(model, omitUndefined({ maxDepth: depth, maxStates }));
   let isStopped = false;
-  while (!isStopped && !explorer.advance(PROGRESS_STATES)) isStopped = onProgress?.(explorer.progress()) === false;
+  while (!isStopped && !explorer.advance(PROGRESS_INTERVAL)) isStopped = onProgress?.(explorer.progress()) === false;
   const { violation, stoppedBy, ...summary } = explorer.result();
   const leftOut = [...omissions];
   if (isStopped) leftOut.push('everything that was not found before `onProgress` stopped the exploration');

@@ -38,12 +38,12 @@ function toModel(machine: Machine): Model<number, number> {
 /** Computes each state's minimum depth by depth-first search, revisiting a state whenever a shorter path is found. */
 function naiveDepths(machine: Machine): Map<number, number> {
   const depths = new Map<number, number>();
-  const result = (state: number, depth: number): void => {
+  const visit = (state: number, depth: number): void => {
     if ((depths.get(state) ?? Number.POSITIVE_INFINITY) <= depth) return;
     depths.set(state, depth);
-    for (const next of machine.edges[state] ?? []) if (next !== null) result(next, depth + 1);
+    for (const next of machine.edges[state] ?? []) if (next !== null) visit(next, depth + 1);
   };
-  for (const state of machine.initial) result(state, 0);
+  for (const state of machine.initial) visit(state, 0);
   return depths;
 }
 
@@ -96,9 +96,9 @@ describe('explore', () => {
   it('returns a shortest path to each goal (E5)', () => {
     fc.assert(
       fc.property(machines, (machine) => {
-        const harmless = { ...machine, bad: -1 };
-        const depth = naiveDepths(harmless).get(machine.goal);
-        const [reached] = explore(toModel(harmless)).reached;
+        const safeMachine = { ...machine, bad: -1 };
+        const depth = naiveDepths(safeMachine).get(machine.goal);
+        const [reached] = explore(toModel(safeMachine)).reached;
         expect(reached?.actions.length).toBe(depth);
         if (reached !== undefined) expect(replay(machine, reached.actions, machine.goal)).toBe(true);
       }),
@@ -108,14 +108,14 @@ describe('explore', () => {
 });
 
 /** A model that counts up to `end`, where only a self-loop remains. Reaching `badValue` violates its invariant. */
-function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
+function counter(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],
     actions: () => ['count', 'stand'],
     next: (state, action) => (action === 'stand' ? state : state < end ? state + 1 : null),
     encode: (state) => `${state}`,
     describe: (action) => action,
-    always: [{ name: 'below', sentence: 'it counted too far', holds: (state) => state !== broken }],
+    always: [{ name: 'below', sentence: 'it counted too far', holds: (state) => state !== badValue }],
     sometimes: [{ name: 'seven', reached: (state) => state === 7 }],
     atEnd: [{ name: 'even', sentence: 'it ended at an odd number', holds: (state) => state % 2 === 0 }],
   };
@@ -204,12 +204,12 @@ describe('symmetry reduction', () => {
         expect(reduced.states).toBeLessThanOrEqual(full.states);
         expect(reduced.depth).toBe(full.depth);
         const classes = new Set<string>();
-        const collect = { ...workers(edges, bad, false), encode: (state: number[]) => state.join() };
-        const explorer = explore({
-          ...collect,
+        const unreducedModel = { ...workers(edges, bad, false), encode: (state: number[]) => state.join() };
+        const exploration = explore({
+          ...unreducedModel,
           always: [{ name: '', sentence: '', holds: (state) => classes.add([...state].sort().join()) !== undefined }],
         });
-        expect(explorer.complete && reduced.states).toBe(classes.size);
+        expect(exploration.complete && reduced.states).toBe(classes.size);
       }),
       { seed: 4, numRuns: 500 },
     );

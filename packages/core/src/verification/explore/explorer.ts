@@ -73,7 +73,7 @@ export interface Exploration<State, Action> {
   readonly memoryBytes: number;
 }
 
-const PROGRESS_STATES = 1 << 13;
+const PROGRESS_INTERVAL = 1 << 13;
 
 /** Visits every state of the model that can be reached within the limits, and checks each. */
 export function explore<State, Action>(
@@ -93,14 +93,14 @@ export class Explorer<State, Action> {
   /** The states of the current BFS level, with consecutive ids from `#levelStart`. Each is released once expanded. */
   #level: (State | undefined)[] = [];
   #levelStart = 0;
-  #at = 0;
+  #levelIndex = 0;
   #nextLevel: State[] = [];
   #depth = 0;
   #transitions = 0;
   #stoppedBy: Exploration<State, Action>['stoppedBy'] = null;
   #done = false;
-  #violated: { readonly property: Property<State>; readonly state: number } | null = null;
-  readonly #reached = new Map<Goal<State>, number>();
+  #violation: { readonly property: Property<State>; readonly state: number } | null = null;
+  readonly #reachedGoals = new Map<Goal<State>, number>();
   #unreachedGoals: readonly Goal<State>[];
 
   constructor(model: Model<State, Action>, options: ExploreOptions = {}) {
@@ -115,18 +115,18 @@ export class Explorer<State, Action> {
   /** Expands at most this many more states. Returns true if nothing is left to do. */
   advance(states: number): boolean {
     for (let left = states; left > 0 && !this.#done; left--) {
-      if (this.#at === this.#level.length) this.#endLevel(this.#depth + 1);
+      if (this.#levelIndex === this.#level.length) this.#endLevel(this.#depth + 1);
       if (this.#isOver()) break;
-      const state = defined(this.#level[this.#at], 'the level has a next state');
-      this.#level[this.#at] = undefined;
-      this.#expand(state, this.#levelStart + this.#at);
-      this.#at++;
+      const state = defined(this.#level[this.#levelIndex], 'the level has a next state');
+      this.#level[this.#levelIndex] = undefined;
+      this.#expand(state, this.#levelStart + this.#levelIndex);
+      this.#levelIndex++;
     }
     return this.#done;
   }
 
   progress(): ExploreProgress {
-    const waiting = this.#level.length - this.#at + this.#nextLevel.length;
+    const waiting = this.#level.length - this.#levelIndex + this.#nextLevel.length;
     const depth = this.#nextLevel.length > 0 ? this.#depth + 1 : this.#depth;
     return { states: this.#visited.size, transitions: this.#transitions, depth, waiting };
   }
@@ -136,16 +136,16 @@ export class Explorer<State, Action> {
     const { states, transitions, depth } = this.progress();
     const goals = this.#model.sometimes ?? [];
     const reached = goals
-      .filter((goal) => this.#reached.has(goal))
-      .map((goal) => ({ goal: goal.name, ...this.#walkTo(this.#reached.get(goal) ?? NONE) }));
-    const violated = this.#violated;
+      .filter((goal) => this.#reachedGoals.has(goal))
+      .map((goal) => ({ goal: goal.name, ...this.#walkTo(this.#reachedGoals.get(goal) ?? NONE) }));
+    const violation = this.#violation;
     return {
       states,
       transitions,
       depth,
       complete: this.#done && this.#stoppedBy === null,
       stoppedBy: this.#stoppedBy,
-      violation: violated === null ? null : this.#explain(violated.property, violated.state),
+      violation: violation === null ? null : this.#explain(violation.property, violation.state),
       reached,
       unreached: this.#unreachedGoals.map((goal) => goal.name),
       memoryBytes: this.#visited.memoryBytes,
@@ -156,21 +156,21 @@ export class Explorer<State, Action> {
     this.#levelStart += this.#level.length;
     this.#level = this.#nextLevel;
     this.#nextLevel = [];
-    this.#at = 0;
+    this.#levelIndex = 0;
     if (this.#level.length > 0) this.#depth = depth;
   }
 
   #isOver(): boolean {
     if (this.#level.length === 0) this.#done = true;
     else if (this.#depth >= (this.#options.maxDepth ?? Number.POSITIVE_INFINITY)) this.#stop('maxDepth');
-    else if ((this.#levelStart + this.#at) % PROGRESS_STATES === PROGRESS_STATES - 1) {
+    else if ((this.#levelStart + this.#levelIndex) % PROGRESS_INTERVAL === PROGRESS_INTERVAL - 1) {
       if (this.#options.onProgress?.(this.progress()) === false) this.#stop('onProgress');
     }
     return this.#done;
   }
 
-  #stop(by: NonNullable<Exploration<State, Action>['stoppedBy']>): void {
-    this.#stoppedBy ??= by;
+  #stop(reason: NonNullable<Exploration<State, Action>['stoppedBy']>): void {
+    this.#stoppedBy ??= reason;
     this.#done = true;
   }
 
@@ -188,8 +188,8 @@ export class Explorer<State, Action> {
 
   /** Returns the state's id. A new state is checked and queued for the next level. */
   #visit(state: State, parent: number): number {
-    const known = this.#visited.find(this.#encoding(state));
-    if (known !== NONE) return known;
+    const existingId = this.#visited.find(this.#encoding(state));
+    if (existingId !== NONE) return existingId;
     if (this.#visited.size >= (this.#options.maxStates ?? Number.POSITIVE_INFINITY)) {
       this.#stop('maxStates');
       return NONE;
@@ -204,8 +204,8 @@ export class Explorer<State, Action> {
 
   #check(properties: readonly Property<State>[], state: State, stateId: number): void {
     for (const property of properties) {
-      if (this.#violated !== null || property.holds(state)) continue;
-      this.#violated = { property, state: stateId };
+      if (this.#violation !== null || property.holds(state)) continue;
+      this.#violation = { property, state: stateId };
       this.#stop('violation');
     }
   }
@@ -213,7 +213,7 @@ export class Explorer<State, Action> {
   #noteGoals(state: State, stateId: number): void {
     for (const goal of this.#unreachedGoals) {
       if (!goal.reached(state)) continue;
-      this.#reached.set(goal, stateId);
+      this.#reachedGoals.set(goal, stateId);
       this.#unreachedGoals = this.#unreachedGoals.filter((other) => other !== goal);
     }
   }
@@ -233,7 +233,7 @@ export class Explorer<State, Action> {
    */
   #walkTo(stateId: number): Walk<State, Action> {
     const stateIds: number[] = [];
-    for (let at = stateId; at !== NONE; at = this.#visited.getParent(at)) stateIds.unshift(at);
+    for (let id = stateId; id !== NONE; id = this.#visited.getParent(id)) stateIds.unshift(id);
     const hasId = (state: State, wantedId: number) => this.#visited.find(this.#encoding(state)) === wantedId;
     const start = this.#model.initial().find((state) => hasId(state, stateIds[0] ?? NONE));
     let state = defined(start, 'a walk begins in an initial state');

@@ -4,31 +4,31 @@
  */
 import { unreachable } from '../../base/assert.ts';
 import type { Entry } from '../../consensus/replica.ts';
-import { Interned } from './interned.ts';
+import { Interner } from './interned.ts';
 import type { Fact, MemberView } from './system.ts';
 
 export class Facts {
-  readonly #sets = new Interned<readonly Fact[]>();
+  readonly #sets = new Interner<readonly Fact[]>();
   readonly #unionCache = new Map<number, number>();
   readonly #entries = new Map<Entry, number>();
 
   constructor() {
-    this.#sets.numberOf('', () => []);
+    this.#sets.intern('', () => []);
   }
 
-  at(set: number): readonly Fact[] {
-    return this.#sets.at(set);
+  get(set: number): readonly Fact[] {
+    return this.#sets.get(set);
   }
 
   /**
    * Returns the id of the set extended by the facts in `view`, a member's state with the id `localStateId`. The empty
    * set has id 0.
    */
-  with(set: number, localStateId: number, view: MemberView): number {
+  extend(set: number, localStateId: number, view: MemberView): number {
     const key = localStateId * 0x4000000 + set;
     const cachedId = this.#unionCache.get(key);
     if (cachedId !== undefined) return cachedId;
-    const facts = new Map(this.at(set).map((fact) => [this.#getKey(fact), fact]));
+    const facts = new Map(this.get(set).map((fact) => [this.#getKey(fact), fact]));
     for (const fact of extractFacts(view)) {
       const earlier = facts.get(this.#getKey(fact));
       const keepsEarlier = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
@@ -36,7 +36,7 @@ export class Facts {
     }
     const sorted = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
     const text = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
-    const unionId = this.#sets.numberOf(text, () => sorted.map(([, fact]) => fact));
+    const unionId = this.#sets.intern(text, () => sorted.map(([, fact]) => fact));
     this.#unionCache.set(key, unionId);
     return unionId;
   }

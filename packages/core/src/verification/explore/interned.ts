@@ -1,7 +1,7 @@
 import { defined } from '../../base/assert.ts';
 
 /** Assigns consecutive ids to values, from 0. Values with the same key get the same id. */
-export class Interned<T> {
+export class Interner<T> {
   readonly #ids = new Map<string, number>();
   readonly #values: T[] = [];
 
@@ -9,7 +9,7 @@ export class Interned<T> {
     return this.#values.length;
   }
 
-  numberOf(key: string, createValue: () => T): number {
+  intern(key: string, createValue: () => T): number {
     const existingId = this.#ids.get(key);
     if (existingId !== undefined) return existingId;
     const id = this.#values.length;
@@ -18,7 +18,7 @@ export class Interned<T> {
     return id;
   }
 
-  at(id: number): T {
+  get(id: number): T {
     return defined(this.#values[id], 'the id has been assigned');
   }
 }

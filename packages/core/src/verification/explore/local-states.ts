@@ -11,7 +11,7 @@ import { writeEntry } from '../../consensus/entry-codec.ts';
 import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
 import { applyRecord, diskCodec, outOfScopeError, withEntry } from './disk.ts';
-import { byteKey, Interned } from './interned.ts';
+import { byteKey, Interner } from './interned.ts';
 import type { ExplorableSystem, MemberView, SystemBounds } from './system.ts';
 
 /** A message with its sender and receiver. */
@@ -25,7 +25,7 @@ interface LocalState {
   readonly member: number;
   readonly nowUs: number;
   /** The replica's serialized state. */
-  readonly saved: Uint8Array;
+  readonly replicaState: Uint8Array;
   /**
    * Records that are not durable yet, grouped by step. `mark` is the write sequence number of a group's last record.
    */
@@ -33,9 +33,9 @@ interface LocalState {
   /** The sequence number of the last durable write. */
   readonly persisted: Mark;
   /** Envelope ids of the messages that wait for a write to become durable. */
-  readonly sends: readonly { readonly envelope: number; readonly after: Mark }[];
+  readonly heldMessages: readonly { readonly envelope: number; readonly after: Mark }[];
   /** Committed entries that may be applied once write `after` is durable. */
-  readonly applies: readonly { readonly entry: Entry; readonly after: Mark }[];
+  readonly heldEntries: readonly { readonly entry: Entry; readonly after: Mark }[];
   readonly view: MemberView;
 }
 
@@ -59,13 +59,13 @@ const PROPOSALS_MAX = 16;
 export class LocalStates<Message> {
   readonly #system: ExplorableSystem<Message>;
   readonly #bounds: SystemBounds;
-  readonly #locals = new Interned<LocalState>();
-  readonly #envelopes = new Interned<Envelope<Message>>();
+  readonly #locals = new Interner<LocalState>();
+  readonly #envelopes = new Interner<Envelope<Message>>();
   /** The receiver's index in `members`, by envelope id. */
   readonly #receivers: number[] = [];
-  readonly #entries = new Interned<Entry>();
+  readonly #entries = new Interner<Entry>();
   readonly #steps = new Map<number, LocalStep>();
-  readonly #ignored = new Map<number, boolean>();
+  readonly #ignoresCache = new Map<number, boolean>();
 
   constructor(system: ExplorableSystem<Message>, bounds: SystemBounds) {
     assert(bounds.proposals <= PROPOSALS_MAX, 'the bound on proposals is within the supported maximum');
@@ -83,11 +83,11 @@ export class LocalStates<Message> {
   }
 
   view(local: number): MemberView {
-    return this.#locals.at(local).view;
+    return this.#locals.get(local).view;
   }
 
-  envelope(number: number): Envelope<Message> {
-    return this.#envelopes.at(number);
+  envelope(id: number): Envelope<Message> {
+    return this.#envelopes.get(id);
   }
 
   /** Returns the receiver's position among the members. */
@@ -97,17 +97,17 @@ export class LocalStates<Message> {
 
   /** Whether some records of the member are not durable yet. */
   hasPending(local: number): boolean {
-    return this.#locals.at(local).pending.length > 0;
+    return this.#locals.get(local).pending.length > 0;
   }
 
   /** See `ExplorableSystem.ignores`. */
   ignores(local: number, envelope: number): boolean {
     if (this.#system.ignores === undefined) return false;
     const key = local * EVENT_KEY_LIMIT + envelope;
-    const known = this.#ignored.get(key);
-    if (known !== undefined) return known;
-    const ignored = this.#system.ignores(this.view(local), this.#envelopes.at(envelope).message);
-    this.#ignored.set(key, ignored);
+    const cached = this.#ignoresCache.get(key);
+    if (cached !== undefined) return cached;
+    const ignored = this.#system.ignores(this.view(local), this.#envelopes.get(envelope).message);
+    this.#ignoresCache.set(key, ignored);
     return ignored;
   }
 
@@ -117,9 +117,9 @@ export class LocalStates<Message> {
 
   step(local: number, event: LocalEvent): LocalStep {
     const key = local * EVENT_KEY_LIMIT + eventKey(event);
-    const known = this.#steps.get(key);
-    if (known !== undefined) return known;
-    const step = this.#compute(this.#locals.at(local), event);
+    const cached = this.#steps.get(key);
+    if (cached !== undefined) return cached;
+    const step = this.#compute(this.#locals.get(local), event);
     this.#steps.set(key, step);
     return step;
   }
@@ -138,7 +138,7 @@ export class LocalStates<Message> {
       case 'propose':
         return this.#run(local, { type: 'propose', id: event.id, command: Uint8Array.of(event.id) });
       case 'deliver': {
-        const { from, message } = this.#envelopes.at(event.envelope);
+        const { from, message } = this.#envelopes.get(event.envelope);
         return this.#run(local, { type: 'receive', from, directory: this.#system.directoryOf(from), message });
       }
       default:
@@ -160,9 +160,9 @@ export class LocalStates<Message> {
     } as const;
     const log = disk.entries.map((entry) => this.#internEntry(entry));
     const view = { member, status, log, disk, applied: [], failure: null };
-    const emptyQueues = { pending: [], persisted: 0, sends: [], applies: [] };
+    const emptyQueues = { pending: [], persisted: 0, heldMessages: [], heldEntries: [] };
     return this.#run(
-      { member, nowUs, saved: new Uint8Array(0), ...emptyQueues, view },
+      { member, nowUs, replicaState: new Uint8Array(0), ...emptyQueues, view },
       {
         type: 'start',
         recovered: disk,
@@ -184,22 +184,22 @@ export class LocalStates<Message> {
       local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sends);
     }
     const finalState = local;
-    return { local: this.#locals.numberOf(localStateKey(finalState), () => finalState), sends };
+    return { local: this.#locals.intern(localStateKey(finalState), () => finalState), sends };
   }
 
   #stepReplica(from: LocalState, event: ReplicaEvent<Message>, sends: number[]): LocalState {
     const effects: Effect<Message>[] = [];
     const replica = this.#system.create(from.member, { put: (effect) => effects.push(effect) });
-    if (event.type !== 'start') replica.load(new ByteReader(from.saved));
+    if (event.type !== 'start') replica.load(new ByteReader(from.replicaState));
     const dueUs = event.type === 'tick' ? replica.deadlineUs() : 0;
     const nowUs = Number.isFinite(dueUs) ? Math.max(from.nowUs, dueUs) : from.nowUs;
-    const to: Mutable<LocalState> = { ...from, nowUs };
+    const nextState: Mutable<LocalState> = { ...from, nowUs };
     try {
       for (let next: ReplicaEvent<Message> | null = event; next !== null; ) {
         replica.step(nowUs, next);
         replica.step(nowUs, { type: 'flush' });
-        this.#applyEffects(to, effects.splice(0));
-        const index = this.#release(to, sends);
+        this.#applyEffects(nextState, effects.splice(0));
+        const index = this.#release(nextState, sends);
         next = index > 0 ? { type: 'applied', index } : null;
       }
     } catch (error) {
@@ -208,26 +208,29 @@ export class LocalStates<Message> {
     }
     const writer = new ByteWriter();
     replica.save(writer);
-    to.saved = writer.finish();
-    to.view = { ...to.view, status: replica.status() };
-    return to;
+    nextState.replicaState = writer.finish();
+    nextState.view = { ...nextState.view, status: replica.status() };
+    return nextState;
   }
 
   #applyEffects(local: Mutable<LocalState>, effects: readonly Effect<Message>[]): void {
     const records: LogRecord[] = [];
-    let last: Mark = 0;
+    let lastWriteSequence: Mark = 0;
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
           if (this.#system.carries?.(effect.message) === false) break;
-          local.sends = [...local.sends, { envelope: this.#internEnvelope(local.member, effect), after: effect.after }];
+          local.heldMessages = [
+            ...local.heldMessages,
+            { envelope: this.#internEnvelope(local.member, effect), after: effect.after },
+          ];
           break;
         case 'persist':
           records.push(effect.record);
-          last = effect.mark;
+          lastWriteSequence = effect.mark;
           break;
         case 'apply':
-          local.applies = [...local.applies, { entry: this.#internEntry(effect.entry), after: effect.after }];
+          local.heldEntries = [...local.heldEntries, { entry: this.#internEntry(effect.entry), after: effect.after }];
           break;
         case 'readReady':
         case 'rejected':
@@ -247,7 +250,7 @@ export class LocalStates<Message> {
       }
     }
     if (records.length === 0) return;
-    local.pending = [...local.pending, { mark: last, records }];
+    local.pending = [...local.pending, { mark: lastWriteSequence, records }];
     let { log } = local.view;
     for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#internEntry(record.entry));
     local.view = { ...local.view, log };
@@ -258,15 +261,15 @@ export class LocalStates<Message> {
    * there is none.
    */
   #release(local: Mutable<LocalState>, sends: number[]): number {
-    const ready = (held: { readonly after: Mark }) => held.after <= local.persisted;
-    for (const { envelope } of local.sends.filter(ready)) sends.push(envelope);
-    local.sends = local.sends.filter((held) => !ready(held));
+    const isReady = (held: { readonly after: Mark }) => held.after <= local.persisted;
+    for (const { envelope } of local.heldMessages.filter(isReady)) sends.push(envelope);
+    local.heldMessages = local.heldMessages.filter((held) => !isReady(held));
     // Entries are applied in index order, so one that waits holds back those after it.
-    const firstWaiting = local.applies.findIndex((held) => !ready(held));
-    const applied = local.applies
-      .slice(0, firstWaiting === -1 ? local.applies.length : firstWaiting)
+    const firstWaiting = local.heldEntries.findIndex((held) => !isReady(held));
+    const applied = local.heldEntries
+      .slice(0, firstWaiting === -1 ? local.heldEntries.length : firstWaiting)
       .map((held) => held.entry);
-    local.applies = local.applies.slice(applied.length);
+    local.heldEntries = local.heldEntries.slice(applied.length);
     local.view = { ...local.view, applied: [...local.view.applied, ...applied] };
     return applied.at(-1)?.index ?? 0;
   }
@@ -276,15 +279,15 @@ export class LocalStates<Message> {
     writer.varint(from);
     writer.varint(to);
     this.#system.codec.encode(writer, message);
-    const number = this.#envelopes.numberOf(byteKey(writer.finish()), () => ({ from, to, message }));
-    this.#receivers[number] = this.#system.members.indexOf(to);
-    return number;
+    const id = this.#envelopes.intern(byteKey(writer.finish()), () => ({ from, to, message }));
+    this.#receivers[id] = this.#system.members.indexOf(to);
+    return id;
   }
 
   #internEntry(entry: Entry): Entry {
     const writer = new ByteWriter(32);
     writeEntry(writer, entry);
-    return this.#entries.at(this.#entries.numberOf(byteKey(writer.finish()), () => entry));
+    return this.#entries.get(this.#entries.intern(byteKey(writer.finish()), () => entry));
   }
 }
 
@@ -319,18 +322,18 @@ function localStateKey(local: LocalState): string {
   const writer = new ByteWriter(512);
   writer.varint(local.member);
   writer.varint(local.nowUs);
-  writer.bytes(local.saved);
+  writer.bytes(local.replicaState);
   diskCodec.encode(writer, local.view.disk);
   writeList(writer, local.pending, (to, group) => {
     to.varint(group.mark);
     writeList(to, group.records, writeRecord);
   });
   writer.varint(local.persisted);
-  writeList(writer, local.sends, (to, { envelope, after }) => {
+  writeList(writer, local.heldMessages, (to, { envelope, after }) => {
     to.varint(envelope);
     to.varint(after);
   });
-  writeList(writer, local.applies, (to, { entry, after }) => {
+  writeList(writer, local.heldEntries, (to, { entry, after }) => {
     writeEntry(to, entry);
     to.varint(after);
   });

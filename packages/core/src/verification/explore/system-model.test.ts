@@ -17,14 +17,19 @@ const codec: Codec<Message> = {
 
 interface Rules {
   readonly remembersItsVote: boolean;
-  readonly waitsForItsDisk: boolean;
+  readonly waitsForDurability: boolean;
   /** Whether to count distinct voters rather than grant messages. */
   readonly countsVoters: boolean;
   /** Whether a leader asserts that no other member requests its vote. */
-  readonly asserts: boolean;
+  readonly assertsNoRival: boolean;
 }
 
-const CORRECT_RULES: Rules = { remembersItsVote: true, waitsForItsDisk: true, countsVoters: true, asserts: false };
+const CORRECT_RULES: Rules = {
+  remembersItsVote: true,
+  waitsForDurability: true,
+  countsVoters: true,
+  assertsNoRival: false,
+};
 
 class Elector implements Replica<Message> {
   readonly #rules: Rules;
@@ -36,7 +41,7 @@ class Elector implements Replica<Message> {
    * Sequence number of the latest write. A message sent with this number as `after` is held until that write is
    * durable.
    */
-  #mark = 0;
+  #writeSequence = 0;
   #grants: number[] = [];
 
   constructor(rules: Rules, member: number, members: readonly number[], outbox: Outbox<Message>) {
@@ -51,13 +56,13 @@ class Elector implements Replica<Message> {
     if (event.type === 'tick' && this.#votedFor === 0) {
       this.#vote(this.#member);
       for (const peer of this.#members) if (peer !== this.#member) this.#send(peer, 'ask');
-      if (!this.#rules.remembersItsVote || !this.#rules.waitsForItsDisk) this.#count(this.#member);
+      if (!this.#rules.remembersItsVote || !this.#rules.waitsForDurability) this.#count(this.#member);
     }
     // The vote is the only record that this replica persists.
     if (event.type === 'persisted' && this.#votedFor === this.#member) this.#count(this.#member);
     if (event.type !== 'receive') return;
     if (event.message === 'ask') {
-      if (this.#rules.asserts) assert(!this.#isLeader, 'nobody else asks once this member leads');
+      if (this.#rules.assertsNoRival) assert(!this.#isLeader, 'nobody else asks once this member leads');
       if (this.#votedFor === 0) this.#vote(event.from);
       if (this.#votedFor === event.from) this.#send(event.from, 'grant');
     } else {
@@ -73,12 +78,12 @@ class Elector implements Replica<Message> {
   #vote(votedFor: number): void {
     this.#votedFor = votedFor;
     if (!this.#rules.remembersItsVote) return;
-    this.#mark++;
-    this.#outbox.put({ type: 'persist', mark: this.#mark, record: { type: 'vote', term: 1, votedFor } });
+    this.#writeSequence++;
+    this.#outbox.put({ type: 'persist', mark: this.#writeSequence, record: { type: 'vote', term: 1, votedFor } });
   }
 
   #send(to: number, message: Message): void {
-    this.#outbox.put({ type: 'send', to, message, after: this.#rules.waitsForItsDisk ? this.#mark : 0 });
+    this.#outbox.put({ type: 'send', to, message, after: this.#rules.waitsForDurability ? this.#writeSequence : 0 });
   }
 
   get #isLeader(): boolean {
@@ -97,12 +102,13 @@ class Elector implements Replica<Message> {
   }
 
   save(writer: ByteWriter): void {
-    for (const value of [this.#votedFor, this.#mark, this.#grants.length, ...this.#grants]) writer.varint(value);
+    for (const value of [this.#votedFor, this.#writeSequence, this.#grants.length, ...this.#grants])
+      writer.varint(value);
   }
 
   load(reader: ByteReader): void {
     this.#votedFor = reader.varint();
-    this.#mark = reader.varint();
+    this.#writeSequence = reader.varint();
     this.#grants = Array.from({ length: reader.varint() }, () => reader.varint());
   }
 }
@@ -160,24 +166,24 @@ describe('a custom protocol that only implements the Replica interface', () => {
 
   it('exposes a vote that is sent before it is durable only if persists are delayed (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
-    expect(exploreSystem(election({ waitsForItsDisk: false }), bounds)).toMatchObject({
+    expect(exploreSystem(election({ waitsForDurability: false }), bounds)).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = exploreSystem(election({ waitsForItsDisk: false }), { ...bounds, persists: 'delayed' });
+    const { violation } = exploreSystem(election({ waitsForDurability: false }), { ...bounds, persists: 'delayed' });
     expect(violation?.property).toBe('one leader');
   });
 
   it('exposes votes that are counted twice only if messages may be duplicated (E16, R4)', () => {
-    const five = election({ countsVoters: false }, true, 5);
-    expect(exploreSystem(five, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
-    const { violation } = exploreSystem(five, { timeouts: 2, duplicates: 2 });
+    const fiveMemberSystem = election({ countsVoters: false }, true, 5);
+    expect(exploreSystem(fiveMemberSystem, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
+    const { violation } = exploreSystem(fiveMemberSystem, { timeouts: 2, duplicates: 2 });
     expect(violation?.property).toBe('one leader');
     expect(violation?.described.filter((action) => action.endsWith('and stays in flight'))).not.toEqual([]);
   });
 
   it('reports a failed assertion as a violation, with its message (E16)', () => {
-    const { violation } = exploreSystem(election({ asserts: true }), { timeouts: 2 });
+    const { violation } = exploreSystem(election({ assertsNoRival: true }), { timeouts: 2 });
     expect(violation).toMatchObject({
       property: 'Assertions',
       sentence: 'member 1 failed an assertion: nobody else asks once this member leads',

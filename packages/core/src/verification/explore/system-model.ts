@@ -82,7 +82,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   view(state: SystemState): SystemView {
     if (this.#cachedView?.state === state) return this.#cachedView.view;
     const members = state.members.map((local) => this.#locals.view(local));
-    const view = { members, facts: this.#facts.at(state.facts) };
+    const view = { members, facts: this.#facts.get(state.facts) };
     this.#cachedView = { state, view };
     return view;
   }
@@ -92,31 +92,31 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     const steps = members.map((member) => this.#locals.start(member));
     const locals = steps.map((step) => step.local);
     const network = steps.flatMap((step) => step.sends).sort((a, b) => a - b);
-    const facts = locals.reduce((set, local) => this.#facts.with(set, local, this.#locals.view(local)), 0);
+    const facts = locals.reduce((set, local) => this.#facts.extend(set, local, this.#locals.view(local)), 0);
     const spent = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0 };
     return [{ members: locals, facts, network, spent, touched: symmetric ? 0 : members.length }];
   }
 
   actions({ members, network, spent, touched }: SystemState): readonly SystemAction[] {
     const actions: SystemAction[] = [];
-    const left = (what: Budget) => spent[what] < this.#bounds[what];
-    const [timeouts, crashes, proposals] = [left('timeouts'), left('crashes'), left('proposals')];
+    const hasBudget = (budget: Budget) => spent[budget] < this.#bounds[budget];
+    const [canTimeOut, canCrash, canPropose] = [hasBudget('timeouts'), hasBudget('crashes'), hasBudget('proposals')];
     // Symmetry reduction: among the members that have not acted yet, only the first may act (see
     // `ExplorableSystem.symmetric`).
     for (let member = 0; member < members.length && member <= touched; member++) {
       const local = defined(members[member], 'a member has a local state');
-      if (timeouts) actions.push({ type: 'timeout', member });
+      if (canTimeOut) actions.push({ type: 'timeout', member });
       if (this.#locals.hasPending(local)) actions.push({ type: 'persist', member });
-      if (crashes) actions.push({ type: 'crash', member });
-      if (proposals && this.#takesProposals(local)) actions.push({ type: 'propose', member });
+      if (canCrash) actions.push({ type: 'crash', member });
+      if (canPropose && this.#acceptsProposals(local)) actions.push({ type: 'propose', member });
     }
-    const [duplicates, drops] = [left('duplicates'), left('drops')];
+    const [canDuplicate, canDrop] = [hasBudget('duplicates'), hasBudget('drops')];
     for (let i = 0; i < network.length; i++) {
       const envelope = defined(network[i], 'the envelope is in flight');
       if (envelope === network[i - 1] || this.#locals.receiver(envelope) > touched) continue;
       actions.push({ type: 'deliver', envelope });
-      if (duplicates) actions.push({ type: 'duplicate', envelope });
-      if (drops) actions.push({ type: 'drop', envelope });
+      if (canDuplicate) actions.push({ type: 'duplicate', envelope });
+      if (canDrop) actions.push({ type: 'drop', envelope });
     }
     return actions;
   }
@@ -126,9 +126,9 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     const spent = budget === null ? state.spent : { ...state.spent, [budget]: state.spent[budget] + 1 };
     const member = 'member' in action ? action.member : this.#locals.receiver(action.envelope);
     const touched = Math.max(state.touched, member + 1);
-    const taken = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NONE;
+    const consumedEnvelope = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NONE;
     if (action.type === 'drop') {
-      return { ...state, network: this.#inFlight(state, state.members, taken, []), spent, touched };
+      return { ...state, network: this.#inFlight(state, state.members, consumedEnvelope, []), spent, touched };
     }
     const before = defined(state.members[member], 'a member has a local state');
     const { local, sends } = this.#locals.step(before, this.#toEvent(state, action));
@@ -138,8 +138,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     const members = local === before ? state.members : state.members.map((each, i) => (i === member ? local : each));
     return {
       members,
-      facts: local === before ? state.facts : this.#facts.with(state.facts, local, this.#locals.view(local)),
-      network: this.#inFlight(state, members, taken, sends),
+      facts: local === before ? state.facts : this.#facts.extend(state.facts, local, this.#locals.view(local)),
+      network: this.#inFlight(state, members, consumedEnvelope, sends),
       spent,
       touched,
     };
@@ -149,25 +149,30 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
    * Returns the envelopes in flight after removing `consumedEnvelope` and adding `sends`, in ascending order. Messages
    * that their receivers will always ignore are dropped.
    */
-  #inFlight(from: SystemState, members: readonly number[], taken: number, sends: readonly number[]): number[] {
+  #inFlight(
+    from: SystemState,
+    members: readonly number[],
+    consumedEnvelope: number,
+    sends: readonly number[],
+  ): number[] {
     const network: number[] = [];
-    let left = taken;
+    let toRemove = consumedEnvelope;
     for (const envelope of from.network) {
       const receiver = this.#locals.receiver(envelope);
-      const [before, now] = [from.members[receiver], defined(members[receiver], 'a receiver is a member')];
-      if (envelope === left) left = NONE;
-      else if (before === now || !this.#locals.ignores(now, envelope)) network.push(envelope);
+      const [before, receiverState] = [from.members[receiver], defined(members[receiver], 'a receiver is a member')];
+      if (envelope === toRemove) toRemove = NONE;
+      else if (before === receiverState || !this.#locals.ignores(receiverState, envelope)) network.push(envelope);
     }
     for (const envelope of sends) {
-      const now = defined(members[this.#locals.receiver(envelope)], 'a receiver is a member');
-      if (!this.#locals.ignores(now, envelope)) network.push(envelope);
+      const receiverState = defined(members[this.#locals.receiver(envelope)], 'a receiver is a member');
+      if (!this.#locals.ignores(receiverState, envelope)) network.push(envelope);
     }
     return sends.length > 0 ? network.sort((a, b) => a - b) : network;
   }
 
   encode({ members, facts, network, spent, touched }: SystemState): number[] {
     const encoding = [...members, facts, touched];
-    for (const what of BUDGETS) encoding.push(spent[what]);
+    for (const budget of BUDGETS) encoding.push(spent[budget]);
     for (const envelope of network) encoding.push(envelope);
     return encoding;
   }
@@ -187,8 +192,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
       case 'duplicate':
       case 'drop': {
         const { from, to, message } = this.#locals.envelope(action.envelope);
-        const how = { deliver: '', duplicate: ', and stays in flight', drop: ', and is lost' }[action.type];
-        return `${from} → ${to}: ${this.#system.describe(message)}${how}`;
+        const suffix = { deliver: '', duplicate: ', and stays in flight', drop: ', and is lost' }[action.type];
+        return `${from} → ${to}: ${this.#system.describe(message)}${suffix}`;
       }
       default:
         return unreachable(action);
@@ -202,7 +207,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     return { type: action.type };
   }
 
-  #takesProposals(local: number): boolean {
+  #acceptsProposals(local: number): boolean {
     return this.#system.takesProposals?.(this.#locals.view(local).status) ?? true;
   }
 }

@@ -17,14 +17,14 @@ function createEncodings(count: number): Uint8Array[] {
 
 describe('the set of visited states', () => {
   it('numbers states in order, finds each again, and records its parent (E2)', () => {
-    const all = createEncodings(30_000);
+    const encodings = createEncodings(30_000);
     for (const visited of [new VisitedFingerprints(), new VisitedEncodings()]) {
-      all.forEach((encoding, i) => {
+      encodings.forEach((encoding, i) => {
         expect(visited.find(encoding)).toBe(NONE);
         visited.append(i === 0 ? NONE : i >> 1);
       });
-      expect(visited.size).toBe(all.length);
-      expect(all.every((encoding, i) => visited.find(encoding) === i)).toBe(true);
+      expect(visited.size).toBe(encodings.length);
+      expect(encodings.every((encoding, i) => visited.find(encoding) === i)).toBe(true);
       expect(visited.getParent(0)).toBe(NONE);
       expect(visited.getParent(20_001)).toBe(10_000);
     }

@@ -2,15 +2,18 @@
  * Validators for the simulator's arguments. They use duck typing, because a scenario may load another copy of this
  * package.
  */
-import { checkArgument, kind, OBJECT, objectWith } from '../../base/argument-checks.ts';
+import { checkArgument, createValidator, OBJECT, objectWith } from '../../base/argument-checks.ts';
 
 export const MEMBERS_MAX = 31;
 
-export const MEMBER_COUNT = kind(
+export const MEMBER_COUNT = createValidator(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MEMBERS_MAX,
   `a number of members from 1 to ${MEMBERS_MAX}`,
 );
-export const MICROSECONDS = kind((value) => typeof value === 'number' && value >= 0, 'a number of microseconds');
+export const MICROSECONDS = createValidator(
+  (value) => typeof value === 'number' && value >= 0,
+  'a number of microseconds',
+);
 export const PROTOCOL = objectWith(
   'a protocol, such as raft(5) or the result of participants() or await program()',
   'begin',

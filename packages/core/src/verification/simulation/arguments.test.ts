@@ -60,7 +60,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['name must be a string, and is a function', () => simulation.check(asInvalid(linearizable), asInvalid())],
     ['total must be a number', () => simulation.conserved(asInvalid())],
     ['options lacks messages', () => simulation.participants(asInvalid({ name: 'echo', members: 3 }))],
-    ['report must be a report', () => simulation.unseen(asInvalid(base))],
+    ['report must be a report', () => simulation.unreachedConditions(asInvalid(base))],
   ];
 
   it.each(calls)('%s', (problem, call) => {
@@ -71,17 +71,17 @@ describe('an invalid argument is rejected with a usage example', () => {
 });
 
 describe('a partition', () => {
-  function hashAfterCut(cut: (fiveMembers: simulation.SimulatedCluster) => void): string {
+  function hashAfterPartition(applyPartition: (fiveMembers: simulation.SimulatedCluster) => void): string {
     const fiveMembers = cluster(5);
-    cut(fiveMembers);
+    applyPartition(fiveMembers);
     fiveMembers.run(seconds(1));
     return fiveMembers.hash;
   }
 
   it('with a single group cuts that group off from all other members', () => {
-    const hash = hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2]));
-    expect(hash).toBe(hashAfterCut((fiveMembers) => fiveMembers.partition([1, 2], [3, 4, 5])));
-    expect(hash).not.toBe(hashAfterCut(() => {}));
+    const hash = hashAfterPartition((fiveMembers) => fiveMembers.partition([1, 2]));
+    expect(hash).toBe(hashAfterPartition((fiveMembers) => fiveMembers.partition([1, 2], [3, 4, 5])));
+    expect(hash).not.toBe(hashAfterPartition(() => {}));
   });
 
   it('into three groups leaves no majority', () => {
@@ -93,18 +93,15 @@ describe('a partition', () => {
     expect(fiveMembers.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])(
-    'chosen at random has two sides, and only the larger has a leader (seed %i)',
-    (seed) => {
-      const fiveMembers = cluster(5, { seed });
-      fiveMembers.run(seconds(1));
-      const groups = fiveMembers.partitionRandomly();
-      const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
-      fiveMembers.run(seconds(2));
-      expect(smaller).not.toEqual([]);
-      expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
-      expect(larger).toContain(fiveMembers.leader());
-      expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
-    },
-  );
+  it.each([1, 2, 3, 4, 5, 6])('chosen at random has two sides, and only the larger has a leader (seed %i)', (seed) => {
+    const fiveMembers = cluster(5, { seed });
+    fiveMembers.run(seconds(1));
+    const groups = fiveMembers.partitionRandomly();
+    const [smaller = [], larger = []] = groups.toSorted((a, b) => a.length - b.length);
+    fiveMembers.run(seconds(2));
+    expect(smaller).not.toEqual([]);
+    expect(groups.flat().toSorted((a, b) => a - b)).toEqual(fiveMembers.ids);
+    expect(larger).toContain(fiveMembers.leader());
+    expect(cluster(5, { seed }).partitionRandomly()).toEqual(groups);
+  });
 });

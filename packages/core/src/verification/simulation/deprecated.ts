@@ -35,3 +35,55 @@ export const hasDeeds = hasProgramActions;
 export type ToldMoment = StoryMoment;
 /** @deprecated Use `NetworkConditions`. */
 export type Weather = NetworkConditions;
+export {
+  /** @deprecated Use `findDivergentRange`. */
+  findDivergentRange as divergentStretch,
+  /** @deprecated Use `SeekableRun`. */
+  type SeekableRun as Strand,
+} from './divergence.ts';
+export type {
+  /** @deprecated Use `ShutdownMode`. */
+  ShutdownMode as Ending,
+} from './faults/fault.ts';
+export {
+  /** @deprecated Use `falseSuspicion`. */
+  falseSuspicion as rumour,
+  /** @deprecated Use `memberJoin`. */
+  memberJoin as newcomer,
+} from './faults/processes.ts';
+export type {
+  /** @deprecated Use `FaultAction`. */
+  FaultAction as Act,
+  /** @deprecated Use `FaultContext`. */
+  FaultContext as Scene,
+} from './faults/source.ts';
+export type {
+  /** @deprecated Use `MemberOutput`. */
+  MemberOutput as Told,
+} from './participants/participant.ts';
+export type {
+  /** @deprecated Use `CheckResult`. */
+  CheckResult as Judgement,
+  /** @deprecated Use `HistoryChecker`. */
+  HistoryChecker as Judge,
+} from './search/check.ts';
+export {
+  /** @deprecated Use `vacuityWarnings`. */
+  vacuityWarnings as doubts,
+} from './search/evidence.ts';
+export {
+  /** @deprecated Use `reproducibleViolations`. */
+  reproducibleViolations as traceable,
+  /** @deprecated Use `unreachedConditions`. */
+  unreachedConditions as unseen,
+} from './search/search.ts';
+export {
+  /** @deprecated Use `createShrinkSearch`. */
+  createShrinkSearch as shrinking,
+  /** @deprecated Use `ShrinkResult`. */
+  type ShrinkResult as Shrunk,
+} from './search/shrink.ts';
+export {
+  /** @deprecated Use `narrateStory`. */
+  narrateStory as tell,
+} from './story/format-program.ts';

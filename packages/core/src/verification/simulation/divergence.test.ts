@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { draw } from '../../base/random.ts';
 import { generalRaft } from '../protocols/raft/searches.ts';
 import { noSabotage } from '../protocols/store/sabotage.ts';
-import { divergentStretch, firstDivergence, type Strand } from './divergence.ts';
+import { findDivergentRange, firstDivergence, type SeekableRun } from './divergence.ts';
 import { HASH_EVERY } from './search/run.ts';
 import type { Step } from './step-log.ts';
 import type { Timeline } from './timeline.ts';
@@ -34,8 +34,8 @@ function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | 
 }
 
 /** Returns a fake run in which event i has hash i. From event `divergesAt` onwards, the hashes differ. */
-function fakeRun(length: number, from: number): Strand {
-  const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= from ? 0.5 : 0);
+function fakeRun(length: number, divergesAt: number): SeekableRun {
+  const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= divergesAt ? 0.5 : 0);
   const step = (event: number): Step => ({
     ...{ timeUs: event, sequence: event, member: 1, kind: 'wake', from: 0, frameKind: '', draws: 0, events: event },
     fingerprint: hashAt(event),
@@ -81,8 +81,8 @@ describe('finding the first divergence of two runs', () => {
   it('narrows the divergence to the interval before the first recorded hashes that differ', () => {
     const recorded = generalRaft().record(SEED).hashes;
     const other = [...recorded.slice(0, 3), 5, 6];
-    expect(divergentStretch(recorded, recorded, HASH_EVERY)).toBeNull();
-    expect(divergentStretch(recorded, other, HASH_EVERY)).toEqual({ after: 3_000, upTo: 4_000 });
-    expect(divergentStretch([1, 2], [1], HASH_EVERY)).toEqual({ after: 1_000, upTo: 2_000 });
+    expect(findDivergentRange(recorded, recorded, HASH_EVERY)).toBeNull();
+    expect(findDivergentRange(recorded, other, HASH_EVERY)).toEqual({ after: 3_000, upTo: 4_000 });
+    expect(findDivergentRange([1, 2], [1], HASH_EVERY)).toEqual({ after: 1_000, upTo: 2_000 });
   });
 });

@@ -3,7 +3,7 @@ import { checkArgument, listOf, objectWith } from '../../base/argument-checks.ts
 import type { Step } from './step-log.ts';
 
 /** A run with random access to its events, such as a `Timeline` or a run in another JavaScript engine. */
-export interface Strand {
+export interface SeekableRun {
   /** Returns the rolling hash after this event, or the last hash if the run is shorter. Returns 0 for event 0. */
   hashAt(event: number): number;
   /** Returns the steps after the previous event, up to this one. Past the last event, returns the remaining steps. */
@@ -28,7 +28,7 @@ const STRIDE_EVENTS = 1_024;
  * Returns the first event at which two runs differ, or null if they are identical. It uses binary search, because
  * rolling hashes stay different once they differ.
  */
-export function firstDivergence(a: Strand, b: Strand): Divergence | null {
+export function firstDivergence(a: SeekableRun, b: SeekableRun): Divergence | null {
   checkArgument(
     listOf(objectWith('a timeline', 'hashAt')),
     [a, b],
@@ -55,7 +55,7 @@ export function firstDivergence(a: Strand, b: Strand): Divergence | null {
  * Compares two lists of hashes, taken every `intervalEvents` events. Returns the range of events in which the runs
  * diverge, or null if they are equal.
  */
-export function divergentStretch(
+export function findDivergentRange(
   a: readonly number[],
   b: readonly number[],
   intervalEvents: number,

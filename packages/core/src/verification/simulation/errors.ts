@@ -61,10 +61,10 @@ export function requirePlainJson(value: unknown, name: string, usage: string): v
   const invalidPart = findNonJson(value);
   if (invalidPart === null) return;
   const path = name + invalidPart.path.slice(0, PATH_MAX).join('') + (invalidPart.path.length > PATH_MAX ? ' …' : '');
-  const why = `${usage} it, but it would not survive JSON serialization`;
+  const reason = `${usage} it, but it would not survive JSON serialization`;
   throw new ScenarioError(
     'NotPlainJson',
-    `${path}: ${invalidPart.description}. ${why}: use ${invalidPart.replacement}`,
+    `${path}: ${invalidPart.description}. ${reason}: use ${invalidPart.replacement}`,
   );
 }
 
@@ -151,16 +151,16 @@ const MAX_ARGUMENT_LENGTH = 200;
  * Describes the error, its location and the running callback: `TypeError: … at mine.ts:26:12, in onMessage(3, {…})`.
  */
 export function describeCrash(error: unknown, callback: string): string {
-  const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
+  const summary = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
   const location = error instanceof Error ? findUserLocation(error.stack ?? '', new Error('here').stack ?? '') : null;
   const callbackSuffix = callback === '' ? '' : `, in ${callback}`;
-  return `${what}${location === null ? '' : ` at ${location}`}${callbackSuffix}`;
+  return `${summary}${location === null ? '' : ` at ${location}`}${callbackSuffix}`;
 }
 
 /** Returns a call as it would be written in code: `onMessage(3, {"type":"ask"})`. */
 export function describeCallback({ name, args }: Extract<Activity, { type: 'callback' }>): string {
-  const formattedArgs = args.map((each) => {
-    const text = JSON.stringify(each) ?? 'undefined';
+  const formattedArgs = args.map((argument) => {
+    const text = JSON.stringify(argument) ?? 'undefined';
     return text.length <= MAX_ARGUMENT_LENGTH ? text : `${text.slice(0, MAX_ARGUMENT_LENGTH)}…`;
   });
   return `${name}(${formattedArgs.join(', ')})`;

@@ -5,7 +5,7 @@
 
 export type { ExplorationBounds, ExplorationReport } from '../explore/exploration.ts';
 export * from './deprecated.ts';
-export { type Divergence, divergentStretch, firstDivergence, type Strand } from './divergence.ts';
+export { type Divergence, findDivergentRange, firstDivergence, type SeekableRun } from './divergence.ts';
 export { describeViolation, TEST_BODY_RULE, Violation } from './errors.ts';
 export * from './faults/index.ts';
 export { SimulatedMember } from './member.ts';
@@ -28,15 +28,15 @@ export type {
 } from './protocol.ts';
 export {
   type Check,
+  type CheckResult,
   check,
   conserved,
   consistent,
-  type Judge,
-  type Judgement,
+  type HistoryChecker,
   linearizable,
   strictlySerializable,
 } from './search/check.ts';
-export { doubts, type Evidence, type Novelty, noveltyOf, REJECTED_CALL } from './search/evidence.ts';
+export { type Evidence, type Novelty, noveltyOf, REJECTED_CALL, vacuityWarnings } from './search/evidence.ts';
 export { addResponses, type ResponseCounts } from './search/responses.ts';
 export { HASH_EVERY, Run, type RunOptions, runOnce } from './search/run.ts';
 export type { RunReport } from './search/run-state.ts';
@@ -50,15 +50,15 @@ export {
   type FoundViolation,
   idleFaults,
   reportOf,
-  traceable,
-  unseen,
+  reproducibleViolations,
+  unreachedConditions,
 } from './search/search.ts';
 export {
+  createShrinkSearch,
   type ShrinkOptions,
   type ShrinkProgress,
+  type ShrinkResult,
   type ShrinkSize,
-  type Shrunk,
-  shrinking,
 } from './search/shrink.ts';
 export * from './search/spec.ts';
 export {

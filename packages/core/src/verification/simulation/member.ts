@@ -27,7 +27,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   readonly world: MemberWorld;
   readonly #options: MemberOptions<Types>;
   #process: Process<Types['status']> | null = null;
-  #directory: number;
+  #directoryId: number;
   #isPaused = false;
   #isTurnQueued = false;
   /**
@@ -42,7 +42,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     super();
     this.#options = options;
     this.world = new MemberWorld(options.shared, options.id, options.diskSpeed);
-    this.#directory = this.#newDirectory();
+    this.#directoryId = this.#newDirectoryId();
   }
 
   get id(): number {
@@ -88,7 +88,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
 
   wipe(): void {
     this.world.wipe();
-    this.#directory = this.#newDirectory();
+    this.#directoryId = this.#newDirectoryId();
     this.#options.run.onWiped(this.id);
   }
 
@@ -141,7 +141,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
 
   archive(field: Archive): void {
     this.world.archive(field);
-    this.#directory = field(varint, this.#directory);
+    this.#directoryId = field(varint, this.#directoryId);
     this.#isPaused = field(bool, this.#isPaused);
     this.#isTurnQueued = field(bool, this.#isTurnQueued);
     this.#inbox = field(list(eventCodec), this.#inbox) as ProcessEvent[];
@@ -190,7 +190,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     shared.queue.push(shared.nowUs() + delayUs, { type: 'turn', member: this.id, epoch: this.world.epoch });
   }
 
-  #newDirectory(): number {
+  #newDirectoryId(): number {
     return 1 + this.#options.shared.random.below(CONCERN.directory, this.id, 1 << 30);
   }
 
@@ -200,7 +200,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     return run.createProcess({
       member: id,
       members,
-      directory: this.#directory,
+      directory: this.#directoryId,
       world: this.world,
       files: this.world.files,
       answer: onAnswered,

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { paxosRestarts } from '../protocols/paxos/searches.ts';
 import { raftRestarts } from '../protocols/raft/searches.ts';
 import { noSabotage } from '../protocols/store/sabotage.ts';
-import { unseen } from './search/search.ts';
+import { unreachedConditions } from './search/search.ts';
 
 const SEEDS = 8;
 
@@ -13,7 +13,7 @@ describe('restarting all members simultaneously while others join', () => {
   ])('clients never see an older state than before (%s)', (_, scenario) => {
     const report = scenario.run({ seeds: SEEDS });
     expect(report.violations, `polder hunt --protocol ${scenario.name} --seeds 1 --from SEED`).toEqual([]);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
     expect(report.counts['watched']).toBeGreaterThan(100 * SEEDS);
   });
 

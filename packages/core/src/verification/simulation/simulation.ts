@@ -4,16 +4,16 @@ import {
   ANYTHING,
   BYTES,
   checkArgument,
+  createValidator,
+  describeArgument,
   FLAG,
   FUNCTION,
   INTEGER,
   invalidArgument,
-  type Kind,
-  kind,
   listOf,
   objectWith,
   openFields,
-  shown,
+  type Validator,
 } from '../../base/argument-checks.ts';
 import { AssertionError, assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
@@ -32,7 +32,7 @@ import {
 import type { Codec } from '../../consensus/replica.ts';
 import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
 import { describeCallback, describeCrash, ScenarioError, Violation } from './errors.ts';
-import type { Ending } from './faults/fault.ts';
+import type { ShutdownMode } from './faults/fault.ts';
 import { linksBetweenGroups, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
@@ -137,7 +137,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly #actors: Actor<Types['outcome']>[] = [];
   #stopped = new Map<number, Error>();
   /** Members whose disk a fault has damaged. They may stop or refuse to start without causing a violation. */
-  #excused = new Set<number>();
+  #damagedMembers = new Set<number>();
   readonly #stepCounter = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
   #nowUs = 0;
   #steps = 0;
@@ -233,7 +233,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Members whose disk a fault has damaged. They may stop without causing a violation. */
   get excused(): ReadonlySet<number> {
-    return this.#excused;
+    return this.#damagedMembers;
   }
 
   /** Whether a member has accepted this request and neither answered it nor crashed since. */
@@ -251,7 +251,7 @@ export class Simulation<Types extends ProtocolTypes> {
     const member = this.#members[id];
     if (member !== undefined && typeof id === 'number') return member;
     throw invalidArgument(
-      `A member id must be a number from 1 to ${this.size}, and is ${shown(id)}`,
+      `A member id must be a number from 1 to ${this.size}, and is ${describeArgument(id)}`,
       'simulation.crash(1)',
     );
   }
@@ -280,8 +280,8 @@ export class Simulation<Types extends ProtocolTypes> {
       if (this.#stopped.size > 0 && this.member(event.member).alive) this.#crashIfStopped(event.member);
     } catch (error) {
       if (error instanceof Violation || error instanceof ScenarioError) throw error;
-      const what = describeCrash(error, this.present.callback);
-      throw new Violation('No crash', `member ${event.member}: ${what}`, timeUs, error);
+      const description = describeCrash(error, this.present.callback);
+      throw new Violation('No crash', `member ${event.member}: ${description}`, timeUs, error);
     }
     if (event.type === 'turn') {
       this.#turns++;
@@ -313,8 +313,8 @@ export class Simulation<Types extends ProtocolTypes> {
     while (next !== null && next.event.type !== 'frame') next = this.#queue.pop();
     const frameKind = next?.event.type === 'frame' ? this.protocol.kindOf(next.event.frame) : -1;
     const example = `such as "${this.protocol.frameKinds[frameKind] ?? 'timer'}"`;
-    const what = `seed ${this.seed} does not end: at ${atMs} ms more than ${MAX_QUEUED} events are waiting, ${example}`;
-    throw new PolderError('EndlessRun', `${what}; do members answer each message with several others?`);
+    const problem = `seed ${this.seed} does not end: at ${atMs} ms more than ${MAX_QUEUED} events are waiting, ${example}`;
+    throw new PolderError('EndlessRun', `${problem}; do members answer each message with several others?`);
   }
 
   /** Processes the next event if it is due by `endUs`. Otherwise advances the time to `endUs` and returns false. */
@@ -368,7 +368,7 @@ export class Simulation<Types extends ProtocolTypes> {
   /** Cuts all links between the groups, in both directions. A single group is cut off from all other members. */
   partition(...groups: readonly (readonly number[])[]): void {
     checkArgument(
-      listOf(listOf(this.#memberId())),
+      listOf(listOf(this.#memberIdValidator())),
       groups.length === 0 ? [undefined] : groups,
       'groups',
       'simulation.partition([1, 2], [3, 4, 5])',
@@ -385,8 +385,8 @@ export class Simulation<Types extends ProtocolTypes> {
 
   blockOneWay(from: number, to: number): void {
     const usage = 'simulation.blockOneWay(1, 2)';
-    checkArgument(this.#memberId(), from, 'from', usage);
-    checkArgument(this.#memberId(), to, 'to', usage);
+    checkArgument(this.#memberIdValidator(), from, 'from', usage);
+    checkArgument(this.#memberIdValidator(), to, 'to', usage);
     this.network.block(from, to);
   }
 
@@ -444,11 +444,11 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Ends all processes simultaneously and restarts them. */
-  restartAll(how: Ending): void {
+  restartAll(mode: ShutdownMode): void {
     for (const id of this.ids) {
       if (this.protocol.reliable?.includes(id)) continue;
-      if (how === 'stop') this.member(id).world.finishWrites();
-      this.crash(id, how === 'power');
+      if (mode === 'stop') this.member(id).world.finishWrites();
+      this.crash(id, mode === 'power');
     }
     for (const id of this.ids) this.restart(id);
   }
@@ -485,7 +485,7 @@ export class Simulation<Types extends ProtocolTypes> {
    * invariant.
    */
   excuse(id: number): void {
-    this.#excused.add(id);
+    this.#damagedMembers.add(id);
     this.protocolRun.onDamaged?.(id);
   }
 
@@ -533,8 +533,8 @@ export class Simulation<Types extends ProtocolTypes> {
     this.#archive(loadingFrom(reader));
   }
 
-  #memberId(): Kind {
-    return kind((id) => this.ids.includes(id as number), `a member id from 1 to ${this.size}`);
+  #memberIdValidator(): Validator {
+    return createValidator((id) => this.ids.includes(id as number), `a member id from 1 to ${this.size}`);
   }
 
   #archive(field: Archive): void {
@@ -546,7 +546,7 @@ export class Simulation<Types extends ProtocolTypes> {
     const parts = [this.#hash, this.random, this.decisions, this.#queue, this.network, ...members];
     for (const each of parts) archivePart(field, each);
     this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
-    this.#excused = field(sortedSet, this.#excused);
+    this.#damagedMembers = field(sortedSet, this.#damagedMembers);
     this.#stopped = field(map(varint, ERROR_CODEC), this.#stopped);
     for (const each of [this.protocolRun, ...this.#actors]) archivePart(field, each);
   }
@@ -591,8 +591,8 @@ export class Simulation<Types extends ProtocolTypes> {
 
   #onStopped(member: number, error: Error): void {
     if (error instanceof Violation) throw error;
-    const excused = this.#excused.has(member) && !(error instanceof AssertionError);
-    if (!this.#mayStop && !excused && this.protocolRun.mayStop?.(member, error) !== true) {
+    const isExpectedStop = this.#damagedMembers.has(member) && !(error instanceof AssertionError);
+    if (!this.#mayStop && !isExpectedStop && this.protocolRun.mayStop?.(member, error) !== true) {
       throw new Violation('No stop', `member ${member} stopped: ${error.message}`, this.#nowUs, error);
     }
     this.#stopped.set(member, error);

@@ -22,7 +22,7 @@ import { hashOf } from './world/rolling-hash.ts';
 type Ping = { readonly type: 'ping'; readonly round: number };
 
 /** A scenario whose members count pings. With `usesUnsavedState`, they depend on a counter that checkpoints omit. */
-function pings(leak = false): Scenario<ParticipantTypes> {
+function pingScenario(usesUnsavedState = false): Scenario<ParticipantTypes> {
   class Member implements Participant<Ping> {
     state = { round: 0 };
     #unsavedCount = 0;
@@ -39,7 +39,7 @@ function pings(leak = false): Scenario<ParticipantTypes> {
     onMessage(from: number, { round }: Ping): void {
       this.#unsavedCount++;
       if (round % 2 === 0) this.#self.send(from, { type: 'ping', round: round + 1 });
-      if (leak && this.#unsavedCount % 10 === 0) this.#self.broadcast({ type: 'ping', round: 1 });
+      if (usesUnsavedState && this.#unsavedCount % 10 === 0) this.#self.broadcast({ type: 'ping', round: 1 });
     }
 
     onOperation(id: number): void {
@@ -72,11 +72,11 @@ const CRASH: Fault = { type: 'crash', member: 1, power: true };
 function runUninterrupted(spec: Scenario<never>['spec'], seed: number, events: readonly number[]) {
   const run = new Run(spec, seed, { record: true });
   const saved = new Map<number, string>();
-  let at = -1;
+  let previousEvent = -1;
   do {
-    const { events: now } = run.simulation;
-    if (now !== at && events.includes(now)) saved.set(now, hashOf(run.save()));
-    at = now;
+    const { events: currentEvent } = run.simulation;
+    if (currentEvent !== previousEvent && events.includes(currentEvent)) saved.set(currentEvent, hashOf(run.save()));
+    previousEvent = currentEvent;
   } while (run.step());
   return { saved, events: run.simulation.events, report: run.report() };
 }
@@ -85,32 +85,35 @@ describe('a timeline', () => {
   it.each([
     ['Raft', generalRaft(), [8]],
     ['Paxos', generalPaxos(), [3]],
-    ['participants', pings(), [1, 2]],
+    ['participants', pingScenario(), [1, 2]],
   ] as const)('matches an uninterrupted run at every event that it seeks to (%s)', (_, scenario, seeds) => {
     for (const seed of seeds) {
       const { spec } = scenario as unknown as Scenario<never>;
       const { events } = new Run(spec, seed).play();
       const random = new RandomStreams(seed);
-      const visits = Array.from({ length: 8 }, () => random.below(CONCERN.plan, 0, events));
-      visits.push(0, events - 1, 1, events);
-      const { saved, report } = runUninterrupted(spec, seed, visits);
+      const seekTargets = Array.from({ length: 8 }, () => random.below(CONCERN.plan, 0, events));
+      seekTargets.push(0, events - 1, 1, events);
+      const { saved, report } = runUninterrupted(spec, seed, seekTargets);
       const timeline = new Timeline(() => new Run(spec, seed, { record: true }), { checkpointEvents: 500 });
-      for (const event of visits) {
+      for (const event of seekTargets) {
         expect(timeline.seek(event)).toBe(event);
         expect(hashOf(timeline.run.save()), `seed ${seed}, event ${event}`).toBe(saved.get(event));
       }
       expect(timeline.end()).toEqual(report);
       timeline.seek(events);
       expect(hashOf(timeline.run.save()), 'the last event, and nothing after it').toBe(saved.get(events));
-      timeline.seek(visits[0] as number);
+      timeline.seek(seekTargets[0] as number);
       expect(timeline.end(), 'again, from a checkpoint').toEqual(report);
     }
   });
 
   it('ends with the same violation as the run, even after going back', () => {
-    const failing = generalRaft().always({ name: 'Two', holds: ({ operations }) => operations.ok < 200 || 'too many' });
-    const { violation, events } = failing.record(4);
-    const timeline = failing.timeline(4);
+    const failingScenario = generalRaft().always({
+      name: 'Two',
+      holds: ({ operations }) => operations.ok < 200 || 'too many',
+    });
+    const { violation, events } = failingScenario.record(4);
+    const timeline = failingScenario.timeline(4);
     expect(violation).toMatchObject({ rule: 'Two' });
     expect(timeline.end().violation).toEqual(violation);
     timeline.seek(100);
@@ -155,7 +158,7 @@ describe('a timeline', () => {
   });
 
   it('reports a process that keeps state outside its checkpoints', () => {
-    const timeline = pings(true).timeline(1, { checkpointEvents: 25 });
+    const timeline = pingScenario(true).timeline(1, { checkpointEvents: 25 });
     timeline.end();
     const seekAll = (): void => {
       for (let event = timeline.known - 1; event > 0; event -= 20) timeline.seek(event);
@@ -207,19 +210,19 @@ describe('a fork', () => {
   });
 
   it('discards the events after a change', () => {
-    const paths = [[1_900, 1_200], [1_200]].map((before) => {
+    const stateHashes = [[1_900, 1_200], [1_200]].map((seekTargets) => {
       const timeline = generalRaft().timeline(5);
-      if (before.length > 1) timeline.end();
-      for (const event of before) timeline.seek(event);
+      if (seekTargets.length > 1) timeline.end();
+      for (const event of seekTargets) timeline.seek(event);
       timeline.change((run) => run.inject(CRASH));
       timeline.seek(1_800);
       return hashOf(timeline.run.save());
     });
-    expect(paths[0]).toBe(paths[1]);
+    expect(stateHashes[0]).toBe(stateHashes[1]);
   });
 
   it('rejects a change after the run has ended', () => {
-    const timeline = pings().timeline(1);
+    const timeline = pingScenario().timeline(1);
     timeline.end();
     expect(() => timeline.change(() => {})).toThrow(expect.objectContaining({ code: 'RunIsOver' }));
   });

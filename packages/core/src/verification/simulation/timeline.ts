@@ -8,7 +8,7 @@
 import { checkArgument, FUNCTION, NON_NEGATIVE } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
-import type { Strand } from './divergence.ts';
+import type { SeekableRun } from './divergence.ts';
 import type { ProtocolTypes } from './protocol.ts';
 import type { Run } from './search/run.ts';
 import type { RunReport } from './search/run-state.ts';
@@ -40,7 +40,7 @@ const RECENT_CHECKPOINT_DISTANCE = 256;
 const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A run that supports seeking in both directions, forking and changes. */
-export class Timeline<Types extends ProtocolTypes> implements Strand {
+export class Timeline<Types extends ProtocolTypes> implements SeekableRun {
   readonly #createRun: () => Run<Types>;
   readonly #memoryBytesMax: number;
   #spacing: number;
@@ -99,10 +99,10 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     const nearest = this.#findCheckpoint(event);
     const seeksBackward = event < this.event || (event === this.event && !this.#isAtEvent);
     if (seeksBackward || nearest.event > this.event) this.#load(nearest);
-    const stopBefore =
+    const extraCheckpointEvent =
       seeksBackward && event - this.event > 2 * RECENT_CHECKPOINT_DISTANCE ? event - RECENT_CHECKPOINT_DISTANCE : 0;
     while (this.event < event && this.#step()) {
-      if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore)
+      if (this.event === extraCheckpointEvent && this.#recentCheckpoint?.event !== extraCheckpointEvent)
         this.#recentCheckpoint = this.#takeCheckpoint(false);
     }
     return this.event;
@@ -121,10 +121,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   change(alter: (run: Run<Types>) => void): void {
     checkArgument(FUNCTION, alter, 'alter', "timeline.change((run) => run.inject({ type: 'heal' }))");
     if (this.#run.over) {
-      throw new PolderError(
-        'RunIsOver',
-        'cannot change a run that has ended: seek to an earlier event first',
-      );
+      throw new PolderError('RunIsOver', 'cannot change a run that has ended: seek to an earlier event first');
     }
     alter(this.#run);
     this.#checkpoints = this.#checkpoints.filter(({ event }) => event === 0 || event < this.event);
@@ -175,8 +172,8 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   #findCheckpoint(event: number): Checkpoint {
     const latest = this.#checkpoints.findLast((checkpoint) => checkpoint.event <= event);
     const nearest = defined(latest, 'the initial state has a checkpoint');
-    const near = this.#recentCheckpoint;
-    return near !== null && near.event <= event && near.event > nearest.event ? near : nearest;
+    const recent = this.#recentCheckpoint;
+    return recent !== null && recent.event <= event && recent.event > nearest.event ? recent : nearest;
   }
 
   #runAheadTo(event: number): void {

@@ -7,25 +7,25 @@ import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
 import { enterView } from '../../run/enter-view.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
-import { FIRST_SETUP } from '../../run/setup.ts';
+import { DEFAULT_SETUP } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 
 async function collectCaptions(
   userAction: (run: RunStore, scene: Scene) => void,
-  setup = FIRST_SETUP,
+  setup = DEFAULT_SETUP,
 ): Promise<string[]> {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();
-  const told: string[] = [];
+  const captions: string[] = [];
   let hasActed = false;
   for (let frame = 0; frame < 60 * 18; frame++) {
     const scene = run.scene.value;
     if (scene === null) expect.fail('nothing is shown');
     const { main } = buildCaption(scene);
-    if (told.at(-1) !== text(main)) told.push(text(main));
+    if (captions.at(-1) !== text(main)) captions.push(text(main));
     if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
       userAction(run, scene);
       hasActed = true;
@@ -33,35 +33,35 @@ async function collectCaptions(
     run.tick(1 / 60);
     await settle();
   }
-  return told;
+  return captions;
 }
 
 describe('the caption', () => {
   test('describes an election, a stopped leader and the next election', async () => {
-    const told = await collectCaptions((run) => run.stop(2));
-    expect(told.slice(0, 5)).toEqual([
+    const captions = await collectCaptions((run) => run.stop(2));
+    expect(captions.slice(0, 5)).toEqual([
       'Nobody leads. B is the first to lose patience. It asks who would vote for it.',
       'Nobody leads yet. B asks the others for their vote.',
       'B has three votes, a majority. Now it leads.',
       'B leads. Its messages keep the others patient.',
       'B has stopped. The others wait to hear from a leader.',
     ]);
-    expect(told.slice(-2)).toEqual([
+    expect(captions.slice(-2)).toEqual([
       expect.stringMatching(/^[ACDE] has three votes, a majority\. Now it leads\.$/),
       expect.stringMatching(/^[ACDE] leads\. Its messages keep the others patient\.$/),
     ]);
   });
 
   test('says promises instead of votes for Paxos', async () => {
-    const told = (await collectCaptions(() => {}, { ...FIRST_SETUP, protocol: 'paxos' })).join(' ');
-    expect(told).toMatch(/has three promises, a majority/);
-    expect(told).not.toMatch(/vote/);
+    const captions = (await collectCaptions(() => {}, { ...DEFAULT_SETUP, protocol: 'paxos' })).join(' ');
+    expect(captions).toMatch(/has three promises, a majority/);
+    expect(captions).not.toMatch(/vote/);
   });
 
   test('says that seven PBFT replicas need a quorum of five', async () => {
     const { run, settle } = newRun();
     const changes = [5, 6, 7].map((member) => ({ atUs: 50_000, change: { type: 'stop', member } as const }));
-    run.open({ setup: { ...FIRST_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
+    run.open({ setup: { ...DEFAULT_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
     await settle();
     const scene = run.scene.value ?? expect.fail('nothing is shown');
     expect(text(buildCaption(scene).more)).toBe(
@@ -71,29 +71,29 @@ describe('the caption', () => {
   });
 
   test('describes how a write is saved', async () => {
-    const told = await collectCaptions((run) => run.change({ type: 'write', member: 2, value: 1 }));
-    expect(told.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
+    const captions = await collectCaptions((run) => run.change({ type: 'write', member: 2, value: 1 }));
+    expect(captions.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
   });
 
   test('says that a partitioned leader only thinks it leads', async () => {
-    const told = await collectCaptions((run) => run.cut(cutBetween([1, 2], 5)));
-    expect(told).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
+    const captions = await collectCaptions((run) => run.cut(cutBetween([1, 2], 5)));
+    expect(captions).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
   });
 });
 
 /** Opens the default run, with a function that plays it until its caption matches. */
 async function watchRun() {
   const { run, settle } = newRun();
-  run.begin(FIRST_SETUP);
+  run.begin(DEFAULT_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
   // Returns the current caption as plain text.
   const told = (): string => text([...buildCaption(scene()).main, ' ', ...buildCaption(scene()).more]);
   /** Plays until the caption matches, and returns the playback time in seconds. */
-  const until = async (sentence: RegExp): Promise<number> => {
+  const until = async (pattern: RegExp): Promise<number> => {
     let frames = 0;
-    for (; !sentence.test(told()); frames++) {
-      if (frames > 1_200) expect.fail(`the caption never matches ${sentence}; it is "${told()}"`);
+    for (; !pattern.test(told()); frames++) {
+      if (frames > 1_200) expect.fail(`the caption never matches ${pattern}; it is "${told()}"`);
       run.tick(1 / 20);
       await settle();
     }
@@ -104,7 +104,7 @@ async function watchRun() {
 
 test('playback pauses while the user reads who has won the election', async () => {
   const { run, until } = await watchRun();
-  run.narrate(buildNarration);
+  run.setNarrator(buildNarration);
   await until(/^B has three votes/);
   const wonUs = run.atUs.value;
   for (let frame = 0; frame < 30; frame++) run.tick(1 / 20);
@@ -150,7 +150,7 @@ test('rapid writes stay in order and do not fork the run, even if the engine lag
     if (value % 2 === 0) await settle();
   }
   await until(/^x = 6 is saved/);
-  expect(run.first).toBeNull();
+  expect(run.original).toBeNull();
   expect(findLeader(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
 });
 
@@ -158,9 +158,9 @@ describe('entering the Cluster view', () => {
   test('coming from a lesson drops the lesson’s remaining changes', async () => {
     const { run, settle } = newRun();
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
-    run.open({ setup: FIRST_SETUP, changes, first: null }, 300_000, '');
+    run.open({ setup: DEFAULT_SETUP, changes, first: null }, 300_000, '');
     await settle();
-    enterView(run, 'cluster', FIRST_SETUP);
+    enterView(run, 'cluster', DEFAULT_SETUP);
     await settle();
     expect(run.atUs.value).toBe(300_000);
     run.seek(600_000);
@@ -169,18 +169,18 @@ describe('entering the Cluster view', () => {
 
   test('coming from the Dare view switches to a run without its clients', async () => {
     const { run, settle } = newRun();
-    enterView(run, 'dare', FIRST_SETUP);
+    enterView(run, 'dare', DEFAULT_SETUP);
     await settle();
     expect(run.setup.value).toEqual(DARE_SETUP);
-    enterView(run, 'cluster', FIRST_SETUP);
-    expect(run.setup.value).toEqual(FIRST_SETUP);
+    enterView(run, 'cluster', DEFAULT_SETUP);
+    expect(run.setup.value).toEqual(DEFAULT_SETUP);
   });
 });
 
 describe('the buttons', () => {
   test('buttons name their target, and adapt to crashes and partitions', async () => {
     const { run, settle } = newRun();
-    run.begin(FIRST_SETUP);
+    run.begin(DEFAULT_SETUP);
     await settle();
     const labels = () => (run.scene.value === null ? [] : listActions(run.scene.value, 4).map(({ label }) => label));
     expect(labels()).toEqual(['Stop B', 'Cut the network', 'Write x = 4']);

@@ -44,8 +44,8 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
     const texts = pendingWrites
       .filter((event) => event.member === member.id)
       .map(({ key, value }) => `${key}=${JSON.stringify(value)}`);
-    const waiting = texts.find((text) => !inLeaderLog.includes(text));
-    return waiting === undefined || !member.up || member.hasQuorum ? member : { ...member, waiting };
+    const pendingWrite = texts.find((text) => !inLeaderLog.includes(text));
+    return pendingWrite === undefined || !member.up || member.hasQuorum ? member : { ...member, pendingWrite };
   });
   return { ...scene, members };
 }
@@ -53,15 +53,15 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
 /** Returns the narration that playback waits for: the main sentence, with a short pause after an election. */
 export function buildNarration(scene: Scene, recording: Recording): Narration {
   const { main, isWin } = buildCaption(withWaitingWrites(scene, recording));
-  return { text: toPlainText(main), stillS: isWin === true ? 2 : 0 };
+  return { text: toPlainText(main), pauseS: isWin === true ? 2 : 0 };
 }
 
 export function buildCaption(scene: Scene): Caption {
   const { members, majority } = scene;
-  const up = members.filter((member) => member.up);
+  const runningMembers = members.filter((member) => member.up);
   const isolated = members.find(({ up: isUp, role, hasQuorum }) => isUp && role === 'leader' && !hasQuorum);
   const leader = findLeader(scene);
-  if (up.length < majority) return describeNoQuorum(scene, up);
+  if (runningMembers.length < majority) return describeNoQuorum(scene, runningMembers);
   if (isolated !== undefined) return describeIsolatedLeader(scene, isolated, leader);
   if (leader !== null) return describeLeader(scene, leader);
   const candidate = leadingCandidate(scene);
@@ -76,13 +76,16 @@ export function leadingCandidate({ members }: Scene): SceneMember | null {
   return candidates.sort((a, b) => weight(b) - weight(a))[0] ?? null;
 }
 
-function describeNoQuorum({ members, majority }: Scene, up: readonly SceneMember[]): Caption {
+function describeNoQuorum({ members, majority }: Scene, runningMembers: readonly SceneMember[]): Caption {
   const running =
-    up.length === 0
+    runningMembers.length === 0
       ? ['All replicas have stopped.']
-      : ['Only ', ...listNames(up), up.length === 1 ? ' runs.' : ' run.'];
-  const count = up.length === 0 ? 'None' : capitalize(NUMBER_WORDS[up.length] ?? String(up.length));
-  if (up.length * 2 > members.length) {
+      : ['Only ', ...listNames(runningMembers), runningMembers.length === 1 ? ' runs.' : ' run.'];
+  const count =
+    runningMembers.length === 0
+      ? 'None'
+      : capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
+  if (runningMembers.length * 2 > members.length) {
     const more = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[majority]} to save anything.`;
     return { main: running, more: [more] };
   }
@@ -96,14 +99,18 @@ function describeIsolatedLeader(scene: Scene, isolated: SceneMember, leader: Sce
     reachable.length === 0 ? ['nobody can hear it.'] : ['only ', ...listNames(reachable), ' can hear it.'];
   const isCut = scene.cuts.length > 0;
   const main = [isCut ? 'The network is cut. ' : '', isolated.id, ' still thinks it leads, but ', ...audience];
-  const waits = isolated.log.find(({ isSaved }) => !isSaved);
+  const uncommittedEntry = isolated.log.find(({ isSaved }) => !isSaved);
   const uncommittedText =
-    waits === undefined ? '' : `${formatWrite(waits.text)} lacks a majority, so ${isolated.name} does not confirm it. `;
+    uncommittedEntry === undefined
+      ? ''
+      : `${formatWrite(uncommittedEntry.text)} lacks a majority, so ${isolated.name} does not confirm it. `;
   if (leader !== null)
     return { main, more: [`${uncommittedText}Across the water, `, leader.id, ' has a majority and leads.'] };
-  const others = partitionGroups(scene.members.length, scene.cuts).find((group) => group.length >= scene.majority);
+  const majorityGroup = partitionGroups(scene.members.length, scene.cuts).find(
+    (group) => group.length >= scene.majority,
+  );
   const rest =
-    others === undefined
+    majorityGroup === undefined
       ? 'No side has a majority.'
       : 'Across the water, the others wait until one of them loses patience.';
   return { main, more: [`${uncommittedText}${rest}`] };
@@ -155,8 +162,8 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
 /** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function describePartition({ members, cuts }: Scene, leader: SceneMember): Caption | null {
   const unreachable = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
-  const holder = members.find(({ waiting }) => waiting !== undefined);
-  const write = formatWrite(holder?.waiting ?? '');
+  const holder = members.find(({ pendingWrite }) => pendingWrite !== undefined);
+  const write = formatWrite(holder?.pendingWrite ?? '');
   if (holder !== undefined && holder.id !== leader.id && !unreachable.includes(holder)) {
     return {
       main: [`${write} has waited at `, holder.id, '. Now it can travel to ', leader.id, ', which leads.'],
@@ -166,11 +173,12 @@ function describePartition({ members, cuts }: Scene, leader: SceneMember): Capti
   if (cuts.length === 0) return null;
   const main = ['The network is cut. ', leader.id, ' has a majority and goes on.'];
   if (unreachable.length === 0) return { main, more: ['All replicas that run can hear it.'] };
-  const waits = holder === undefined || !unreachable.includes(holder) ? 'Writes there wait' : `${write} waits there`;
+  const waitPhrase =
+    holder === undefined || !unreachable.includes(holder) ? 'Writes there wait' : `${write} waits there`;
   const verb = unreachable.length === 1 ? ' is' : ' are';
   return {
     main,
-    more: [...listNames(unreachable), `${verb} cut off, and no majority. ${waits} until the network heals.`],
+    more: [...listNames(unreachable), `${verb} cut off, and no majority. ${waitPhrase} until the network heals.`],
   };
 }
 
@@ -224,7 +232,7 @@ function describeWaiting({ members }: Scene): Caption {
 }
 
 function voteNoun(member: SceneMember | undefined): string {
-  return member?.decides?.by ?? 'vote';
+  return member?.quorumRule?.by ?? 'vote';
 }
 
 function listNames(members: readonly SceneMember[]): (string | number)[] {

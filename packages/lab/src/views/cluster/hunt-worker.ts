@@ -38,8 +38,8 @@ async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
 function handleRequest(type: SearchRequest['type'], loadedScenario: AnyScenario, seed: number): SearchResponse {
   const { events, violation, trace } = loadedScenario.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
-  const short = shrinkTrace(loadedScenario, defined(trace ?? undefined, 'the run was recorded'));
-  return { type: 'shortened', short: { seed, trace: formatTrace(short), asked: [] } satisfies ShrunkRun };
+  const shrunkTrace = shrinkTrace(loadedScenario, defined(trace ?? undefined, 'the run was recorded'));
+  return { type: 'shortened', shrunk: { seed, trace: formatTrace(shrunkTrace), receivers: [] } satisfies ShrunkRun };
 }
 
 function shrinkTrace(loadedScenario: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
-import { type Fact, latest } from '../../run/recording.ts';
+import { type FieldRow, latestAt } from '../../run/recording.ts';
 import { memberName, type Scene, type SceneFlight } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { formatWrite } from './caption.ts';
@@ -45,7 +45,7 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
   );
 }
 
-function FieldRows({ title, facts }: { readonly title: string; readonly facts: readonly Fact[] }): JSX.Element {
+function FieldRows({ title, facts }: { readonly title: string; readonly facts: readonly FieldRow[] }): JSX.Element {
   return (
     <>
       <tr>
@@ -63,8 +63,8 @@ function FieldRows({ title, facts }: { readonly title: string; readonly facts: r
   );
 }
 
-function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): Fact[] {
-  const state = latest(recording?.members[from] ?? [], sentUs);
+function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): FieldRow[] {
+  const state = latestAt(recording?.members[from] ?? [], sentUs);
   if (state === null) return [];
   const log = state.log.map(({ text }) => text).filter((text) => text !== '');
   return [

@@ -12,11 +12,11 @@ test('describes the latest client request or response', () => {
     event(6, 'invoke', 'write', { level: 'strong', v: 3, token: 'ab' }),
     event(9, 'info', 'write', { level: 'strong', v: 3, token: 'ab' }),
   ];
-  const captionAt = (atUs: number): string => plainCaption(history, atUs).main;
+  const captionAt = (atUs: number): string => plainCaption(history, atUs).headline;
   expect(captionAt(0)).toBe('No client has asked for anything yet.');
   expect(captionAt(4)).toBe('Client 2 asks: take k.');
   expect(captionAt(5)).toBe('Client 2 has its answer to take k: 7.');
   expect(captionAt(6)).toBe('Client 2 asks: strong write k 3.');
   expect(captionAt(9)).toBe('Client 2 gives up. Nobody knows whether strong write k happened.');
-  expect(plainCaption(history, 6).more).toBe('Requests so far: 1 answered, 1 waiting.');
+  expect(plainCaption(history, 6).detail).toBe('Requests so far: 1 answered, 1 waiting.');
 });

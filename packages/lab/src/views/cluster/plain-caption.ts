@@ -1,11 +1,11 @@
 /** The caption for protocols shown as plain text. It only describes what the clients see. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { countUntil } from '../../run/recording.ts';
-import { printableText, valueText } from '../runs/words.ts';
+import { printableText, valueText } from '../runs/format.ts';
 
 export interface PlainCaption {
-  readonly main: string;
-  readonly more: string;
+  readonly headline: string;
+  readonly detail: string;
 }
 
 export function plainCaption(history: readonly HistoryEvent[], atUs: number): PlainCaption {
@@ -14,7 +14,7 @@ export function plainCaption(history: readonly HistoryEvent[], atUs: number): Pl
     countUntil(history, atUs, ({ time }) => time),
   );
   const last = past.at(-1);
-  if (last === undefined) return { main: 'No client has asked for anything yet.', more: HINT };
+  if (last === undefined) return { headline: 'No client has asked for anything yet.', detail: HINT };
   const count = (type: HistoryEvent['type']): number => past.filter((event) => event.type === type).length;
   const pending = count('invoke') - count('ok') - count('fail') - count('info');
   const parts = [
@@ -23,7 +23,7 @@ export function plainCaption(history: readonly HistoryEvent[], atUs: number): Pl
     ...(count('info') > 0 ? [`${count('info')} unknown`] : []),
     ...(pending > 0 ? [`${pending} waiting`] : []),
   ];
-  return { main: describeEvent(last), more: `Requests so far: ${parts.join(', ')}.` };
+  return { headline: describeEvent(last), detail: `Requests so far: ${parts.join(', ')}.` };
 }
 
 const HINT = 'Click a replica to stop it, or draw a line through the ring to cut the network.';

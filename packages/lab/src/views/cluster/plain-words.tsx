@@ -12,7 +12,7 @@ import { getSeedHunt } from './seed-hunt.ts';
 export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const hunt = getSeedHunt(run);
   useEffect(() => () => hunt.search.stop(), []);
-  const { main, more } = plainCaption(run.recording?.history ?? [], scene.atUs);
+  const { headline, detail } = plainCaption(run.recording?.history ?? [], scene.atUs);
   const { id, name, up } = focusedMember(scene);
   const isHunting = hunt.search.isWaiting.value;
   const trials = [...hunt.search.trials.value.values()];
@@ -28,8 +28,8 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
   return (
     <>
       <div class="caption" aria-live="polite">
-        <h1>{isHunting ? huntStatus : main}</h1>
-        <p class="more">{isHunting ? huntDetail : more}</p>
+        <h1>{isHunting ? huntStatus : headline}</h1>
+        <p class="more">{isHunting ? huntDetail : detail}</p>
       </div>
       <div class="acts">
         {isHunting ? (

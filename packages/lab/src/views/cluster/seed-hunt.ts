@@ -22,7 +22,7 @@ export class SeedHunt {
   readonly #run: RunStore;
   readonly search: Search;
   /** The last failing seed. The next hunt begins after it. */
-  readonly found = signal(0);
+  readonly lastFailingSeed = signal(0);
   #target = '';
 
   constructor(run: RunStore) {
@@ -38,7 +38,7 @@ export class SeedHunt {
           worker.onmessage = ({ data }) => onResponse(data);
           worker.postMessage(request);
         },
-        end: () => worker.terminate(),
+        terminate: () => worker.terminate(),
       };
     };
     const count = Math.min(MAX_WORKERS, navigator.hardwareConcurrency);
@@ -55,9 +55,9 @@ export class SeedHunt {
       ...(scenario === undefined ? {} : { scenario }),
     } as const;
     const target = JSON.stringify({ setup, code: findCodePath(setup) } satisfies HuntTarget);
-    if (target !== this.#target) this.found.value = 0;
+    if (target !== this.#target) this.lastFailingSeed.value = 0;
     this.#target = target;
-    this.search.find(target, this.found.peek());
+    this.search.find(target, this.lastFailingSeed.peek());
   }
 
   async #onFound(shrunk: ShrunkRun | null): Promise<void> {
@@ -67,7 +67,7 @@ export class SeedHunt {
       this.#run.notice.value = `No promise is broken in ${triedCount} seeds. "polder hunt" runs more of them, and faster.`;
       return;
     }
-    this.found.value = shrunk.seed;
+    this.lastFailingSeed.value = shrunk.seed;
     this.#run.open(
       { setup: await traceToSetup(shrunk.trace, ownScenario.peek()), changes: [], first: null },
       FAR_FUTURE_US,

@@ -18,7 +18,7 @@ export function Stage({ run }: ViewProps): JSX.Element {
       scene={scene === null || isPlain ? scene : withWaitingWrites(scene, run.recording)}
       showsSideLabels={!isPlain}
       selectedMessageId={run.selection.value}
-      isStill={!run.isPlaying.value}
+      isPaused={!run.isPlaying.value}
       onReplica={(member) => (scene?.members[member - 1]?.up === true ? run.stop(member) : run.start(member))}
       onLink={toggleLink}
       onCut={(links) => run.cut(links)}

@@ -16,7 +16,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
   const { course, protocol } = run.setup.value;
   // Runs with generated faults change too often for playback to wait for each caption.
   const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isPlain;
-  useEffect(() => (isNarrated ? run.narrate(buildNarration) : undefined), [isNarrated]);
+  useEffect(() => (isNarrated ? run.setNarrator(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
   const flight = scene.flights.find(({ id }) => String(id) === run.selection.value);
   if (flight !== undefined) return <MessagePanel run={run} scene={scene} flight={flight} />;
@@ -72,7 +72,7 @@ function Explanation({ run }: ViewProps): JSX.Element {
   }, [atUs]);
   return (
     <ol class="explanation" aria-label="What happened, the last event first">
-      {run.explained.value.toReversed().map((sentence, i) => (
+      {run.explanation.value.toReversed().map((sentence, i) => (
         <li key={`${i}${sentence}`}>{sentence}</li>
       ))}
     </ol>

@@ -27,8 +27,9 @@ function observe(run: RunStore) {
     recording,
     scene: dareScene(scene, score),
     score,
-    told: toPlainText(captionAt(recording, scene, score, hasBug).words),
-    result: (who: 'You' | 'Somebody') => formatResult(who, countStoppedLeaders(recording, scene.atUs), score, hasBug),
+    caption: toPlainText(captionAt(recording, scene, score, hasBug).words),
+    resultLine: (who: 'You' | 'Somebody') =>
+      formatResult(who, countStoppedLeaders(recording, scene.atUs), score, hasBug),
   };
 }
 
@@ -49,14 +50,14 @@ async function visit(seed: number, hasBug = false) {
     (moves().find((move) => label.test(move.label)) ?? expect.fail(`seed ${seed}: no button ${label}`)).onClick();
     await settle();
   };
-  const recover = async (): Promise<void> => {
+  const waitForConfirmedWrite = async (): Promise<void> => {
     const before = view().score.confirmed.length;
     for (let i = 0; view().score.confirmed.length === before; i++) {
       expect(i, `no write is confirmed: ${run.address('dare')}`).toBeLessThan(100);
       await wait(50_000);
     }
   };
-  return { run, view, moves, wait, press, recover };
+  return { run, view, moves, wait, press, recover: waitForConfirmedWrite };
 }
 
 describe('without the bug', () => {
@@ -69,7 +70,7 @@ describe('without the bug', () => {
   });
 
   test.each(seeds)('random crashes and partitions never lose a confirmed write: seed %i', async (seed) => {
-    const { run, view, wait, recover } = await visit(seed);
+    const { run, view, wait, recover: waitForConfirmedWrite } = await visit(seed);
     let draws = 0;
     const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
     const startAll = () => view().scene.members.forEach(({ id, up }) => void (up || run.start(id)));
@@ -93,8 +94,8 @@ describe('without the bug', () => {
     }
     run.cut([]);
     startAll();
-    await recover();
-    await recover();
+    await waitForConfirmedWrite();
+    await waitForConfirmedWrite();
     const { score, recording } = view();
     expect(recording.ending).toBeNull();
     expect(score.lost, run.address('dare')).toEqual([]);
@@ -111,26 +112,26 @@ describe('without the bug', () => {
     const writers = () => view().score.confirmed.map(({ writer }) => writer);
     expect(writers().slice(-3)).toEqual(Array(3).fill(1 - waiting));
     expect(view().scene.clients?.[waiting]?.says).toMatch(/ … 0\.[7-9]\d s$/);
-    expect(view().told).toMatch(new RegExp(`${['Ann', 'Ben'][waiting]} waits\\.$`));
+    expect(view().caption).toMatch(new RegExp(`${['Ann', 'Ben'][waiting]} waits\\.$`));
     await press(/^Heal the network/);
     await wait(700_000);
     expect(writers().slice(-3)).toContain(waiting);
   });
 
   test('without a quorum the main button restarts the stopped members, even if all are down', async () => {
-    const { run, view, moves, wait, press, recover } = await visit(DARE_SETUP.seed);
+    const { run, view, moves, wait, press, recover: waitForConfirmedWrite } = await visit(DARE_SETUP.seed);
     for (let stopped = 0; stopped < 3; stopped++) {
-      await recover();
+      await waitForConfirmedWrite();
       await press(/^Stop [A-E], which leads$/);
     }
-    expect(moves()[0]).toMatchObject({ label: expect.stringMatching(/^Bring back ., . and .$/), look: 'main' });
+    expect(moves()[0]).toMatchObject({ label: expect.stringMatching(/^Bring back ., . and .$/), extraClasses: 'main' });
     for (const { id, up } of view().scene.members) if (up) run.stop(id);
     await wait(1);
     for (let frame = 0; frame < 100; frame++) run.tick(0.1);
-    expect(view().told).toMatch(/^0 of 5 run, and that is no majority/);
+    expect(view().caption).toMatch(/^0 of 5 run, and that is no majority/);
     await press(/^Bring back/);
-    await recover();
-    expect(view().result('You')).toMatch(/^You stopped 3 leaders\. They lost 0 of \d+ writes\.$/);
+    await waitForConfirmedWrite();
+    expect(view().resultLine('You')).toMatch(/^You stopped 3 leaders\. They lost 0 of \d+ writes\.$/);
   });
 });
 
@@ -140,19 +141,19 @@ type Visit = Awaited<ReturnType<typeof visit>>;
  * Presses the main button until a write is confirmed. The button may offer a stop only while writes are being
  * confirmed.
  */
-async function followMainButton({ run, view, moves, wait }: Visit, story: string): Promise<void> {
+async function followMainButton({ run, view, moves, wait }: Visit, priorMoves: string): Promise<void> {
   const pressed: string[] = [];
-  const where = () => `${story}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
+  const describeContext = () => `${priorMoves}, then [${pressed.join('; ')}]: ${run.address('dare')}`;
   for (;;) {
     const [main, ...others] = moves();
-    expect(main?.look, where()).toBe('main');
-    expect(others.map(({ look }) => look)).not.toContain('main');
+    expect(main?.extraClasses, describeContext()).toBe('main');
+    expect(others.map(({ extraClasses }) => extraClasses)).not.toContain('main');
     if (main === undefined) return;
     if (main.label.startsWith('Stop')) {
       const before = view().score.confirmed.length;
       for (let i = 0; moves()[0]?.label === main.label; i++) {
         if (view().score.confirmed.length > before) return;
-        expect(i, `no write is confirmed: ${where()}`).toBeLessThan(50);
+        expect(i, `no write is confirmed: ${describeContext()}`).toBeLessThan(50);
         await wait(50_000);
       }
     } else {
@@ -160,14 +161,14 @@ async function followMainButton({ run, view, moves, wait }: Visit, story: string
       // No time passes here, so only the button can end a wait.
       await wait(0);
     }
-    expect(pressed.push(main.label), `the main button leads nowhere: ${where()}`).toBeLessThan(10);
+    expect(pressed.push(main.label), `the main button leads nowhere: ${describeContext()}`).toBeLessThan(10);
   }
 }
 
 describe.each([false, true])('the main button leads to a confirmed write (bug: %s)', (hasBug) => {
   const hasBugButton = ({ moves }: Visit): boolean => moves().some(({ shortcut }) => shortcut === 'B');
   const faultButtons = ({ moves }: Visit) =>
-    moves().filter(({ look, shortcut }) => look !== 'idle' && shortcut !== 'B');
+    moves().filter(({ extraClasses, shortcut }) => extraClasses !== 'idle' && shortcut !== 'B');
 
   test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
     const sequences: number[][] = [[]];
@@ -244,12 +245,12 @@ test('a move made after rewinding discards later moves, even if no event lies be
 });
 
 test('after a stop and a cut that leave no majority, the main button heals the network', async () => {
-  const { view, moves, wait, press, recover } = await visit(DARE_SETUP.seed);
+  const { view, moves, wait, press, recover: waitForConfirmedWrite } = await visit(DARE_SETUP.seed);
   await press(/^Stop/);
-  await recover();
+  await waitForConfirmedWrite();
   await press(/^Cut/);
   await wait(300_000);
-  expect(view().told).toMatch(/^No side of the water has a majority/);
+  expect(view().caption).toMatch(/^No side of the water has a majority/);
   expect(moves().map(({ label }) => label)).toEqual([
     'Heal the network',
     'No leader has a majority',
@@ -260,41 +261,41 @@ test('after a stop and a cut that leave no majority, the main button heals the n
 
 describe('with the bug', () => {
   test.each(seeds)('the first stop loses a write, and the run goes on: seed %i', async (seed) => {
-    const { run, view, wait, press, recover } = await visit(seed, true);
+    const { run, view, wait, press, recover: waitForConfirmedWrite } = await visit(seed, true);
     await wait((seed * 37_001) % 900_000);
     await press(/^Stop [A-E], which leads$/);
     for (let i = 0; i < 300 && view().score.lost.length === 0; i++) await wait(10_000);
-    const { score, scene, told } = view();
+    const { score, scene, caption } = view();
     const { writer, value } = score.lost.at(-1) ?? expect.fail(`nothing is lost: ${run.address('dare')}`);
     expect(scene.clients?.[writer]).toMatchObject({ says: `You said ${value} was saved!`, mood: 'protests' });
-    expect(told).toMatch(/^The number is back at \d+\./);
+    expect(caption).toMatch(/^The number is back at \d+\./);
     expect(scene.members.filter(({ log }) => log[0]?.text === `x=${value}`)).toMatchObject([{ up: false }]);
     await press(/^Bring back/);
     await wait(400_000);
-    await recover();
+    await waitForConfirmedWrite();
     expect(view().recording.ending).toBeNull();
   });
 });
 
 test.each([false, true])('a link reproduces the score without encoding the writes (bug: %s)', async (hasBug) => {
-  const { run, view, wait, press, recover } = await visit(3, hasBug);
+  const { run, view, wait, press, recover: waitForConfirmedWrite } = await visit(3, hasBug);
   for (const label of [/^Stop/, /^Bring back/, /^Stop/, /^Bring back/, /^Cut/, /^Heal/]) {
     await press(label);
     await wait(600_000);
-    await recover();
+    await waitForConfirmedWrite();
   }
   const address = run.address('dare');
   expect(address.length).toBeLessThan(260);
   const other = newRun();
-  const { plan, atUs, engine } = parseAddress(address);
-  other.run.open(plan, atUs, engine);
+  const { plan, atUs, runHash } = parseAddress(address);
+  other.run.open(plan, atUs, runHash);
   await other.settle();
   expect(observe(other.run).score).toEqual(view().score);
   expect(other.run.linkedUs.value).toBe(atUs);
   const { lost, confirmed } = view().score;
   expect(lost.length > 0).toBe(hasBug);
-  const did = hasBug ? 'gave them a bug, stopped' : 'stopped';
-  expect(observe(other.run).result('Somebody')).toBe(
-    `Somebody ${did} 2 leaders and lost ${lost.length} of ${confirmed.length} writes. Can you?`,
+  const verbPhrase = hasBug ? 'gave them a bug, stopped' : 'stopped';
+  expect(observe(other.run).resultLine('Somebody')).toBe(
+    `Somebody ${verbPhrase} 2 leaders and lost ${lost.length} of ${confirmed.length} writes. Can you?`,
   );
 });

@@ -8,7 +8,7 @@ import { findUnreplicatedAck } from './score.ts';
 import { choosePartition } from './story.ts';
 
 export interface Move extends ActionButtonProps {
-  readonly look: string;
+  readonly extraClasses: string;
 }
 
 const MOVES_BEFORE_BUG = 2;
@@ -52,10 +52,10 @@ export function listMoves(run: RunStore, scene: Scene, knowsBug = false): Move[]
   const { recording } = run;
   const isOver = recording?.ending != null && scene.atUs >= recording.endUs;
   const bug = toggleBugMove(run);
-  if (isOver) return [{ ...bug, look: 'main' }];
+  if (isOver) return [{ ...bug, extraClasses: 'main' }];
   const [main, ...others] = faultMoves(run, scene);
   const offersBug = knowsBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG;
-  return [{ ...main, look: 'main' }, ...others, ...(offersBug ? [bug] : [])];
+  return [{ ...main, extraClasses: 'main' }, ...others, ...(offersBug ? [bug] : [])];
 }
 
 /** Counts skips, changes, and changes that the visitor has undone by going back in time. */
@@ -68,8 +68,8 @@ function toggleBugMove(run: RunStore): Move {
   const hasBug = run.setup.value.bug !== undefined;
   const move = { shortcut: 'B', onClick: () => startNewRun(run, !hasBug) };
   return hasBug
-    ? { ...move, icon: 'repeat', label: 'Take the bug out, in a new run', look: 'bug on' }
-    : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', look: 'bug' };
+    ? { ...move, icon: 'repeat', label: 'Take the bug out, in a new run', extraClasses: 'bug on' }
+    : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', extraClasses: 'bug' };
 }
 
 function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
@@ -78,30 +78,30 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
     icon: 'start',
     label: stopped.length === 0 ? 'All computers are running' : `Bring back ${listNames(stopped)}`,
     shortcut: 'R',
-    look: stopped.length === 0 ? 'idle' : '',
+    extraClasses: stopped.length === 0 ? 'idle' : '',
     onClick: () => stopped.forEach(({ id }) => run.start(id)),
   };
   const network: Move =
     scene.cuts.length > 0
-      ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', look: '', onClick: () => run.cut([]) }
+      ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', extraClasses: '', onClick: () => run.cut([]) }
       : {
           icon: 'cut',
           label: 'Cut the network',
           shortcut: 'P',
-          look: '',
+          extraClasses: '',
           onClick: () => run.cut(choosePartition(scene)),
         };
   const stopLeader = stopLeaderMove(run, scene);
   if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
   // Once the restart button has appeared it stays, so that the other buttons do not move.
-  const wasNeeded = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
-  const last = wasNeeded ? [start] : [];
-  if (!canConfirm(scene)) return [network, stopLeader, ...last];
+  const showsRestart = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
+  const trailingMoves = showsRestart ? [start] : [];
+  if (!canConfirm(scene)) return [network, stopLeader, ...trailingMoves];
   if (isStalled(run, scene)) {
-    if (scene.cuts.length > 0) return [network, stopLeader, ...last];
+    if (scene.cuts.length > 0) return [network, stopLeader, ...trailingMoves];
     if (stopped.length > 0) return [start, network, stopLeader];
   }
-  return [stopLeader.look === 'idle' ? skipMove(run) : stopLeader, network, ...last];
+  return [stopLeader.extraClasses === 'idle' ? skipMove(run) : stopLeader, network, ...trailingMoves];
 }
 
 /** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
@@ -124,10 +124,15 @@ function isStalled(run: RunStore, scene: Scene): boolean {
 
 function stopLeaderMove(run: RunStore, scene: Scene): Move {
   const leader = findLeader(scene);
-  const disabled = { icon: 'stop', shortcut: 'K', look: 'idle', onClick: () => {} } as const;
+  const disabled = { icon: 'stop', shortcut: 'K', extraClasses: 'idle', onClick: () => {} } as const;
   if (plannedStop(run) !== null) return { ...disabled, label: 'Waiting for the next “saved” …' };
   if (leader === null) return { ...disabled, label: 'No leader has a majority' };
-  return { ...disabled, label: `Stop ${leader.name}, which leads`, look: '', onClick: () => stop(run, leader.id) };
+  return {
+    ...disabled,
+    label: `Stop ${leader.name}, which leads`,
+    extraClasses: '',
+    onClick: () => stop(run, leader.id),
+  };
 }
 
 /** Returns the button that skips ahead to a scheduled stop or to the next election. */
@@ -144,7 +149,7 @@ function skipMove(run: RunStore): Move {
     run.play();
   };
   const label = plannedUs === undefined ? 'Skip to the next leader' : 'Skip to the stop, at the next “saved”';
-  return { icon: 'rightMost', label, shortcut: 'N', look: '', onClick };
+  return { icon: 'rightMost', label, shortcut: 'N', extraClasses: '', onClick };
 }
 
 function listNames(members: Scene['members']): string {

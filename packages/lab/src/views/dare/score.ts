@@ -4,7 +4,7 @@
  */
 import { CLIENTS } from '../../engine/engine.ts';
 import { WRITERS } from '../../run/dare.ts';
-import { countUntil, latest, type Recording } from '../../run/recording.ts';
+import { countUntil, latestAt, type Recording } from '../../run/recording.ts';
 
 export interface Write {
   readonly writer: number;
@@ -17,14 +17,14 @@ export interface Write {
 export interface Loss extends Write {
   /** When a client revealed the loss by reading a smaller number, `readValue`. */
   readonly seenUs: number;
-  readonly read: number;
+  readonly readValue: number;
 }
 
 /** A client's attempt to increment the number: a read, then a write, including retries. */
 export interface Turn {
   readonly sinceUs: number;
   /** When the client's current operation began. */
-  readonly askedUs: number;
+  readonly invokedUs: number;
   /** The member that received the operation, or 0 after the operation failed. */
   readonly member: number;
   /** The number that the client is writing, or null while it reads. */
@@ -62,7 +62,7 @@ function computeScore(history: Recording['history']): Score {
     const turn = turns[writer];
     const written = Array.isArray(value) ? Number(value[1]) : null;
     if (turn === undefined) continue;
-    if (type === 'invoke') turns[writer] = { sinceUs: turn?.sinceUs ?? time, askedUs: time, member, value: written };
+    if (type === 'invoke') turns[writer] = { sinceUs: turn?.sinceUs ?? time, invokedUs: time, member, value: written };
     else if (turn === null) continue;
     else if (type !== 'ok') turns[writer] = { ...turn, member: 0 };
     else if (written !== null) {
@@ -72,9 +72,9 @@ function computeScore(history: Recording['history']): Score {
       highest = Math.max(highest, written);
       turns[writer] = null;
     } else if (Number(value) < highest) {
-      const read = Number(value);
-      const lostWrites = surviving.filter((write) => write.value > read && write.atUs < turn.askedUs);
-      lost.push(...lostWrites.map((write) => ({ ...write, seenUs: time, read })));
+      const readValue = Number(value);
+      const lostWrites = surviving.filter((write) => write.value > readValue && write.atUs < turn.invokedUs);
+      lost.push(...lostWrites.map((write) => ({ ...write, seenUs: time, readValue })));
       surviving = surviving.filter((write) => !lostWrites.includes(write));
     }
   }
@@ -85,7 +85,7 @@ function computeScore(history: Recording['history']): Score {
 export function countStoppedLeaders({ faults, members }: Recording, untilUs: number): number {
   return faults.filter(({ atUs, fault }) => {
     if (fault.type !== 'crash' || atUs > untilUs) return false;
-    return latest(members[fault.member] ?? [], atUs - 1)?.role === 'leader';
+    return latestAt(members[fault.member] ?? [], atUs - 1)?.role === 'leader';
   }).length;
 }
 

@@ -7,9 +7,9 @@ import { findLeader, type Scene, type SceneClient, type SceneMember } from '../.
 import type { Loss, Score } from './score.ts';
 
 /** How long a client's speech bubble complains about a lost write. */
-const PROTEST_US = 200_000;
+const COMPLAINT_US = 200_000;
 /** How long the caption reports an election's winner, or a member that has stopped itself. */
-const NEWS_US = 60_000;
+const ANNOUNCEMENT_US = 60_000;
 
 /** Adds Ann and Ben to the scene, and reduces each member's log to its highest number. */
 export function dareScene(scene: Scene, score: Score): Scene {
@@ -53,7 +53,7 @@ function describeClient(writer: number, scene: Scene, score: Score): Omit<SceneC
 }
 
 function recentLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
-  return lost.filter(({ seenUs }) => atUs < seenUs + PROTEST_US);
+  return lost.filter(({ seenUs }) => atUs < seenUs + COMPLAINT_US);
 }
 
 export interface DareCaption {
@@ -66,14 +66,14 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   const { members, majority } = scene;
   const loss = recentLosses(scene, score).at(-1);
   if (loss !== undefined) {
-    const rollbackText = `The number is back at ${loss.read}. `;
+    const rollbackText = `The number is back at ${loss.readValue}. `;
     return {
       words: [rollbackText, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`],
       stillS: 4,
     };
   }
   const selfStopped = members.find(({ id, up, atUs }) => {
-    if (up || scene.atUs > atUs + NEWS_US) return false;
+    if (up || scene.atUs > atUs + ANNOUNCEMENT_US) return false;
     return !recording.faults.some(
       ({ fault, atUs: faultUs }) => faultUs === atUs && 'member' in fault && fault.member === id,
     );
@@ -97,7 +97,7 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
     return { words: [`${why} a new one, while Ann and Ben wait.`] };
   }
   const elected = recording.moments.findLast(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs);
-  const isRecent = elected !== undefined && scene.atUs < elected.atUs + NEWS_US;
+  const isRecent = elected !== undefined && scene.atUs < elected.atUs + ANNOUNCEMENT_US;
   if (isRecent && score.confirmed.some(({ atUs }) => atUs < elected.atUs)) {
     const why = hasBug
       ? 'Does it have the last number?'
@@ -114,17 +114,17 @@ function describeLeader({ majority, members }: Scene, { id }: SceneMember, hasBu
       id,
       ' says “saved” at once and sends the copies later. A stop now waits for the moment in between.',
     ];
-  const when = ` says “saved” only when a majority, ${majority} of ${members.length}, has a copy.`;
-  return ['Ann and Ben write the next number in turn. ', id, when];
+  const quorumRule = ` says “saved” only when a majority, ${majority} of ${members.length}, has a copy.`;
+  return ['Ann and Ben write the next number in turn. ', id, quorumRule];
 }
 
 function describePartition({ members }: Scene, majoritySide: readonly number[]): Words {
   const waiting = WRITERS.filter(({ homeOf }) => !majoritySide.includes(homeOf(members.length))).map(
     ({ name }) => name,
   );
-  const only = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
-  if (waiting.length === 0) return [only];
-  return [`${only} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];
+  const majorityRule = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
+  if (waiting.length === 0) return [majorityRule];
+  return [`${majorityRule} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];
 }
 
 /** Returns a partition that puts the leader and one client in the minority, and the other client in the majority. */

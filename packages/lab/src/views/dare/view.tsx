@@ -41,9 +41,9 @@ function Words({ run }: ViewProps): JSX.Element {
   useEffect(() => setKnowsBug(knowsBug || hasBug), [hasBug]);
   useEffect(
     () =>
-      run.narrate((now, fullRecording) => {
+      run.setNarrator((now, fullRecording) => {
         const { words, stillS = 0 } = captionAt(fullRecording, now, scoreAt(fullRecording, now.atUs), hasBug);
-        return { text: toPlainText(words), stillS };
+        return { text: toPlainText(words), pauseS: stillS };
       }),
     [hasBug],
   );
@@ -149,7 +149,7 @@ function Invitation({
           icon="start"
           label="Try it in a new run"
           shortcut="N"
-          look="main"
+          extraClasses="main"
           onClick={() => startNewRun(run, false)}
         />
         <ActionButton icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />

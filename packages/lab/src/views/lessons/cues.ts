@@ -18,11 +18,11 @@ export const slowClock = (member: number, percent: number): Cue => ({
   change: { type: 'clock', member, percent },
 });
 /** Asks the leader to apply these changes as one membership change. */
-export const members = (leader: number, changes: Partial<MemberChanges>): Cue => ({
+export const changeMembers = (leader: number, changes: Partial<MemberChanges>): Cue => ({
   type: 'change',
   change: { type: 'members', member: leader, add: [], promote: [], remove: [], ...changes },
 });
-export const differ: Cue = { type: 'difference' };
+export const untilWorldsDiverge: Cue = { type: 'difference' };
 export const wait = (ms: number): Cue => ({ type: 'wait', ms });
 
 /** Separates these replicas from the others. */
@@ -38,11 +38,11 @@ function untilMoment(name: string, predicate: (moment: Moment) => boolean): Cue 
   return { type: 'event', name, find };
 }
 
-export const someoneCampaigns = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
-export const someoneLeads = untilMoment('a leader is elected', ({ type }) => type === 'elected');
-export const leads = (member: number): Cue =>
+export const untilAnyCampaigns = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
+export const untilAnyElected = untilMoment('a leader is elected', ({ type }) => type === 'elected');
+export const untilElected = (member: number): Cue =>
   untilMoment(`${memberName(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
-export const saved = (value: number): Cue =>
+export const untilSaved = (value: number): Cue =>
   untilMoment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
 
 /** Waits until the scene satisfies `predicate`. `name` describes the condition. */
@@ -51,7 +51,7 @@ export function until(name: string, predicate: (scene: Scene) => boolean): Cue {
 }
 
 /** Waits until these followers' acknowledgements have reached the leader. */
-export function confirmed(leader: number, followers: readonly number[]): Cue {
+export function untilAcknowledged(leader: number, followers: readonly number[]): Cue {
   const name = `${followers.map(memberName).join(' and ')} confirm their copies to ${memberName(leader)}`;
   const find = (recording: Recording, afterUs: number): number | null => {
     const times = followers.map((follower) => {
@@ -76,7 +76,7 @@ function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene
 }
 
 /** Waits until all running replicas follow a leader. */
-export const allFollow = until('all replicas follow a leader', ({ members }) =>
+export const untilAllFollow = until('all replicas follow a leader', ({ members }) =>
   members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
 
@@ -121,7 +121,7 @@ export function votesFor({ members }: Scene, id: number): string {
 }
 
 /** The voters as this member knows them. During joint consensus, those of both configurations. */
-export function votersFor(scene: Scene, id: number): string {
+export function votersKnownTo(scene: Scene, id: number): string {
   const all = scene.members.map((each) => each.id);
   const { voters } = member(scene, id).membership ?? { voters: [all] };
   return all.filter((each) => voters.some((group) => group.includes(each))).join();
@@ -137,7 +137,7 @@ export function candidateIds({ members }: Scene): number[] {
   return members.filter(({ up, role }) => up && (role === 'precandidate' || role === 'candidate')).map(({ id }) => id);
 }
 
-export function running({ members }: Scene): number[] {
+export function runningIds({ members }: Scene): number[] {
   return members.filter(({ up }) => up).map(({ id }) => id);
 }
 
@@ -149,7 +149,7 @@ export function logText(scene: Scene, id: number): string {
 }
 
 /** Whether all replicas have these values. */
-export function haveAll(scene: Scene, ...values: readonly number[]): boolean {
+export function allReplicasHave(scene: Scene, ...values: readonly number[]): boolean {
   return values.every((value) => replicasWith(scene, value).length === scene.members.length);
 }
 

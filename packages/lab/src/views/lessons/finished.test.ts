@@ -13,18 +13,18 @@ afterEach(() => vi.unstubAllGlobals());
 test('a lesson is finished when all its answers were seen, even across tabs and visits', async () => {
   const stored = new Map<string, string>();
   vi.stubGlobal('localStorage', { getItem: stored.get.bind(stored), setItem: stored.set.bind(stored) });
-  const [one, other] = [await visit(), await visit()];
-  one.remember(paxos, 2);
-  other.remember(paxos, 0);
-  expect(one.isFinished(paxos)).toBe(false);
-  one.remember(paxos, 1);
+  const [firstTab, secondTab] = [await visit(), await visit()];
+  firstTab.markStepSeen(paxos, 2);
+  secondTab.markStepSeen(paxos, 0);
+  expect(firstTab.isFinished(paxos)).toBe(false);
+  firstTab.markStepSeen(paxos, 1);
   expect((await visit()).isFinished(paxos)).toBe(true);
 });
 
 test('without storage, a lesson stays finished until the page is closed', async () => {
   vi.stubGlobal('localStorage', undefined);
   const page = await visit();
-  for (const index of paxos.steps.keys()) page.remember(paxos, index);
+  for (const index of paxos.steps.keys()) page.markStepSeen(paxos, index);
   expect(page.isFinished(paxos)).toBe(true);
   expect((await visit()).isFinished(paxos)).toBe(false);
 });

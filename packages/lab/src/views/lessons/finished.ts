@@ -8,7 +8,7 @@ const STORAGE_KEY = 'polder-lessons';
 const seenSteps = new Set<string>();
 
 /** Records that the user has answered this step's question and seen the result. */
-export function remember({ id }: AnyLesson, index: number): void {
+export function markStepSeen({ id }: AnyLesson, index: number): void {
   load();
   seenSteps.add(`${id}/${index + 1}`);
   writeStored(STORAGE_KEY, [...seenSteps].join(' '));

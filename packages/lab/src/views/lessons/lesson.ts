@@ -37,7 +37,7 @@ export interface Observation {
 export type Check<Observed = Observation> = (seen: Observed) => boolean;
 
 export interface Question<Observed = Observation> {
-  readonly asks: string;
+  readonly prompt: string;
   /**
    * The possible answers, each with a check of whether it is correct for the run. Exactly one is correct. Each wrong
    * answer has a sentence that explains why it is wrong.
@@ -49,12 +49,12 @@ interface BaseStep<Part, Observed> {
   /** The step's label on the timeline, of one to three words. */
   readonly name: string;
   /** The cues before the question, which play while the caption is read. */
-  readonly before: readonly Part[];
-  readonly says: Words;
+  readonly introCues: readonly Part[];
+  readonly caption: Words;
   readonly question: Question<Observed>;
   /** The cues that show the answer. */
-  readonly shows: readonly Part[];
-  readonly because: Words;
+  readonly answerCues: readonly Part[];
+  readonly explanation: Words;
   /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<Observed>>>;
 }
@@ -80,7 +80,7 @@ interface BaseLesson<Step> {
   /** The question that the whole lesson answers. */
   readonly about: string;
   readonly steps: readonly Step[];
-  readonly learned: readonly string[];
+  readonly takeaways: readonly string[];
   readonly source: Source;
   /** Where users can try it themselves. Default: the Cluster view, with the lesson's run. */
   readonly view?: { readonly link: string; readonly text: string };
@@ -90,7 +90,7 @@ export interface Step extends BaseStep<Cue, Observation> {
   /** Starts a new run at this step. Default: the previous step's run continues. */
   readonly setup?: Setup;
   /** A committed value that is lost during the step. The answer highlights its remaining copies. */
-  readonly loses?: number;
+  readonly lostValue?: number;
   /**
    * Two runs (worlds) that the step shows side by side. The checks see the world that uses the step's setup. The other
    * world gets the same changes at the same times. The `untilWorldsDiverge` cue stops a step at their first difference.

@@ -29,12 +29,12 @@ async function rehearseLesson(lesson: Lesson) {
   const schedule = await rehearse(lesson, recordRun);
   const recordings: Recording[] = [];
   for (const { first } of schedule.runs) {
-    const { plan, last } = findRun(lesson, schedule, first);
-    recordings.push(await recordRun(plan, schedule.steps[last]?.[1] ?? 0));
+    const { plan, lastStep } = findRun(lesson, schedule, first);
+    recordings.push(await recordRun(plan, schedule.steps[lastStep]?.[1] ?? 0));
   }
   return {
     schedule,
-    recordingOf: (step: number) => recordings[schedule.runs.findLastIndex(({ first }) => first <= step)],
+    getRecording: (step: number) => recordings[schedule.runs.findLastIndex(({ first }) => first <= step)],
   };
 }
 
@@ -54,7 +54,7 @@ const text = (words: Words): string =>
 const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
-const STAGES = [
+const STAGE_SIZES = [
   { width: 904, height: 724 },
   { width: 560, height: 592 },
   { width: 358, height: 400 },
@@ -92,7 +92,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
     async (_, step, i) => {
       const rehearsal = rehearsals.get(lesson);
       if (rehearsal === undefined) expect.fail('the lesson has no rehearsal');
-      const { recordingOf: getRecording, schedule } = await rehearsal;
+      const { getRecording, schedule } = await rehearsal;
       const recording = getRecording(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
       const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
@@ -118,18 +118,17 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
     'the picture of step "%s" matches its text',
     async (_, step, index) => {
-      const { recordingOf: getRecording, schedule } = await (rehearsals.get(lesson) ??
-        expect.fail('the lesson has no rehearsal'));
+      const { getRecording, schedule } = await (rehearsals.get(lesson) ?? expect.fail('the lesson has no rehearsal'));
       const recording = getRecording(index) ?? expect.fail('each step has a recording');
       const position = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
         decorateScene(position, recording, sceneAt(recording, atUs, 0)),
       );
       if (start === undefined || end === undefined) expect.fail('each step has two moments');
-      for (const size of STAGES) {
+      for (const size of STAGE_SIZES) {
         const [before, after] = [expectDrawn(start, size), expectDrawn(end, size)];
         expect(before.join(), 'No read is answered before the guess').not.toMatch(/I get/);
-        for (const [value] of text(step.because).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
+        for (const [value] of text(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
           if (isInLog) expect(after, `The answer mentions ${value}`).toContain(value);
         }
@@ -145,11 +144,13 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
         );
         expect(partitionedClients, 'No client talks across the partition').toEqual([]);
       }
-      const words = [text(step.says), step.question.asks, text(step.because)].join(' ');
-      const { replicas } = ringShapes(end, computeLayout(recording.size, STAGES[2]));
+      const words = [text(step.caption), step.question.prompt, text(step.explanation)].join(' ');
+      const { replicas } = ringShapes(end, computeLayout(recording.size, STAGE_SIZES[2]));
       if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
       const marked = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
-      expect(marked.length > 0, 'A write is marked as lost exactly when the text says so').toBe(/saved write is lost/.test(words));
+      expect(marked.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
+        /saved write is lost/.test(words),
+      );
       if (!/client/i.test(words)) return;
       const speaking = [start, end].flatMap(({ clients = [] }) => clients).filter(({ says }) => says !== '');
       expect(speaking, 'The text mentions a client. Set hasClients').not.toEqual([]);
@@ -158,7 +159,7 @@ describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the le
 });
 
 /** The size of each of two worlds, at the same window widths as `STAGE_SIZES`. */
-const WORLDS = [
+const WORLD_SIZES = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
   { width: 356, height: 300 },
@@ -167,7 +168,7 @@ const WORLDS = [
 test('steps with two worlds stop at the first difference, and name it', async () => {
   const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
   for (const [lesson, rehearsal] of rehearsals) {
-    const { recordingOf: getRecording, schedule } = await rehearsal;
+    const { getRecording, schedule } = await rehearsal;
     for (const [index, step] of lesson.steps.entries()) {
       if (step.worlds === undefined) continue;
       const position = { lesson, schedule, index, step, number: 0 };
@@ -183,7 +184,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
       if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.ending, step.name).toBe(null);
       const { withRule, withoutRule } = decorateWorlds(position, recordings, endUs);
-      for (const size of WORLDS) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
+      for (const size of WORLD_SIZES) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
       summaries[`${lesson.id}/${index + 1}`] = {
         difference: text(words),
         withRule: summarize(withRule),
@@ -245,10 +246,10 @@ function summarize({ members, clients = [] }: Scene): string {
 test.each(LESSONS.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s" is short', (_, lesson) => {
   expect(lesson.steps.length).toBeGreaterThanOrEqual(3);
   expect(lesson.steps.length).toBeLessThanOrEqual(6);
-  for (const { says, question, because } of lesson.steps) {
+  for (const { caption, question, explanation } of lesson.steps) {
     for (const [, , whyNot = ''] of question.options) expect(countSentences(whyNot), whyNot).toBeLessThanOrEqual(1);
-    expect(countSentences(text(says)), text(says)).toBeLessThanOrEqual(2);
-    expect(countSentences(text(because)), text(because)).toBeLessThanOrEqual(2);
+    expect(countSentences(text(caption)), text(caption)).toBeLessThanOrEqual(2);
+    expect(countSentences(text(explanation)), text(explanation)).toBeLessThanOrEqual(2);
   }
 });
 
@@ -272,7 +273,7 @@ test('schedules.ts is up to date', async () => {
     });
     schedules.push(`"${id}": { "runs": [${texts.join(', ')}], "steps": ${JSON.stringify(steps)} }`);
   }
-  const written = `/** The times of each lesson's events. Generated by lessons.test.ts. */
+  const source = `/** The times of each lesson's events. Generated by lessons.test.ts. */
 import type { Schedule } from './rehearse.ts';
 
 export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(\`{
@@ -281,5 +282,5 @@ ${schedules.join(',\n')}
 `;
   const advice =
     'An engine change has shifted event times in the lessons. Run "npx vitest run --project lab packages/lab/src/views/lessons --update"';
-  await expect(written, advice).toMatchFileSnapshot('schedules.ts');
+  await expect(source, advice).toMatchFileSnapshot('schedules.ts');
 });

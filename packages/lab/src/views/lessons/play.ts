@@ -13,7 +13,7 @@ export function ringPlayer(run: RunStore, { step, schedule, index }: RingPositio
       run.seek(times.startUs);
       run.play();
     },
-    answer: () =>
+    correctOption: () =>
       run.recording === null || step === null ? null : findCorrectOption(step.question, run.recording, times),
   };
 }
@@ -27,13 +27,13 @@ export function enterStep(run: RunStore, position: RingPosition): void {
   const { previousEndUs, fromUs, startUs } = stepTimes(schedule, index);
   beginStep(run.viewState.peek());
   const atUs = run.atUs.peek();
-  if (!isShown(run, position) || (run.recording?.endUs ?? 0) < startUs) {
+  if (!isStepRunOpen(run, position) || (run.recording?.endUs ?? 0) < startUs) {
     run.open(findRun(lesson, schedule, index).plan, fromUs, '');
   } else if (atUs < Math.max(previousEndUs, startUs - MAX_GAP_US) || atUs > startUs) run.seek(fromUs);
   run.play();
 }
 
-function isShown(run: RunStore, { lesson, schedule, index }: RingPosition): boolean {
+function isStepRunOpen(run: RunStore, { lesson, schedule, index }: RingPosition): boolean {
   const { setup, changes } = findRun(lesson, schedule, index).plan;
   return JSON.stringify([run.setup.peek(), run.changes.peek()]) === JSON.stringify([setup, changes]);
 }
@@ -55,10 +55,10 @@ export function pauseAtStepTarget(run: RunStore): void {
   const atUs = run.atUs.value;
   if (position === null || position.schedule === null || position.step === null || run.scene.value === null) return;
   const { startUs, endUs } = stepTimes(position.schedule, position.index);
-  const { viewState, guess, isSeen } = getProgress(run.viewState.value);
+  const { viewState, guess, isAnswerSeen } = getProgress(run.viewState.value);
   const untilUs = guess === null ? startUs : endUs;
   if (atUs < untilUs) return;
-  if (guess !== null && !isSeen) markSeen(viewState);
+  if (guess !== null && !isAnswerSeen) markSeen(viewState);
   if (!run.isPlaying.value) return;
   run.pause();
   run.seek(untilUs);

@@ -55,15 +55,15 @@ export function stepLinkTo(lesson: AnyLesson, index: number): string {
 
 export interface LessonRun {
   readonly plan: Plan;
-  readonly first: number;
-  readonly last: number;
+  readonly firstStep: number;
+  readonly lastStep: number;
 }
 
 /** Returns the run to which a step belongs. */
 export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
   const { first, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
   const next = runs.find((run) => run.first > index)?.first ?? steps.length;
-  return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, first, last: next - 1 };
+  return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, firstStep: first, lastStep: next - 1 };
 }
 
 export interface StepTimes {
@@ -93,9 +93,9 @@ export function decorateScene(
   scene: Scene,
 ): Scene {
   const { previousEndUs, endUs } = stepTimes(schedule, index);
-  const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
+  const lostEntryText = step?.lostValue !== undefined && scene.atUs >= endUs ? `x=${step.lostValue}` : '';
   // The clients' speech bubbles replace the read bubbles at the replicas.
-  const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
+  const members = markLost(scene, lostEntryText).members.map(({ read: _read, ...member }) => member);
   const decorated = { ...scene, members, showsTerms: lesson.showsTerms === true };
   if (lesson.hasClients !== true) return decorated;
   const receivers = findRun(lesson, schedule, index).plan.changes.flatMap(({ change }) =>

@@ -6,18 +6,18 @@ export interface Progress {
   readonly viewState: string;
   /** The option that the user has chosen, or null. */
   readonly guess: number | null;
-  readonly isSeen: boolean;
+  readonly isAnswerSeen: boolean;
 }
 
-const progress = signal<Progress>({ viewState: '', guess: null, isSeen: false });
+const progress = signal<Progress>({ viewState: '', guess: null, isAnswerSeen: false });
 
 export function getProgress(viewState: string): Progress {
-  return progress.value.viewState === viewState ? progress.value : { viewState, guess: null, isSeen: false };
+  return progress.value.viewState === viewState ? progress.value : { viewState, guess: null, isAnswerSeen: false };
 }
 
 /** Begins a step, with no answer yet. */
 export function beginStep(viewState: string): void {
-  progress.value = { viewState, guess: null, isSeen: false };
+  progress.value = { viewState, guess: null, isAnswerSeen: false };
 }
 
 export function hasBegun(viewState: string): boolean {
@@ -25,7 +25,7 @@ export function hasBegun(viewState: string): boolean {
 }
 
 /** Records the user's guess. Only the first guess counts; returns whether this was the first. */
-export function guess(viewState: string, option: number): boolean {
+export function recordGuess(viewState: string, option: number): boolean {
   const before = getProgress(viewState);
   if (before.guess !== null) return false;
   progress.value = { ...before, guess: option };
@@ -33,7 +33,7 @@ export function guess(viewState: string, option: number): boolean {
 }
 
 export function markSeen(viewState: string): void {
-  progress.value = { ...getProgress(viewState), isSeen: true };
+  progress.value = { ...getProgress(viewState), isAnswerSeen: true };
 }
 
 /** Controls the playback of any kind of picture. */
@@ -44,5 +44,5 @@ export interface Player {
   /** Replays the answer, starting from the question. */
   readonly replay: () => void;
   /** Returns the index of the option that is correct for the run. */
-  readonly answer: () => number | null;
+  readonly correctOption: () => number | null;
 }

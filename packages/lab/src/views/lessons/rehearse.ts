@@ -47,13 +47,13 @@ export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Sc
     return nowUs;
   };
   const steps: [number, number][] = [];
-  for (const [i, { name, setup: other, before, shows, worlds }] of lesson.steps.entries()) {
-    if (other !== undefined) {
-      [setup, changes, nowUs] = [other, [], 0];
+  for (const [i, { name, setup: stepSetup, introCues, answerCues, worlds }] of lesson.steps.entries()) {
+    if (stepSetup !== undefined) {
+      [setup, changes, nowUs] = [stepSetup, [], 0];
       runs.push({ first: i, changes });
     }
     const where = `Lesson "${lesson.id}", step "${name}"`;
-    steps.push([await play(before, where, worlds), await play(shows, where, worlds)]);
+    steps.push([await play(introCues, where, worlds), await play(answerCues, where, worlds)]);
   }
   return { runs, steps };
 }

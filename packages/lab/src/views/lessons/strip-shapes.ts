@@ -35,20 +35,20 @@ function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] 
 }
 
 /** Returns the timeline up to the current moment. Later events would give the answers away. */
-export function lessonStrip(recording: Recording, place: RingPosition, atUs: number, width: number): LessonStrip {
-  const { lesson, schedule, index } = place;
+export function lessonStrip(recording: Recording, position: RingPosition, atUs: number, width: number): LessonStrip {
+  const { lesson, schedule, index } = position;
   const steps = layOutSteps(lesson, width);
   const stepWidth = width / steps.length;
   // Only the steps of the current run have anything to show.
-  const { first, last } = findRun(lesson, schedule, index);
-  const firstUs = stepTimes(schedule, first).fromUs;
-  const boundaries = [firstUs, ...schedule.steps.slice(first, last + 1).map(([, endUs]) => endUs)];
+  const { firstStep, lastStep } = findRun(lesson, schedule, index);
+  const firstUs = stepTimes(schedule, firstStep).fromUs;
+  const boundaries = [firstUs, ...schedule.steps.slice(firstStep, lastStep + 1).map(([, endUs]) => endUs)];
   const x = (us: number): number => {
-    const step = boundaries.findLastIndex((border) => border <= us);
+    const step = boundaries.findLastIndex((boundary) => boundary <= us);
     const [fromUs = 0, toUs] = boundaries.slice(Math.max(0, step));
-    if (step < 0) return stepWidth * first;
+    if (step < 0) return stepWidth * firstStep;
     // Times after the last step all map to that step's end.
-    return stepWidth * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
+    return stepWidth * (firstStep + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
   };
   const nowX = index === lesson.steps.length ? stepWidth * (index + 0.5) : x(atUs);
   const visibleExtent = (fromUs: number, toUs: number): { x: number; width: number } => {
@@ -60,13 +60,13 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
     steps,
     bands: bands.map((band, i) => {
       const isSecondRow = bands.slice(0, i).some(({ toUs, type }) => type !== 'none' && toUs > band.fromUs);
-      const place = visibleExtent(band.fromUs, band.toUs);
+      const extent = visibleExtent(band.fromUs, band.toUs);
       return {
-        ...place,
-        width: Math.max(0, place.width - 1.5),
+        ...extent,
+        width: Math.max(0, extent.width - 1.5),
         y: isSecondRow ? ROW_HEIGHT : 0,
         type: band.type,
-        text: bandLabel(band, place.width),
+        text: bandLabel(band, extent.width),
       };
     }),
     partitions: findPartitions(recording, atUs).map(([fromUs, toUs]) => visibleExtent(fromUs, toUs)),

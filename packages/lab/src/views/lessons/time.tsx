@@ -5,7 +5,7 @@ import { useSize } from '../../page/size.ts';
 import type { ViewProps } from '../../page/views.ts';
 import type { RunStore } from '../../run/store.ts';
 import { PauseRun } from '../controls/pause-run.tsx';
-import { picturePlayer } from './pictures/show.ts';
+import { picturePlayer } from './pictures/playback.ts';
 import { ringPlayer } from './play.ts';
 import { type LessonPosition, type PicturePosition, parsePosition, type RingPosition, stepLinkTo } from './position.ts';
 import { getProgress, type Player } from './progress.ts';
@@ -36,7 +36,7 @@ interface StepsProps {
 function Steps({ viewState, position, player }: StepsProps): JSX.Element {
   const { lesson, index } = position;
   const { isPlaying } = player;
-  const { isSeen } = getProgress(viewState);
+  const { isAnswerSeen } = getProgress(viewState);
   return (
     <div class="transport steps">
       <StepLink position={position} index={index - 1} icon="left" label="Previous step" shortcut="ArrowLeft" />
@@ -48,10 +48,10 @@ function Steps({ viewState, position, player }: StepsProps): JSX.Element {
         type="button"
         class="round quiet"
         aria-keyshortcuts="Space"
-        aria-label={isPlaying ? 'Pause' : isSeen ? 'Watch again' : 'Play'}
-        onClick={isPlaying ? player.pause : isSeen ? player.replay : player.play}
+        aria-label={isPlaying ? 'Pause' : isAnswerSeen ? 'Watch again' : 'Play'}
+        onClick={isPlaying ? player.pause : isAnswerSeen ? player.replay : player.play}
       >
-        {isPlaying || !isSeen ? <PauseIcon isPlaying={isPlaying} /> : <Icon name="repeat" />}
+        {isPlaying || !isAnswerSeen ? <PauseIcon isPlaying={isPlaying} /> : <Icon name="repeat" />}
       </button>
     </div>
   );
@@ -116,8 +116,8 @@ function Drawing({ position: { lesson, index }, strip, width }: DrawingProps): J
   return (
     <>
       <svg width={width} height={60} aria-hidden="true">
-        {strip.partitions.map((pool) => (
-          <rect key={pool.x} class="pool" x={pool.x} y={14} width={pool.width} height={40} rx={4} />
+        {strip.partitions.map((partition) => (
+          <rect key={partition.x} class="pool" x={partition.x} y={14} width={partition.width} height={40} rx={4} />
         ))}
         <path class="base" d={`M0 29H${width}`} />
         {strip.bands.map(({ x, y, width: bandWidth, type, text }) => (

@@ -7,7 +7,7 @@ import { findFirstDifference } from '../../worlds/difference.ts';
 import { getOtherRecording } from '../../worlds/other-world.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { Contents } from './contents.tsx';
-import { differ } from './cues.ts';
+import { untilWorldsDiverge } from './cues.ts';
 import type { Step } from './lesson.ts';
 import './lessons.css';
 import { PictureStage } from './pictures/picture-stage.tsx';
@@ -57,7 +57,10 @@ function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
     [recording, otherRecording, ...lengths],
   );
   // If the question comes before the runs diverge, showing the second one would hint at the answer.
-  if (position.step?.shows.includes(differ) === true && getProgress(run.viewState.value).guess === null) {
+  if (
+    position.step?.answerCues.includes(untilWorldsDiverge) === true &&
+    getProgress(run.viewState.value).guess === null
+  ) {
     return <RingStage run={run} position={position} />;
   }
   const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };

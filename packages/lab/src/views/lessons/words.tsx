@@ -10,9 +10,9 @@ import type { RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { LESSONS } from './catalog.ts';
 import { Welcome } from './contents.tsx';
-import { remember } from './finished.ts';
+import { markStepSeen } from './finished.ts';
 import { lessonTitle, preventLineBreaks } from './lesson.ts';
-import { enterPicture, picturePlayer } from './pictures/show.ts';
+import { enterPicture, picturePlayer } from './pictures/playback.ts';
 import { enterStep, isOtherRun, pauseAtStepTarget, ringPlayer } from './play.ts';
 import {
   type LessonPosition,
@@ -22,7 +22,7 @@ import {
   stepLinkTo,
   stepTimes,
 } from './position.ts';
-import { getProgress, guess, type Player } from './progress.ts';
+import { getProgress, type Player, recordGuess } from './progress.ts';
 
 export function Words({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
@@ -53,7 +53,7 @@ function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.El
       viewState={viewState}
       position={position}
       player={picturePlayer(position)}
-      asked={EMPTY_SCENE}
+      questionScene={EMPTY_SCENE}
       scene={EMPTY_SCENE}
     />
   );
@@ -67,11 +67,11 @@ function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element 
   useEffect(() => enterStep(run, position), [stepLink]);
   // The text describes the moment of the question, even when the picture shows a later one.
   const isRecorded = recording !== null && recording.endUs >= startUs;
-  const asked = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
-  const texts = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
+  const questionScene = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
+  const textProps = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
   return (
     <>
-      <LessonText {...texts} asked={asked ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
+      <LessonText {...textProps} questionScene={questionScene ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
       {scene !== null && <MembersTable scene={scene} />}
     </>
   );
@@ -82,7 +82,7 @@ interface LessonTextProps {
   readonly position: LessonPosition;
   readonly player: Player;
   /** The scene at the moment of the question. `scene` is the current scene. */
-  readonly asked: Scene;
+  readonly questionScene: Scene;
   readonly scene: Scene;
 }
 
@@ -103,20 +103,20 @@ function LessonText(props: LessonTextProps): JSX.Element {
 type QuizProps = LessonTextProps & { readonly step: NonNullable<LessonPosition['step']> };
 
 function Quiz(props: QuizProps): JSX.Element {
-  const { viewState, position, player, asked, step } = props;
-  const { question, says } = step;
+  const { viewState, position, player, questionScene, step } = props;
+  const { question, caption } = step;
   const box = useRef<HTMLDivElement>(null);
-  const { guess: guessed, isSeen } = getProgress(viewState);
-  const correctOption = isSeen ? player.answer() : null;
+  const { guess: guessed, isAnswerSeen } = getProgress(viewState);
+  const correctOption = isAnswerSeen ? player.correctOption() : null;
   useEffect(() => {
-    if (isSeen) remember(position.lesson, position.index);
+    if (isAnswerSeen) markStepSeen(position.lesson, position.index);
     // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
-    if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
+    if (!isAnswerSeen || box.current?.contains(document.activeElement) !== true) return;
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
     box.current.querySelector<HTMLElement>('.main')?.focus();
     // Focusing the link scrolls the picture out of view. Scroll back, unless a keyboard user needs to see the link.
     if (!usesKeyboard) showPicture();
-  }, [isSeen]);
+  }, [isAnswerSeen]);
   useEffect(() => {
     // Scrolls back, because in a small window the user has scrolled past the picture to reach the answers.
     if (guessed !== null) showPicture();
@@ -124,9 +124,9 @@ function Quiz(props: QuizProps): JSX.Element {
   return (
     <div ref={box}>
       <h1 class="lead-text" aria-live="polite">
-        <Sentence words={says} scene={asked} />
+        <Sentence words={caption} scene={questionScene} />
       </h1>
-      <h2 id="question">{preventLineBreaks(question.asks)}</h2>
+      <h2 id="question">{preventLineBreaks(question.prompt)}</h2>
       <div class="options" role="group" aria-labelledby="question">
         {question.options.map(([text], i) => (
           <button
@@ -136,7 +136,7 @@ function Quiz(props: QuizProps): JSX.Element {
             aria-keyshortcuts={String(i + 1)}
             aria-pressed={guessed === i}
             aria-disabled={guessed !== null}
-            onClick={() => guess(viewState, i) && player.play()}
+            onClick={() => recordGuess(viewState, i) && player.play()}
           >
             <i aria-hidden="true" />
             <span>{text}</span>
@@ -157,19 +157,19 @@ function showPicture(): void {
 function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.Element {
   const { lesson, index } = position;
   const next = lesson.steps[index + 1];
-  const { guess: guessed, isSeen } = getProgress(viewState);
+  const { guess: guessed, isAnswerSeen } = getProgress(viewState);
   const whyNot = step.question.options[guessed ?? -1]?.[2];
   return (
     <>
-      <p class={isSeen ? 'answer because' : 'answer'} role="status">
-        {isSeen ? (
+      <p class={isAnswerSeen ? 'answer because' : 'answer'} role="status">
+        {isAnswerSeen ? (
           <>
             {whyNot !== undefined && (
               <span class="why-not">
                 <b>Why not your guess?</b> {preventLineBreaks(whyNot)}{' '}
               </span>
             )}
-            <Sentence words={step.because} scene={scene} />
+            <Sentence words={step.explanation} scene={scene} />
           </>
         ) : guessed === null ? (
           'Guess first. Then you will see it happen.'
@@ -177,13 +177,13 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
           'Watch what happens.'
         )}
       </p>
-      {isSeen && (
+      {isAnswerSeen && (
         <a class="act main" href={stepLinkTo(lesson, index + 1)} aria-keyshortcuts="Enter">
           <span>{next === undefined ? 'What to remember' : `Next: ${next.name}`}</span>
           <Icon name="right" />
         </a>
       )}
-      {isSeen && (
+      {isAnswerSeen && (
         <button type="button" class="unseen" aria-keyshortcuts="R" onClick={player.replay}>
           Watch again
         </button>
@@ -199,7 +199,7 @@ function LessonSummary({ position: { lesson, number } }: { readonly position: Le
     <>
       <h1 class="lead-text">{lesson.about}</h1>
       <ol class="learned">
-        {lesson.learned.map((sentence) => (
+        {lesson.takeaways.map((sentence) => (
           <li key={sentence}>{sentence}</li>
         ))}
       </ol>

@@ -14,13 +14,17 @@ import { decorateScene, findRun, type RingPosition, stepTimes } from './position
 /** Returns the plan of the other world, and a function that labels the two recordings as with or without the rule. */
 export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
   const { plan } = findRun(lesson, schedule, index);
-  const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
+  const pageRunFollowsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
   // Later steps may name a replica that the other world does not have.
   const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
-  const otherPlan: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
-  const recordingsOf = (pageRun: Recording, otherRun: Recording): Worlds<Recording> =>
-    keepsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
-  return { plan: otherPlan, recordingsOf };
+  const otherPlan: Plan = {
+    ...plan,
+    changes,
+    setup: (pageRunFollowsRule ? worlds.withoutRule : worlds.withRule).setup,
+  };
+  const labelRecordings = (pageRun: Recording, otherRun: Recording): Worlds<Recording> =>
+    pageRunFollowsRule ? { withRule: pageRun, withoutRule: otherRun } : { withRule: otherRun, withoutRule: pageRun };
+  return { plan: otherPlan, recordingsOf: labelRecordings };
 }
 
 /** Returns the scenes of both worlds at this time. Only the world without the rule marks a write as lost. */

@@ -13,7 +13,7 @@ export interface Plan {
   readonly reads: number;
   readonly writes: number;
   /** Each action happens `afterUs` after the previous one. */
-  readonly acts: readonly Action[];
+  readonly actions: readonly Action[];
 }
 
 /** The cluster size is odd, so that one side of each partition has a majority. */
@@ -26,17 +26,17 @@ export const DEFAULT_PLAN: Plan = {
   members: 5,
   reads: 1,
   writes: 3,
-  acts: [
+  actions: [
     { type: 'cut', left: 2, afterUs: 0 },
     { type: 'write', member: 4, level: 'strong', afterUs: 50_000 },
   ],
 };
 
 /** Formats a plan, such as `5.1.3~0c2~50000w4strong`. */
-export function formatPlan({ members, reads, writes, acts }: Plan): string {
-  const texts = acts.map((act) => {
-    const actionCode = act.type === 'cut' ? `c${act.left}` : `w${act.member}${act.level}`;
-    return `${act.afterUs}${actionCode}`;
+export function formatPlan({ members, reads, writes, actions }: Plan): string {
+  const texts = actions.map((action) => {
+    const actionCode = action.type === 'cut' ? `c${action.left}` : `w${action.member}${action.level}`;
+    return `${action.afterUs}${actionCode}`;
   });
   return [`${members}.${reads}.${writes}`, ...texts].join('~');
 }
@@ -45,12 +45,12 @@ export function formatPlan({ members, reads, writes, acts }: Plan): string {
 export function parsePlan(text: string): Plan {
   const [counts = '', ...texts] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];
-  const acts = texts.map((each) => parseAction(each, members));
+  const actions = texts.map((each) => parseAction(each, members));
   const areQuorumsValid = [reads, writes].every((size) => size >= 1 && size <= members);
   const isOdd = members % 2 === 1;
   const isValid =
-    isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && acts.length <= ACTIONS_MAX;
-  return isValid && acts.every((act) => act !== null) ? { members, reads, writes, acts } : DEFAULT_PLAN;
+    isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorumsValid && actions.length <= ACTIONS_MAX;
+  return isValid && actions.every((action) => action !== null) ? { members, reads, writes, actions } : DEFAULT_PLAN;
 }
 
 function parseAction(text: string, members: number): Action | null {
@@ -65,6 +65,6 @@ function parseAction(text: string, members: number): Action | null {
 }
 
 /** Appends an action. A very long plan drops its oldest actions, and the rest replay on a fresh store. */
-export function withAction(plan: Plan, act: Action): Plan {
-  return { ...plan, acts: [...plan.acts, act].slice(-ACTIONS_MAX) };
+export function withAction(plan: Plan, action: Action): Plan {
+  return { ...plan, actions: [...plan.actions, action].slice(-ACTIONS_MAX) };
 }

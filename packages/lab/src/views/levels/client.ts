@@ -4,9 +4,9 @@ import type { Level } from '@polder/core/registers';
 import { signal } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
 import { type Action, formatPlan, type Plan, parsePlan, withAction } from './actions.ts';
-import { isPlaying, nowUs } from './show.ts';
+import { isPlaying, nextActionDelayUs } from './playback.ts';
 
-export const client = signal<{ readonly member: number; readonly level: Level }>({ member: 4, level: 'strong' });
+export const nextWrite = signal<{ readonly member: number; readonly level: Level }>({ member: 4, level: 'strong' });
 
 export function getPlan(run: RunStore): Plan {
   return parsePlan(run.viewState.value);
@@ -20,6 +20,6 @@ type UntimedAction = Action extends infer Each ? (Each extends Action ? Omit<Eac
 
 /** Adds an action at the moment that is shown. */
 export function addAction(run: RunStore, action: UntimedAction): void {
-  setPlan(run, withAction(getPlan(run), { ...action, afterUs: nowUs() }));
+  setPlan(run, withAction(getPlan(run), { ...action, afterUs: nextActionDelayUs() }));
   isPlaying.value = true;
 }

@@ -19,24 +19,24 @@ describe('a register on five replicas', () => {
     world = new RegisterWorld(5);
   });
 
-  const play = (...acts: Action[]): Moment[] => [...world.play(acts)];
-  const lastMoment = (...acts: Action[]): Moment => play(...acts).at(-1) as Moment;
+  const play = (...actions: Action[]): Moment[] => [...world.play(actions)];
+  const lastMoment = (...actions: Action[]): Moment => play(...actions).at(-1) as Moment;
   /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
   const summarizeReads = (moment: Moment): string[] =>
-    LEVELS.map((level) => moment.answers[level].map(({ type }) => type.charAt(0)).join(''));
+    LEVELS.map((level) => moment.readResults[level].map(({ type }) => type.charAt(0)).join(''));
 
   test('returns the same value at every level when idle', () => {
     const moment = lastMoment();
     expect(summarizeReads(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
-    expect(describeMoment(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
+    expect(describeMoment(moment, undefined).headline).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
   test('in the minority of a partition, weak reads are stale and strong reads are rejected', () => {
     const moment = lastMoment(cut, write(4, 'strong'));
     expect(summarizeReads(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
     expect(describeMoment(moment, write(4, 'strong'))).toEqual({
-      main: 'A and\u00a0B lack x = 2.',
-      more: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
+      headline: 'A and\u00a0B lack x = 2.',
+      detail: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
     });
   });
 
@@ -46,7 +46,7 @@ describe('a register on five replicas', () => {
     );
     if (moment === undefined) expect.fail('the write never has two copies');
     expect(summarizeReads(moment).at(-1)).toBe('rrnnn');
-    expect(describeMoment(moment, write(4, 'strong')).more).toMatch(
+    expect(describeMoment(moment, write(4, 'strong')).detail).toMatch(
       /trong reads find it after a wait at [CE], but are refused at A and\sB\.$/,
     );
   });
@@ -54,7 +54,7 @@ describe('a register on five replicas', () => {
   test('a strong read in the majority misses an eventual write in the minority', () => {
     const moment = lastMoment(cut, write(1, 'eventual'));
     expect(summarizeReads(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
-    expect(describeMoment(moment, write(1, 'eventual')).more).toContain(
+    expect(describeMoment(moment, write(1, 'eventual')).detail).toContain(
       'Strong reads promise only to find strong writes.',
     );
   });
@@ -63,41 +63,41 @@ describe('a register on five replicas', () => {
     const moment = lastMoment(cut, write(2, 'strong'));
     expect(moment.versions.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
     expect(describeMoment(moment, write(2, 'strong'))).toEqual({
-      main: 'B refuses the strong write.',
-      more: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
+      headline: 'B refuses the strong write.',
+      detail: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
     });
   });
 
   test('propagates a write replica by replica, and converges after a partition heals', () => {
-    const held = play(write(3, 'eventual')).map(
+    const copyCounts = play(write(3, 'eventual')).map(
       (moment) => moment.versions.filter(({ value }) => value === '2').length,
     );
-    expect(held[0]).toBe(1);
-    expect(held).toEqual(held.toSorted());
-    expect(held.at(-1)).toBe(5);
+    expect(copyCounts[0]).toBe(1);
+    expect(copyCounts).toEqual(copyCounts.toSorted());
+    expect(copyCounts.at(-1)).toBe(5);
     const healed = lastMoment(cut, write(4, 'strong'), { type: 'cut', left: 0, afterUs: 100_000 });
     expect(summarizeReads(healed)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 
   test('replays a plan identically after playing another one', () => {
-    const acts = [cut, write(4, 'strong'), write(1, 'weak')];
-    const first = play(...acts);
+    const actions = [cut, write(4, 'strong'), write(1, 'weak')];
+    const first = play(...actions);
     play(write(2, 'causal'));
-    expect(play(...acts)).toEqual(first);
+    expect(play(...actions)).toEqual(first);
   });
 });
 
 describe('quorums', () => {
   test('read and write quorums overlap if and only if R + W > N', () => {
-    for (const { reads, writes, isSure, missed } of quorumCells(5).flat()) {
-      expect(isSure).toBe(reads + writes > 5);
-      expect(missed === 0).toBe(isSure);
+    for (const { reads, writes, alwaysOverlaps, missPercent } of quorumCells(5).flat()) {
+      expect(alwaysOverlaps).toBe(reads + writes > 5);
+      expect(missPercent === 0).toBe(alwaysOverlaps);
     }
   });
 
   test('the caption says how many reads can miss a write', () => {
-    expect(describeQuorums(5, 1, 3).main).toBe('40 of 100 reads can miss the newest write.');
-    expect(describeQuorums(5, 3, 3).main).toBe('Every read finds the newest write.');
+    expect(describeQuorums(5, 1, 3).headline).toBe('40 of 100 reads can miss the newest write.');
+    expect(describeQuorums(5, 3, 3).headline).toBe('Every read finds the newest write.');
   });
 
   test('latency grows with the quorum size', () => {

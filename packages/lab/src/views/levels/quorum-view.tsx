@@ -3,20 +3,20 @@ import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
 import { MEMBERS, type Plan } from './actions.ts';
-import { client, getPlan, setPlan } from './client.ts';
+import { getPlan, nextWrite, setPlan } from './client.ts';
+import { latencies } from './playback.ts';
 import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
-import { latencies } from './show.ts';
 
 export function QuorumView({ run }: ViewProps): JSX.Element {
   const plan = getPlan(run);
   const { members, reads, writes } = plan;
   const change = (part: Partial<Plan>): void => setPlan(run, { ...plan, ...part });
   const resize = (count: number): void => {
-    client.value = { ...client.value, member: Math.min(client.value.member, count) };
+    nextWrite.value = { ...nextWrite.value, member: Math.min(nextWrite.value.member, count) };
     // A different number of replicas needs a new store.
-    change({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), acts: [] });
+    change({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), actions: [] });
   };
-  const { main, more } = describeQuorums(members, reads, writes);
+  const { headline, detail } = describeQuorums(members, reads, writes);
   return (
     <section class="quorums" aria-label="How many replicas answer">
       <div class="sliders">
@@ -40,8 +40,8 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
       </div>
       <QuorumMap cells={quorumCells(members)} plan={plan} onPick={change} />
       <div class="quorum-words" aria-live="polite">
-        <h2>{main}</h2>
-        <p>{more}</p>
+        <h2>{headline}</h2>
+        <p>{detail}</p>
         <QuorumLatencies plan={plan} />
       </div>
     </section>
@@ -83,18 +83,18 @@ function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
       <text x={AXIS_SIZE} y="12">
         missed, of 100 reads
       </text>
-      {cells.flat().map(({ reads, writes, isSure, missed }) => {
+      {cells.flat().map(({ reads, writes, alwaysOverlaps, missPercent }) => {
         const isChosen = reads === plan.reads && writes === plan.writes;
         const [x, y] = [AXIS_SIZE + (writes - 1) * cellSize, TITLE_HEIGHT + side - reads * cellSize];
         return (
           <g
             key={`${reads} ${writes}`}
-            class={`${isSure ? 'sure' : 'unsure'}${isChosen ? ' chosen' : ''}`}
+            class={`${alwaysOverlaps ? 'sure' : 'unsure'}${isChosen ? ' chosen' : ''}`}
             onClick={() => onPick({ reads, writes })}
           >
             <rect x={x + GAP / 2} y={y + GAP / 2} width={cellSize - GAP} height={cellSize - GAP} rx="5" />
             <text x={x + cellSize / 2} y={y + cellSize / 2 + 4.5} text-anchor="middle">
-              {isSure ? '✓' : missed}
+              {alwaysOverlaps ? '✓' : missPercent}
             </text>
           </g>
         );

@@ -27,9 +27,9 @@ export interface QuorumCell {
   readonly reads: number;
   readonly writes: number;
   /** Whether every read quorum overlaps the write quorum. */
-  readonly isSure: boolean;
+  readonly alwaysOverlaps: boolean;
   /** The percentage of reads that miss a write that has reached only its quorum. */
-  readonly missed: number;
+  readonly missPercent: number;
 }
 
 /** Returns all combinations of quorum sizes: one row per R, with W from left to right. */
@@ -38,24 +38,24 @@ export function quorumCells(members: number): QuorumCell[][] {
   return sizes.map((reads) =>
     sizes.map((writes) => {
       const missed = 100 * missProbability({ n: members, r: reads, w: writes });
-      return { reads, writes, isSure: reads + writes > members, missed: Math.round(missed) };
+      return { reads, writes, alwaysOverlaps: reads + writes > members, missPercent: Math.round(missed) };
     }),
   );
 }
 
-export function describeQuorums(members: number, reads: number, writes: number): { main: string; more: string } {
+export function describeQuorums(members: number, reads: number, writes: number): { headline: string; detail: string } {
   const cell = quorumCells(members)[reads - 1]?.[writes - 1];
   // Non-breaking spaces keep each formula on one line.
   const sum = `R + W = ${reads + writes}`.replaceAll(' ', '\u00a0');
   const replicaCountText = `N\u00a0=\u00a0${members}`;
-  if (cell === undefined || cell.isSure) {
+  if (cell === undefined || cell.alwaysOverlaps) {
     return {
-      main: 'Every read finds the newest write.',
-      more: `${sum} is more than ${replicaCountText}, so each read asks at least one replica that has it.`,
+      headline: 'Every read finds the newest write.',
+      detail: `${sum} is more than ${replicaCountText}, so each read asks at least one replica that has it.`,
     };
   }
   return {
-    main: `${cell.missed} of 100 reads can miss the newest write.`,
-    more: `${sum} is not more than ${replicaCountText}, so a read may ask only replicas that do not have it yet.`,
+    headline: `${cell.missPercent} of 100 reads can miss the newest write.`,
+    detail: `${sum} is not more than ${replicaCountText}, so a read may ask only replicas that do not have it yet.`,
   };
 }

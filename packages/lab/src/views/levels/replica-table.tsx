@@ -2,8 +2,8 @@
 import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { memberName } from '../../run/scene.ts';
-import { client } from './client.ts';
-import type { Answer, Moment, StoredVersion } from './world.ts';
+import { nextWrite } from './client.ts';
+import type { Moment, ReadResult, StoredVersion } from './world.ts';
 
 const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',
@@ -20,26 +20,26 @@ export interface TableProps {
   /** The read result to highlight. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
   /** If set, the user cannot choose where to write. */
-  readonly isStill?: boolean;
+  readonly isReadOnly?: boolean;
 }
 
 export function ReplicaTable(props: TableProps): JSX.Element {
-  const { moment, isNarrow, levels = LEVELS, read, isStill = false } = props;
-  const { versions, answers } = moment;
+  const { moment, isNarrow, levels = LEVELS, read, isReadOnly = false } = props;
+  const { versions, readResults } = moment;
   const half = versions.length / 2;
   return (
     <table>
       <caption class="unseen">Versions of x, and what a read of each level would get at each replica</caption>
       <thead>
         <tr>
-          {!isNarrow && <td class="corner">has {!isStill && <small>its tag: time and writer</small>}</td>}
+          {!isNarrow && <td class="corner">has {!isReadOnly && <small>its tag: time and writer</small>}</td>}
           {versions.map((version, i) => (
             <th key={i} scope="col">
-              {isStill ? <span class="replica-disc">{memberName(i + 1)}</span> : <Replica member={i + 1} />}
+              {isReadOnly ? <span class="replica-disc">{memberName(i + 1)}</span> : <Replica member={i + 1} />}
               <Version
-                held={version}
+                version={version}
                 isSaved={versions.filter(({ value }) => value === version.value).length > half}
-                hasTag={!isStill}
+                hasTag={!isReadOnly}
               />
             </th>
           ))}
@@ -63,7 +63,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
           )}
           <tr>
             {!isNarrow && <Label level={level} span={1} />}
-            {answers[level].map((answer, i) => (
+            {readResults[level].map((answer, i) => (
               <Cell key={i} answer={answer} isMarked={read?.level === level && read.member === i + 1} />
             ))}
           </tr>
@@ -83,14 +83,14 @@ function Label({ level, span }: { readonly level: Level; readonly span: number }
 
 /** A button that moves the client to this replica. */
 function Replica({ member }: { readonly member: number }): JSX.Element {
-  const isSelected = client.value.member === member;
+  const isSelected = nextWrite.value.member === member;
   return (
     <button
       type="button"
       class="replica-disc"
       aria-pressed={isSelected}
       aria-label={`${memberName(member)}: write here`}
-      onClick={() => (client.value = { ...client.value, member })}
+      onClick={() => (nextWrite.value = { ...nextWrite.value, member })}
     >
       {memberName(member)}
     </button>
@@ -98,18 +98,18 @@ function Replica({ member }: { readonly member: number }): JSX.Element {
 }
 
 interface VersionProps {
-  readonly held: StoredVersion;
+  readonly version: StoredVersion;
   readonly isSaved: boolean;
   readonly hasTag: boolean;
 }
 
-function Version({ held, isSaved, hasTag }: VersionProps): JSX.Element {
+function Version({ version, isSaved, hasTag }: VersionProps): JSX.Element {
   return (
     <span class={isSaved ? 'version saved' : 'version'}>
-      <b>x = {held.value}</b>
+      <b>x = {version.value}</b>
       {hasTag && (
         <small>
-          {held.writtenMs} ms<span class="writer">, {memberName(held.writer)}</span>
+          {version.writtenMs} ms<span class="writer">, {memberName(version.writer)}</span>
         </small>
       )}
     </span>
@@ -117,7 +117,7 @@ function Version({ held, isSaved, hasTag }: VersionProps): JSX.Element {
 }
 
 interface CellProps {
-  readonly answer: Answer;
+  readonly answer: ReadResult;
   readonly isMarked: boolean;
 }
 

@@ -25,9 +25,9 @@ export function Replicas({ moment, onCut, ...table }: ReplicasProps): JSX.Elemen
       {moment !== undefined && width > 0 && (
         <>
           <Water
-            left={moment.left}
+            leftCount={moment.left}
             members={members}
-            from={labelWidth}
+            startX={labelWidth}
             width={width}
             height={height}
             isTight={isTight}

@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { addAction } from './client.ts';
+import { momentIndex, moments } from './playback.ts';
 import { QuorumView } from './quorum-view.tsx';
 import { Replicas } from './replicas.tsx';
-import { momentIndex, moments } from './show.ts';
 
 export function Stage({ run }: ViewProps): JSX.Element {
   return (

@@ -2,50 +2,53 @@
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
 import type { Action } from './actions.ts';
-import type { Answer, Moment } from './world.ts';
+import type { Moment, ReadResult } from './world.ts';
 
 export interface Story {
-  readonly main: string;
-  readonly more: string;
+  readonly headline: string;
+  readonly detail: string;
 }
 
-export function describeMoment(moment: Moment, act: Action | undefined): Story {
-  const { versions, answers, left, write } = moment;
+export function describeMoment(moment: Moment, lastAction: Action | undefined): Story {
+  const { versions, readResults, left, write } = moment;
   const newest = versions.find(({ isNewest }) => isNewest)?.value ?? '';
   const laggingIndexes = versions.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
-  if (act?.type === 'write' && write === 'refused') return describeRejection(act, moment);
+  if (lastAction?.type === 'write' && write === 'refused') return describeRejection(lastAction, moment);
   if (write === 'unknown') {
-    return { main: 'Nobody can tell yet whether the write counts.', more: 'It may take effect now, later or never.' };
+    return {
+      headline: 'Nobody can tell yet whether the write counts.',
+      detail: 'It may take effect now, later or never.',
+    };
   }
   if (laggingIndexes.length > 0) {
     const names = laggingIndexes.map((i) => memberName(i + 1));
     const verb = names.length === 1 ? 'lacks' : 'lack';
     return {
-      main: `${formatList(names)} ${verb} x = ${newest}.`,
-      more: describeLaggingReads(answers, laggingIndexes, left),
+      headline: `${formatList(names)} ${verb} x = ${newest}.`,
+      detail: describeLaggingReads(readResults, laggingIndexes, left),
     };
   }
   if (left > 0) {
     const minorityNames = minorityMembers(versions.length, left).map(memberName);
     const minoritySentence = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
-      main: `The network is cut. All replicas still have x = ${newest}.`,
-      more: `${minoritySentence} Strong reads are refused there, because the others may write something new.`,
+      headline: `The network is cut. All replicas still have x = ${newest}.`,
+      detail: `${minoritySentence} Strong reads are refused there, because the others may write something new.`,
     };
   }
-  const afterUs = answers.strong[0]?.afterUs ?? 0;
+  const afterUs = readResults.strong[0]?.afterUs ?? 0;
   return {
-    main: `All replicas have x = ${newest}, so all levels answer the same.`,
-    more: `Only the price differs: a strong read asks a majority, which takes ${Math.round(afterUs / 1_000)}\u00a0ms here.`,
+    headline: `All replicas have x = ${newest}, so all levels answer the same.`,
+    detail: `Only the price differs: a strong read asks a majority, which takes ${Math.round(afterUs / 1_000)}\u00a0ms here.`,
   };
 }
 
-function describeRejection(act: Extract<Action, { type: 'write' }>, { versions, left }: Moment): Story {
-  const reachableCount = act.member <= left ? left : versions.length - left;
+function describeRejection(action: Extract<Action, { type: 'write' }>, { versions, left }: Moment): Story {
+  const reachableCount = action.member <= left ? left : versions.length - left;
   const quorumSize = Math.floor(versions.length / 2) + 1;
   return {
-    main: `${memberName(act.member)} refuses the ${act.level} write.`,
-    more: `It reaches ${reachableCount} of ${versions.length} replicas and needs ${quorumSize}. Nothing was written.`,
+    headline: `${memberName(action.member)} refuses the ${action.level} write.`,
+    detail: `It reaches ${reachableCount} of ${versions.length} replicas and needs ${quorumSize}. Nothing was written.`,
   };
 }
 
@@ -59,7 +62,7 @@ const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {
 };
 
 /** Describes what reads return at the replicas that lack the newest version. */
-function describeLaggingReads(answers: Moment['answers'], laggingIndexes: readonly number[], left: number): string {
+function describeLaggingReads(answers: Moment['readResults'], laggingIndexes: readonly number[], left: number): string {
   const outcomesAt = (level: Level): ReadOutcome[] => laggingIndexes.map((i) => classifyRead(answers[level][i]));
   // Levels with the same results at every replica share a sentence.
   const groups = new Map<string, Level[]>();
@@ -81,7 +84,7 @@ function describeLaggingReads(answers: Moment['answers'], laggingIndexes: readon
   return [...texts, ...(strongReadMissed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
 }
 
-function classifyRead(answer: Answer | undefined): ReadOutcome {
+function classifyRead(answer: ReadResult | undefined): ReadOutcome {
   if (answer === undefined || answer.type === 'refused') return 'refused';
   if (answer.type === 'old') return 'old';
   return answer.afterUs > 0 ? 'waits' : 'newest';

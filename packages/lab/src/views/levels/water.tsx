@@ -8,10 +8,10 @@ import { memberName } from '../../run/scene.ts';
 
 export interface WaterProps {
   /** How many replicas are left of the partition, or 0 if there is none. */
-  readonly left: number;
+  readonly leftCount: number;
   readonly members: number;
   /** Where the first replica's column begins. */
-  readonly from: number;
+  readonly startX: number;
   readonly width: number;
   readonly height: number;
   /** Whether there is no space for buttons between the replicas. */
@@ -26,19 +26,19 @@ const TIGHT_STRIP_WIDTH = 6;
 const NARROW_COLUMN_WIDTH = 90;
 const RIPPLE_SPACING = 46;
 
-export function Water({ left, members, from, width, height, isTight, onCut }: WaterProps): JSX.Element {
-  const gapX = (gap: number): number => from + (gap * (width - from)) / members;
+export function Water({ leftCount, members, startX, width, height, isTight, onCut }: WaterProps): JSX.Element {
+  const gapX = (gap: number): number => startX + (gap * (width - startX)) / members;
   const gaps = Array.from({ length: members - 1 }, (_, i) => i + 1);
   const ripples = Array.from({ length: Math.floor(height / RIPPLE_SPACING) }, (_, i) => (i + 0.6) * RIPPLE_SPACING);
-  const x = gapX(left);
+  const x = gapX(leftCount);
   const stripWidth = isTight
     ? TIGHT_STRIP_WIDTH
-    : gapX(1) - from < NARROW_COLUMN_WIDTH
+    : gapX(1) - startX < NARROW_COLUMN_WIDTH
       ? NARROW_STRIP_WIDTH
       : STRIP_WIDTH;
   return (
     <>
-      {left > 0 && (
+      {leftCount > 0 && (
         <svg class="canal-between" width={width} height={height} aria-hidden="true">
           <rect class="canal-bed" x={x - stripWidth / 2} y="0" width={stripWidth} height={height} rx="6" />
           {(isTight ? [] : ripples).map((y) => (
@@ -54,14 +54,16 @@ export function Water({ left, members, from, width, height, isTight, onCut }: Wa
         <button
           key={gap}
           type="button"
-          class={gap === left ? 'gap is-cut' : 'gap'}
+          class={gap === leftCount ? 'gap is-cut' : 'gap'}
           style={{ left: `${gapX(gap)}px` }}
           aria-label={
-            gap === left ? 'Heal the network' : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
+            gap === leftCount
+              ? 'Heal the network'
+              : `Cut the network between ${memberName(gap)} and ${memberName(gap + 1)}`
           }
-          onClick={() => onCut?.(gap === left ? 0 : gap)}
+          onClick={() => onCut?.(gap === leftCount ? 0 : gap)}
         >
-          {gap !== left && <Icon name="cut" />}
+          {gap !== leftCount && <Icon name="cut" />}
         </button>
       ))}
     </>

@@ -5,8 +5,8 @@ import { ActionButton } from '../../page/action-button.tsx';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { memberName } from '../../run/scene.ts';
-import { addAction, client, getPlan } from './client.ts';
-import { isPlaying, momentIndex, moments, play, step } from './show.ts';
+import { addAction, getPlan, nextWrite } from './client.ts';
+import { isPlaying, momentIndex, moments, play, step } from './playback.ts';
 import { describeMoment } from './story.ts';
 
 /** How long each moment is shown. */
@@ -14,15 +14,15 @@ const MOMENT_MS = 1_300;
 
 export function Words({ run }: ViewProps): JSX.Element {
   const plan = getPlan(run);
-  const { member, level } = client.value;
+  const { member, level } = nextWrite.value;
   useEffect(() => play(plan), [run.viewState.value]);
   const moment = moments.value[momentIndex.value];
   const left = moment?.left ?? 0;
-  const nextValue = plan.acts.filter(({ type }) => type === 'write').length + 2;
+  const nextValue = plan.actions.filter(({ type }) => type === 'write').length + 2;
   return (
     <>
       <div class="caption" aria-live="polite">
-        {moment !== undefined && <Caption {...describeMoment(moment, plan.acts.at(-1))} />}
+        {moment !== undefined && <Caption {...describeMoment(moment, plan.actions.at(-1))} />}
       </div>
       <div class="acts">
         <ActionButton
@@ -53,11 +53,11 @@ export function Words({ run }: ViewProps): JSX.Element {
   );
 }
 
-function Caption({ main, more }: { readonly main: string; readonly more: string }): JSX.Element {
+function Caption({ headline, detail }: { readonly headline: string; readonly detail: string }): JSX.Element {
   return (
     <>
-      <h1>{main.split(/\b([A-G])\b/).map((part, i) => (i % 2 === 0 ? part : <span class="who">{part}</span>))}</h1>
-      <p class="more">{more}</p>
+      <h1>{headline.split(/\b([A-G])\b/).map((part, i) => (i % 2 === 0 ? part : <span class="who">{part}</span>))}</h1>
+      <p class="more">{detail}</p>
     </>
   );
 }
@@ -71,8 +71,8 @@ function LevelChoice(): JSX.Element {
           <input
             type="radio"
             name="level"
-            checked={client.value.level === level}
-            onChange={() => (client.value = { ...client.value, level })}
+            checked={nextWrite.value.level === level}
+            onChange={() => (nextWrite.value = { ...nextWrite.value, level })}
           />
           <span>{level}</span>
         </label>

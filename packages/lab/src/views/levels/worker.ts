@@ -11,7 +11,7 @@ export interface ToWorker {
 
 export type ToPage =
   | { readonly type: 'moment'; readonly id: number; readonly moment: Moment }
-  | { readonly type: 'waits'; readonly members: number; readonly waits: Latencies };
+  | { readonly type: 'waits'; readonly members: number; readonly latencies: Latencies };
 
 let world: { readonly members: number; readonly registers: RegisterWorld } | null = null;
 let playback: { readonly id: number; readonly moments: Iterator<Moment> } | null = null;
@@ -19,13 +19,13 @@ const { port1, port2 } = new MessageChannel();
 port1.onmessage = postNextMoment;
 
 addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => {
-  const { members, acts } = plan;
+  const { members, actions } = plan;
   const isIdle = playback === null;
   if (world?.members !== members) {
     world = { members, registers: new RegisterWorld(members) };
-    post({ type: 'waits', members, waits: measureLatencies(members) });
+    post({ type: 'waits', members, latencies: measureLatencies(members) });
   }
-  playback = { id, moments: world.registers.play(acts) };
+  playback = { id, moments: world.registers.play(actions) };
   if (isIdle) port2.postMessage(null);
 });
 

@@ -8,7 +8,7 @@ import { type Protocol, type RegistersTypes, registers, Simulation } from '@pold
 import type { Action } from './actions.ts';
 
 /** The result of a read at a replica. */
-export interface Answer {
+export interface ReadResult {
   readonly type: 'newest' | 'old' | 'refused';
   /** The value read, or null if the request was rejected. */
   readonly value: string | null;
@@ -29,7 +29,7 @@ export interface Moment {
   readonly sinceUs: number;
   /** The version of each replica. */
   readonly versions: readonly StoredVersion[];
-  readonly answers: Readonly<Record<Level, readonly Answer[]>>;
+  readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
   readonly left: number;
   /** The outcome of the last write: `waits` while it is pending, and `refused` if it was rejected. */
@@ -44,9 +44,9 @@ interface State {
   readonly token: Uint8Array;
   readonly left: number;
   /** The last value written. Values count up from 1. */
-  readonly written: number;
+  readonly lastValue: number;
   /** The request ID of the last write. */
-  readonly asked: number;
+  readonly writeRequestId: number;
   readonly write: Moment['write'];
 }
 
@@ -66,14 +66,14 @@ export class RegisterWorld {
   readonly #startedMs: number;
   #state: State;
   /** A checkpoint right after each action. */
-  readonly #checkpoints: { readonly act: string; readonly state: State }[] = [];
+  readonly #checkpoints: { readonly actionJson: string; readonly state: State }[] = [];
   readonly #initialState: State;
 
   constructor(members: number) {
     this.#world = createSimulation(members, this.#outcomes, this.#hosts);
     this.#probeWorld = createSimulation(members, this.#probeOutcomes, new Map());
     this.#world.runUntil(() => this.#world.status().every((status) => status?.ready === true), START_LIMIT_US);
-    const emptyState = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, written: 0, asked: 0 };
+    const emptyState = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, lastValue: 0, writeRequestId: 0 };
     this.#state = { ...emptyState, write: 'none' };
     this.#write(1, 'strong');
     this.#world.run(QUIET_US);
@@ -85,14 +85,14 @@ export class RegisterWorld {
   }
 
   /** Yields the moments after the last action. Actions that were played before are not run again. */
-  *play(acts: readonly Action[]): Generator<Moment> {
-    this.#replayActions(acts);
+  *play(actions: readonly Action[]): Generator<Moment> {
+    this.#replayActions(actions);
     const world = this.#world;
     const sinceUs = world.nowUs;
     let lastChangeUs = world.nowUs;
     let [lastTags, write] = ['', this.#state.write];
     // Yields no moment for a write until it has reached a replica.
-    if (acts.at(-1)?.type === 'write') lastTags = this.#serializeTags();
+    if (actions.at(-1)?.type === 'write') lastTags = this.#serializeTags();
     while (this.#state.write === 'waits' || world.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
       const tags = this.#serializeTags();
@@ -104,41 +104,41 @@ export class RegisterWorld {
     }
   }
 
-  #replayActions(acts: readonly Action[]): void {
-    const texts = acts.map((act) => JSON.stringify(act));
-    const firstChanged = this.#checkpoints.findIndex(({ act }, i) => act !== texts[i]);
+  #replayActions(actions: readonly Action[]): void {
+    const texts = actions.map((action) => JSON.stringify(action));
+    const firstChanged = this.#checkpoints.findIndex(({ actionJson }, i) => actionJson !== texts[i]);
     if (firstChanged !== -1) this.#checkpoints.length = firstChanged;
     this.#load(this.#checkpoints.at(-1)?.state ?? this.#initialState);
-    for (const act of acts.slice(this.#checkpoints.length)) {
-      this.#world.run(act.afterUs);
+    for (const action of actions.slice(this.#checkpoints.length)) {
+      this.#world.run(action.afterUs);
       this.#recordWriteOutcome();
-      this.#applyAction(act);
-      this.#checkpoints.push({ act: JSON.stringify(act), state: this.#save() });
+      this.#applyAction(action);
+      this.#checkpoints.push({ actionJson: JSON.stringify(action), state: this.#save() });
     }
   }
 
-  #applyAction(act: Action): void {
-    if (act.type === 'write') return this.#write(act.member, act.level);
+  #applyAction(action: Action): void {
+    if (action.type === 'write') return this.#write(action.member, action.level);
     const { ids } = this.#world;
     this.#world.heal();
-    this.#world.partition(ids.slice(0, act.left), ids.slice(act.left));
+    this.#world.partition(ids.slice(0, action.left), ids.slice(action.left));
     const write = this.#state.write === 'waits' ? 'waits' : 'none';
-    this.#state = { ...this.#state, left: act.left, write };
+    this.#state = { ...this.#state, left: action.left, write };
   }
 
   #write(member: number, level: Level): void {
-    const { written } = this.#state;
-    const value = new TextEncoder().encode(String(written + 1));
+    const { lastValue } = this.#state;
+    const value = new TextEncoder().encode(String(lastValue + 1));
     // An empty token starts a new session, so causal reads use the session of the last writer.
-    const terms = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
-    const request = { type: 'write', key: KEY, value, tag: null, ...terms } as const;
-    const asked = this.#world.ask(member, { repeats: false, request });
-    this.#state = { ...this.#state, asked, written: written + 1, write: 'waits' };
+    const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
+    const request = { type: 'write', key: KEY, value, tag: null, ...options } as const;
+    const writeRequestId = this.#world.ask(member, { repeats: false, request });
+    this.#state = { ...this.#state, writeRequestId, lastValue: lastValue + 1, write: 'waits' };
   }
 
   /** Records the outcome of the last write. */
   #recordWriteOutcome(): void {
-    const outcome = this.#outcomes.get(this.#state.asked);
+    const outcome = this.#outcomes.get(this.#state.writeRequestId);
     if (outcome === undefined || this.#state.write !== 'waits') return;
     const token = 'token' in outcome && outcome.token !== null ? outcome.token : this.#state.token;
     const write = outcome.type === 'written' ? 'written' : outcome.type === 'Unknown' ? 'unknown' : 'refused';
@@ -160,7 +160,7 @@ export class RegisterWorld {
     );
     const strong = members.flatMap((member) => this.#probeReads(bytes, [[{ member, level: 'strong' }]]).flat());
     const newest = weak.reduce<Tag | null>((max, { tag }) => (compareTags(tag, max) > 0 ? tag : max), null);
-    const toAnswer = ({ tag, value, afterUs }: Reply): Answer => {
+    const toReadResult = ({ tag, value, afterUs }: Reply): ReadResult => {
       const type = value === null ? 'refused' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
       return { type, value, afterUs };
     };
@@ -174,11 +174,11 @@ export class RegisterWorld {
         writer: tag?.member ?? 0,
         isNewest: compareTags(tag, newest) === 0,
       })),
-      answers: {
-        weak: weak.map(toAnswer),
-        eventual: eventual.map(toAnswer),
-        causal: causal.map(toAnswer),
-        strong: strong.map(toAnswer),
+      readResults: {
+        weak: weak.map(toReadResult),
+        eventual: eventual.map(toReadResult),
+        causal: causal.map(toReadResult),
+        strong: strong.map(toReadResult),
       },
     };
   }
@@ -189,19 +189,19 @@ export class RegisterWorld {
     copy.load(bytes);
     const beganUs = copy.nowUs;
     const { token } = this.#state;
-    const asked = groups.map((group) =>
+    const requestIds = groups.map((group) =>
       group.map(({ member, level }) => {
-        const terms = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: level === 'causal' ? token : null };
-        return copy.ask(member, { repeats: false, request: { type: 'read', key: KEY, ...terms } });
+        const options = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: level === 'causal' ? token : null };
+        return copy.ask(member, { repeats: false, request: { type: 'read', key: KEY, ...options } });
       }),
     );
     const endsUs = new Map<number, number>();
-    const all = asked.flat();
+    const all = requestIds.flat();
     copy.runUntil(() => {
       for (const id of all) if (this.#probeOutcomes.has(id) && !endsUs.has(id)) endsUs.set(id, copy.nowUs);
       return endsUs.size === all.length;
     }, 2 * TIMEOUT_US);
-    return asked.map((ids) =>
+    return requestIds.map((ids) =>
       ids.map((id) => toReply(this.#probeOutcomes.get(id), (endsUs.get(id) ?? copy.nowUs) - beganUs)),
     );
   }

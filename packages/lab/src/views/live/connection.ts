@@ -16,7 +16,7 @@ export class Connection {
   readonly phase = signal<Phase>('connecting');
   readonly state = signal<LiveState | null>(null);
   /** Why the last login was rejected, or empty. */
-  readonly refusal = signal('');
+  readonly loginError = signal('');
   readonly user = signal('');
   /** Kept only in memory, so users must log in again after a reload. */
   #authorization: string | null = null;
@@ -41,7 +41,7 @@ export class Connection {
   logIn(user: string, password: string): void {
     this.#authorization = `Polder ${encodeBase64Url(JSON.stringify([user, password]))}`;
     this.user.value = user;
-    this.refusal.value = '';
+    this.loginError.value = '';
     this.open();
   }
 
@@ -57,7 +57,7 @@ export class Connection {
     return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
   }
 
-  async act(action: LiveAction): Promise<void> {
+  async sendAction(action: LiveAction): Promise<void> {
     await this.#request('act', { method: 'POST', body: JSON.stringify(action) });
   }
 
@@ -120,10 +120,10 @@ export class Connection {
   }
 
   /** Returns to the login form, and discards the state that was loaded with the login. */
-  #requireLogin(refusal: string): void {
+  #requireLogin(loginError: string): void {
     this.#streamAbort?.abort();
     batch(() => {
-      this.refusal.value = refusal;
+      this.loginError.value = loginError;
       this.state.value = null;
       this.phase.value = 'locked';
     });

@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
 import { Icon } from '../../page/icons.tsx';
-import { RequestStatus, useRequest } from './answer.tsx';
 import { type Connection, encodeBase64Url } from './connection.ts';
 import { formatCount } from './live-scene.ts';
+import { RequestStatus, useRequest } from './request-status.tsx';
 
 interface KeysProps {
   readonly connection: Connection;
@@ -15,7 +15,7 @@ export function Keys({ connection }: KeysProps): JSX.Element {
   const prefix = useSignal('');
   const openKey = useSignal<LiveKey | null>(null);
   if (openKey.value !== null)
-    return <History connection={connection} of={openKey.value} onClose={() => (openKey.value = null)} />;
+    return <History connection={connection} entry={openKey.value} onClose={() => (openKey.value = null)} />;
   return (
     <>
       <form class="prefix" onSubmit={(event) => event.preventDefault()}>
@@ -66,9 +66,9 @@ interface PageProps extends KeysProps {
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const showsNextPage = useSignal(false);
   const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
-  const answer = useRequest(() => connection.get<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
-  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
-  const { rows, next } = answer.value;
+  const request = useRequest(() => connection.get<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
+  if (request.type !== 'found') return <RequestStatus answer={request} />;
+  const { rows, next } = request.value;
   return (
     <>
       {rows.length === 0 && from === null && (
@@ -103,11 +103,11 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
 }
 
 interface HistoryProps extends KeysProps {
-  readonly of: LiveKey;
+  readonly entry: LiveKey;
   readonly onClose: () => void;
 }
 
-function History({ connection, of: { id, text }, onClose }: HistoryProps): JSX.Element {
+function History({ connection, entry: { id, text }, onClose }: HistoryProps): JSX.Element {
   const refreshCount = useSignal(0);
   return (
     <>
@@ -133,15 +133,15 @@ function Values({
 }: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
   const showsNextPage = useSignal(false);
   const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
-  const answer = useRequest(() => connection.get<LiveHistory>('key', fields), `${id} ${before}`).value;
-  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
-  const { values, before: older, isCompacted } = answer.value;
+  const request = useRequest(() => connection.get<LiveHistory>('key', fields), `${id} ${before}`).value;
+  if (request.type !== 'found') return <RequestStatus answer={request} />;
+  const { values, before: older, isCompacted } = request.value;
   return (
     <>
       {values.length === 0 && before === null && <p class="quiet-text">This key was deleted.</p>}
       <ol class="values">
         {values.map((value, i) => (
-          <Value key={value.revision} value={value} isPresent={before === null && i === 0} />
+          <Value key={value.revision} value={value} isCurrent={before === null && i === 0} />
         ))}
       </ol>
       {isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
@@ -155,13 +155,7 @@ function Values({
   );
 }
 
-function Value({
-  value,
-  isPresent: isCurrent,
-}: {
-  readonly value: LiveValue;
-  readonly isPresent: boolean;
-}): JSX.Element {
+function Value({ value, isCurrent }: { readonly value: LiveValue; readonly isCurrent: boolean }): JSX.Element {
   const { text, isText, sizeBytes, revision, lease } = value;
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
   const facts = [

@@ -2,9 +2,9 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { LiveLeases } from '../../../live-api.d.ts';
-import { RequestStatus, useRequest } from './answer.tsx';
 import type { Connection } from './connection.ts';
 import { formatCount } from './live-scene.ts';
+import { RequestStatus, useRequest } from './request-status.tsx';
 
 const POLL_INTERVAL_MS = 5_000;
 
@@ -14,9 +14,9 @@ export function Leases({ connection }: { readonly connection: Connection }): JSX
     const timer = setInterval(() => refreshCount.value++, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, []);
-  const answer = useRequest(() => connection.get<LiveLeases>('leases'), String(refreshCount.value)).value;
-  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
-  const { leases, more } = answer.value;
+  const request = useRequest(() => connection.get<LiveLeases>('leases'), String(refreshCount.value)).value;
+  if (request.type !== 'found') return <RequestStatus answer={request} />;
+  const { leases, more } = request.value;
   if (leases.length === 0) return <p class="quiet-text">No keys expire: there are no leases.</p>;
   return (
     <>

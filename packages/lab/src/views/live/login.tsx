@@ -2,13 +2,13 @@ import type { JSX } from 'preact';
 import type { Connection } from './connection.ts';
 
 export function Login({ connection }: { readonly connection: Connection }): JSX.Element {
-  const refusal = connection.refusal.value;
+  const loginError = connection.loginError.value;
   return (
     <>
       <div class="caption">
         <h1>This cluster requires a login.</h1>
         <p class="more" role="alert">
-          {refusal === '' ? 'You will see what this user may read.' : refusal}
+          {loginError === '' ? 'You will see what this user may read.' : loginError}
         </p>
       </div>
       <form

@@ -8,7 +8,7 @@ import { computeLag, formatCount } from './live-scene.ts';
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;
   const reachableIds = scene.members.find(({ hasQuorum }) => hasQuorum)?.reaches ?? [];
-  const slowCount = past.slowness.reduce((sum, piece) => sum + piece.slow, 0);
+  const slowCount = past.slowness.reduce((sum, bucket) => sum + bucket.slow, 0);
   return (
     <>
       <table class="members">
@@ -29,7 +29,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
                   <small>{member.address}</small>
                 </span>
               </th>
-              <ReplicationCells state={state} member={member} isReached={reachableIds.includes(i + 1)} />
+              <ReplicationCells state={state} member={member} isReachable={reachableIds.includes(i + 1)} />
             </tr>
           ))}
         </tbody>
@@ -48,10 +48,10 @@ interface ReplicationCellsProps {
   readonly state: LiveState;
   readonly member: LiveMember;
   /** Whether the leader can reach this member. If not, the last measured round trip is stale. */
-  readonly isReached: boolean;
+  readonly isReachable: boolean;
 }
 
-function ReplicationCells({ state, member, isReached }: ReplicationCellsProps): JSX.Element {
+function ReplicationCells({ state, member, isReachable }: ReplicationCellsProps): JSX.Element {
   const { role, isRunning, roundTripMs } = member;
   if (role === null) {
     return (
@@ -71,7 +71,7 @@ function ReplicationCells({ state, member, isReached }: ReplicationCellsProps): 
   return (
     <>
       <td>{lag === null ? '–' : formatCount(lag)}</td>
-      <td>{roundTripMs === null || !isReached ? '–' : formatDuration(roundTripMs)}</td>
+      <td>{roundTripMs === null || !isReachable ? '–' : formatDuration(roundTripMs)}</td>
     </>
   );
 }

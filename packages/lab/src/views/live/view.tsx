@@ -47,9 +47,9 @@ function Stage({ run }: ViewProps): JSX.Element {
 /** Applies a change to the real cluster. */
 async function apply(run: RunStore, change: Change): Promise<void> {
   try {
-    if (change.type === 'cut') await connection.act(change);
+    if (change.type === 'cut') await connection.sendAction(change);
     else if (change.type === 'stop' || change.type === 'start') {
-      await connection.act({
+      await connection.sendAction({
         type: change.type,
         member: connection.state.peek()?.members[change.member - 1]?.name ?? '',
       });

@@ -93,8 +93,9 @@ const NO_CLUSTER_TEXTS = {
   absent: [
     'There is no real cluster behind this page.',
     <>
-      A static page cannot watch one. Run <code>npx polder up</code>, or <code>npx polder lab --endpoints host:port</code>{' '}
-      for a cluster that runs already. Then open the address that the command prints.
+      A static page cannot watch one. Run <code>npx polder up</code>, or{' '}
+      <code>npx polder lab --endpoints host:port</code> for a cluster that runs already. Then open the address that the
+      command prints.
     </>,
   ],
 } as const;

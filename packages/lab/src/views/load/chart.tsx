@@ -63,7 +63,7 @@ export function Chart(props: ChartProps): JSX.Element {
         <text class="tick outage-name" x={outage.x + outage.width + 6} y={(panels[0]?.top ?? 0) + 15}>
           outage
         </text>
-        <text class="tick" x={6} y={(panels[1]?.full ?? 0) - 6}>
+        <text class="tick" x={6} y={(panels[1]?.capacityY ?? 0) - 6}>
           at most {formatCount(CAPACITY)}
         </text>
       </svg>
@@ -93,11 +93,11 @@ interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {
 }
 
 function Panel({ panel, width, outage }: PanelProps): JSX.Element {
-  const { id, top, bottom, areas, lines, marks } = panel;
+  const { id, top, bottom, areas, lines, yLabels } = panel;
   return (
     <g class={`panel ${id}`}>
       <rect class="outage" x={outage.x} width={outage.width} y={top} height={bottom - top} />
-      {marks.map(({ y, text }) => (
+      {yLabels.map(({ y, text }) => (
         <line key={text} class="scale" x2={width} y1={y} y2={y} />
       ))}
       {areas.map(({ tone, path }) => (
@@ -111,7 +111,7 @@ function Panel({ panel, width, outage }: PanelProps): JSX.Element {
           clip-path={REFERENCE_TONES.has(tone) ? undefined : 'url(#known)'}
         />
       ))}
-      {marks.map(({ y, text }) => (
+      {yLabels.map(({ y, text }) => (
         <text key={text} class="tick" x={width} y={y === top ? y + 14 : y - 4} text-anchor="end">
           {text}
         </text>
@@ -127,22 +127,24 @@ interface LegendProps extends ChartProps, Pick<ChartShapes, 'panels'> {
 
 /** The legend, with each curve's value at the selected time. */
 function Legend({ sample, panels, settings, atMs, previousRunLabel, ...props }: LegendProps): JSX.Element {
-  const before = sampleAt(props.before ?? [], atMs)?.goodput;
+  const previousGoodput = sampleAt(props.previousSamples ?? [], atMs)?.goodput;
   const { retries, offered, refused, goodput, served, latencyMs } = sample;
-  const [sent, done, latency] = panels.map(({ top }) => top);
+  const [sentTop, doneTop, latencyTop] = panels.map(({ top }) => top);
   return (
     <>
-      <Row top={sent} title="Sent each second">
+      <Row top={sentTop} title="Sent each second">
         <LegendItem tone="offered" name="new calls" text={formatCount(offered)} />
         <LegendItem tone="retries" name="retries" text={formatCount(retries)} />
         {settings.breaker && <LegendItem tone="refused" name="held back by breakers" text={formatCount(refused)} />}
       </Row>
-      <Row top={done} title="Finished each second">
+      <Row top={doneTop} title="Finished each second">
         <LegendItem tone="useful" name="in time" text={formatCount(goodput)} />
         <LegendItem tone="useless" name="too late" text={formatCount(Math.max(0, served - goodput))} />
-        {before !== undefined && <LegendItem tone="before" name={previousRunLabel} text={formatCount(before)} />}
+        {previousGoodput !== undefined && (
+          <LegendItem tone="before" name={previousRunLabel} text={formatCount(previousGoodput)} />
+        )}
       </Row>
-      <Row top={latency} title="Time for an answer">
+      <Row top={latencyTop} title="Time for an answer">
         <LegendItem tone="latency" name="at the service" text={formatDuration(latencyMs)} />
         <LegendItem tone="limit" name="until callers give up" text="1 s" />
       </Row>

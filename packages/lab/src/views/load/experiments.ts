@@ -63,7 +63,7 @@ function toSetting(experiment: Experiment): Setting {
     return { type: 'crowd', seed: 1, title, growth, jitter: jitter ? 'full' : 'none' };
   }
   const { bulkhead, rush, limit } = experiment;
-  const shop = { type: 'shop', workers: WORKERS, trouble: rush ? 'rush' : 'hangs' } as const;
+  const shop = { type: 'shop', workers: WORKERS, fault: rush ? 'rush' : 'hangs' } as const;
   return bulkhead
     ? { ...shop, title: `${WORKERS} workers, at most ${limit} for reviews`, reviewLimit: limit }
     : { ...shop, title: `${WORKERS} workers for everything` };
@@ -72,25 +72,25 @@ function toSetting(experiment: Experiment): Setting {
 function describeHerd(world: World, { jitter }: HerdExperiment): Story {
   const answered = countAt(world, Infinity, 'call', 'answered');
   if (answered > 0) {
-    const main = `The service comes back, and answers ${answered} clients.`;
-    return { main, more: 'Jitter breaks up the waves, and back-off thins out the calls.', isBroken: false };
+    const headline = `The service comes back, and answers ${answered} clients.`;
+    return { headline, detail: 'Jitter breaks up the waves, and back-off thins out the calls.', isBroken: false };
   }
-  const more = jitter
+  const detail = jitter
     ? 'Jitter spreads the retries, but without back-off there are too many.'
     : 'Without jitter, clients that fail together retry together.';
-  return { main: 'The service breaks down again and again.', more, isBroken: true };
+  return { headline: 'The service breaks down again and again.', detail, isBroken: true };
 }
 
 function describeShop(world: World, { bulkhead, rush }: ShopExperiment): Story {
   const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
   if (countAt(world, Infinity, 'payment', 'refused') > 0) {
     const why = bulkhead ? 'With a limit this high' : 'Without a bulkhead';
-    return { main: `${cause}, and payments fail.`, more: `${why}, reviews take every worker.`, isBroken: true };
+    return { headline: `${cause}, and payments fail.`, detail: `${why}, reviews take every worker.`, isBroken: true };
   }
   const refused = countAt(world, Infinity, 'review', 'refused');
-  const more =
+  const detail =
     refused === 0
       ? 'There are enough workers for both.'
       : `The bulkhead keeps workers free for payments. It refuses ${refused} of the calls for reviews.`;
-  return { main: `${cause}, and payments go on.`, more, isBroken: false };
+  return { headline: `${cause}, and payments go on.`, detail, isBroken: false };
 }

@@ -8,7 +8,7 @@ export interface FleetResult {
   readonly settings: Settings;
   readonly samples: readonly FleetSample[];
   /** The samples before the last change, or null. */
-  readonly before: readonly FleetSample[] | null;
+  readonly previousSamples: readonly FleetSample[] | null;
 }
 
 export const fleetResult = signal<FleetResult | null>(null);
@@ -41,7 +41,7 @@ function startWorker(): Worker {
   newWorker.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
     const last = fleetResult.peek();
     if (runningSettings !== null)
-      fleetResult.value = { settings: runningSettings, samples: data, before: last?.samples ?? null };
+      fleetResult.value = { settings: runningSettings, samples: data, previousSamples: last?.samples ?? null };
     runningSettings = null;
     compute();
   });

@@ -18,7 +18,7 @@ describe('the caption of an outage', () => {
   ])('with %o the service %s', (part, words, isBroken) => {
     const settings = { ...DEFAULT_SETTINGS, ...part };
     const story = describeOutage(run(settings), settings);
-    expect(story.main).toContain(words);
+    expect(story.headline).toContain(words);
     expect(story.isBroken).toBe(isBroken);
   });
 });
@@ -38,8 +38,8 @@ describe('the experiments on jitter and bulkheads', () => {
     ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
     ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
   ])('%s says "%s"', (viewState, words) => {
-    const { main, more } = runExperiment(parse(viewState)).story;
-    expect(`${main} ${more}`).toContain(words);
+    const { headline, detail } = runExperiment(parse(viewState)).story;
+    expect(`${headline} ${detail}`).toContain(words);
     expect(formatExperiment(parse(viewState))).toBe(viewState);
   });
 
@@ -64,7 +64,7 @@ describe('settings in the URL', () => {
 describe('the curves', () => {
   const samples = run({ ...DEFAULT_SETTINGS, breaker: true });
   const drawShapes = (width: number) =>
-    chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
+    chartShapes({ samples, previousSamples: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
   test.each([358, 904])('curves stay within %i pixels and their panels', (width) => {
     const { panels } = drawShapes(width);

@@ -5,7 +5,7 @@ import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './sett
 export interface ChartInput {
   readonly samples: readonly FleetSample[];
   /** The samples before the last change of the settings, or null. */
-  readonly before: readonly FleetSample[] | null;
+  readonly previousSamples: readonly FleetSample[] | null;
   readonly settings: Settings;
   readonly width: number;
   /** The available height. Ignored on phones, where the panels have fixed heights. */
@@ -34,9 +34,9 @@ export interface PanelShape {
   readonly top: number;
   readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
   readonly lines: readonly { readonly tone: Tone; readonly path: string }[];
-  readonly marks: readonly { readonly y: number; readonly text: string }[];
+  readonly yLabels: readonly { readonly y: number; readonly text: string }[];
   /** The y coordinate of the backend's capacity, if the panel shows it. */
-  readonly full?: number;
+  readonly capacityY?: number;
 }
 
 export interface ChartShapes {
@@ -99,7 +99,7 @@ function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): Panel
   return {
     id: 'sent',
     ...bounds,
-    marks: [max / 2, max].map((value) => ({ y: y(value), text: formatCount(value) })),
+    yLabels: [max / 2, max].map((value) => ({ y: y(value), text: formatCount(value) })),
     areas: [
       { tone: 'first', path: area(samples, firstAttempts) },
       { tone: 'retries', path: area(samples, allAttempts, firstAttempts) },
@@ -111,23 +111,23 @@ function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): Panel
   };
 }
 
-function donePanel(bounds: PanelBounds, { samples, before, settings, width }: ChartInput): PanelShape {
+function donePanel(bounds: PanelBounds, { samples, previousSamples, settings, width }: ChartInput): PanelShape {
   const { y, line, area } = new Plot(bounds, CAPACITY * 1.15);
   const useful: Curve = ({ goodput }) => goodput;
   const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => timeToX(atMs, width));
-  const full = y(CAPACITY);
+  const capacityY = y(CAPACITY);
   return {
     id: 'done',
     ...bounds,
-    marks: [],
-    full,
+    yLabels: [],
+    capacityY,
     areas: [
       { tone: 'useful', path: area(samples, useful) },
       { tone: 'useless', path: area(samples, ({ served }) => served, useful) },
     ],
     lines: [
-      { tone: 'capacity', path: `M0 ${full}H${fromX}V${y(OUTAGE_CAPACITY)}H${toX}V${full}H${width}` },
-      ...(before === null ? [] : [{ tone: 'before' as const, path: line(before, useful) }]),
+      { tone: 'capacity', path: `M0 ${capacityY}H${fromX}V${y(OUTAGE_CAPACITY)}H${toX}V${capacityY}H${width}` },
+      ...(previousSamples === null ? [] : [{ tone: 'before' as const, path: line(previousSamples, useful) }]),
     ],
   };
 }
@@ -138,7 +138,7 @@ function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): Pan
   return {
     id: 'latency',
     ...bounds,
-    marks: [{ y: y(max), text: formatDuration(max) }],
+    yLabels: [{ y: y(max), text: formatDuration(max) }],
     areas: [],
     lines: [
       { tone: 'limit', path: `M0 ${y(timeoutMs)}H${bounds.width}` },

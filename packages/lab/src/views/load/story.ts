@@ -3,8 +3,8 @@ import type { FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
 export interface Story {
-  readonly main: string;
-  readonly more: string;
+  readonly headline: string;
+  readonly detail: string;
   readonly isBroken: boolean;
 }
 
@@ -31,11 +31,11 @@ export function describeOutage(samples: readonly FleetSample[], settings: Settin
   const recoveryTimeMs = recoveryMs(samples, settings);
   const outage = `The outage lasts ${formatSeconds(settings.outageS)}.`;
   if (recoveryTimeMs === null) {
-    return { main: `${outage} The service never comes back.`, more: explainCollapse(settings), isBroken: true };
+    return { headline: `${outage} The service never comes back.`, detail: explainCollapse(settings), isBroken: true };
   }
   const seconds = Math.round(recoveryTimeMs / 1_000);
   const when = seconds < 1 ? 'as soon as it ends' : `${formatSeconds(seconds)} later`;
-  return { main: `${outage} The service is back ${when}.`, more: explainRecovery(settings), isBroken: false };
+  return { headline: `${outage} The service is back ${when}.`, detail: explainRecovery(settings), isBroken: false };
 }
 
 function explainCollapse({ retries, budget, load }: Settings): string {

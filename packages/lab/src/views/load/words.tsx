@@ -116,8 +116,8 @@ function Caption({ story }: { readonly story: Story | null }): JSX.Element {
   if (story === null) return <div class="caption" />;
   return (
     <div class="caption" aria-live="polite">
-      <h1 class={story.isBroken ? 'broken' : ''}>{story.main}</h1>
-      <p class="more">{story.more}</p>
+      <h1 class={story.isBroken ? 'broken' : ''}>{story.headline}</h1>
+      <p class="more">{story.detail}</p>
     </div>
   );
 }

@@ -29,7 +29,7 @@ export class Axis {
   }
 
   /** Returns the x coordinate of a time, interpolating between moments. */
-  at(atUs: number): number {
+  xAt(atUs: number): number {
     return interpolate(this.clock.timesUs, this.clock.xs, atUs);
   }
 }

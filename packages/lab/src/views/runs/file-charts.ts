@@ -10,12 +10,12 @@ import {
   type EventLog,
   printableText,
 } from '@polder/core/clocks';
-import { formatOperation, truncate } from './words.ts';
+import { formatOperation, truncate } from './format.ts';
 
 // ── Histories. Their axis has even steps, because the order is what matters ──────────────────────────────────────────
 
 const TONES: Readonly<Record<ChartBar['outcome'], ChartTone>> = { ok: 'plain', fail: 'fault', info: 'unknown' };
-const ENDINGS = { ok: '', fail: ' It failed.', info: ' Nobody knows whether it happened.' } as const;
+const OUTCOME_SUFFIXES = { ok: '', fail: ' It failed.', info: ' Nobody knows whether it happened.' } as const;
 
 interface PendingOperation {
   readonly mark: number;
@@ -34,11 +34,11 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     names,
   );
   builder.lanes.push(...lanes);
-  const open = new Map<number, PendingOperation>();
+  const pendingByProcess = new Map<number, PendingOperation>();
   const close = (process: number, to: number, endX: number, end: HistoryEvent | null): void => {
-    const pending = open.get(process);
+    const pending = pendingByProcess.get(process);
     if (pending === undefined) return;
-    open.delete(process);
+    pendingByProcess.delete(process);
     const outcome = end === null || end.type === 'invoke' ? 'info' : end.type;
     const value =
       outcome === 'ok'
@@ -55,16 +55,16 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const summary = formatOperation({ ...event, value, outcome });
     const processName = `Process ${names.get(process)}`;
     const text =
-      type === 'invoke' ? `${processName} begins: ${summary}.` : `${processName}: ${summary}.${ENDINGS[type]}`;
+      type === 'invoke' ? `${processName} begins: ${summary}.` : `${processName}: ${summary}.${OUTCOME_SUFFIXES[type]}`;
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
       close(process, -1, x - 0.3, null);
-      open.set(process, { mark, x, invoke: event });
+      pendingByProcess.set(process, { mark, x, invoke: event });
     } else close(process, mark, x, event);
     x++;
   }
-  for (const process of [...open.keys()]) close(process, -1, x, null);
+  for (const process of [...pendingByProcess.keys()]) close(process, -1, x, null);
   return builder.finish(Math.max(1, x), null);
 }
 
@@ -157,14 +157,14 @@ export function clientLanes(
   }
   const clients = [...first.keys()];
   if (clients.length <= MAX_DEDICATED_LANES) clients.sort((a, b) => a - b);
-  const members: number[][] = [];
+  const clientsByLane: number[][] = [];
   const laneOf = new Map<number, number>();
   for (const client of clients) {
     const begin = first.get(client) as number;
     const isFree = (lane: readonly number[]): boolean => (last.get(lane.at(-1) as number) as number) < begin;
-    const freeLane = clients.length <= MAX_DEDICATED_LANES ? -1 : members.findIndex(isFree);
-    const lane = freeLane < 0 ? members.push([]) - 1 : freeLane;
-    members[lane]?.push(client);
+    const freeLane = clients.length <= MAX_DEDICATED_LANES ? -1 : clientsByLane.findIndex(isFree);
+    const lane = freeLane < 0 ? clientsByLane.push([]) - 1 : freeLane;
+    clientsByLane[lane]?.push(client);
     laneOf.set(client, lane);
   }
   const laneName = (numbers: readonly number[]): string =>
@@ -172,5 +172,5 @@ export function clientLanes(
       .slice(0, MAX_NAMES_PER_LANE)
       .map((client) => names?.get(client) ?? client)
       .join(', ')}${numbers.length > MAX_NAMES_PER_LANE ? '…' : ''}`;
-  return { lanes: members.map((numbers) => ({ name: laneName(numbers), type: 'client' })), laneOf };
+  return { lanes: clientsByLane.map((numbers) => ({ name: laneName(numbers), type: 'client' })), laneOf };
 }

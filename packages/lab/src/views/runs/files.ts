@@ -27,7 +27,7 @@ const MIN_STEP_PX = 4.6;
 /** The maximum zoom shows this many steps. */
 const MIN_STEPS = 3;
 
-export class Files {
+export class FileViewer {
   readonly #createWorker: () => ReaderWorker;
   #worker: ReaderWorker | null = null;
   #pendingRequest: ToWorker | null = null;
@@ -38,35 +38,37 @@ export class Files {
   readonly progress = signal<Progress | null>(null);
   /** Why the last file could not be opened, or empty if it opened. */
   readonly problem = signal('');
-  readonly viewNumber = signal(0);
+  readonly viewIndex = signal(0);
   /** The selected mark of the current chart, or -1. */
-  readonly chosen = signal(-1);
+  readonly selectedMark = signal(-1);
   readonly window = signal<Window>({ from: 0, to: 1 });
   readonly search = signal('');
   /** The width of the diagram in pixels, without the lanes' names. */
   widthPx = 800;
 
   readonly chart: ReadonlySignal<Chart | null> = computed(
-    () => this.opened.value?.views[this.viewNumber.value]?.chart ?? null,
+    () => this.opened.value?.views[this.viewIndex.value]?.chart ?? null,
   );
-  readonly mark: ReadonlySignal<ChartMark | null> = computed(() => this.chart.value?.marks[this.chosen.value] ?? null);
+  readonly mark: ReadonlySignal<ChartMark | null> = computed(
+    () => this.chart.value?.marks[this.selectedMark.value] ?? null,
+  );
   readonly cone: ReadonlySignal<Cone | null> = computed(() => {
     const chart = this.chart.value;
-    return chart === null || this.mark.value === null ? null : causalCone(chart, this.chosen.value);
+    return chart === null || this.mark.value === null ? null : causalCone(chart, this.selectedMark.value);
   });
   /** The mark with the violation, or -1. */
-  readonly broken: ReadonlySignal<number> = computed(() => {
+  readonly violationMark: ReadonlySignal<number> = computed(() => {
     const { result, focus } = this.opened.value?.finding ?? {};
     return result === 'broken' ? (this.chart.value?.marks.findIndex(({ id }) => id === focus) ?? -1) : -1;
   });
   /** The marks that match the search, or null if there is no search. */
-  readonly found: ReadonlySignal<readonly number[] | null> = computed(() => {
+  readonly matches: ReadonlySignal<readonly number[] | null> = computed(() => {
     const query = this.search.value.trim().toLowerCase();
     if (query === '') return null;
     return (this.chart.value?.marks ?? []).flatMap(({ text }, i) => (text.toLowerCase().includes(query) ? i : []));
   });
   readonly matchSet: ReadonlySignal<ReadonlySet<number> | null> = computed(() => {
-    return this.found.value === null ? null : new Set(this.found.value);
+    return this.matches.value === null ? null : new Set(this.matches.value);
   });
 
   constructor(createWorker: () => ReaderWorker) {
@@ -83,7 +85,7 @@ export class Files {
     };
     try {
       rejectUnsupportedFile(file.name, file.size, await read(file.slice(0, HEAD_BYTES)));
-      this.open({ name: file.name, source: await read(file), bug: null, own: ownScenario.peek() });
+      this.open({ name: file.name, source: await read(file), bug: null, ownScenario: ownScenario.peek() });
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error));
     }
@@ -124,8 +126,8 @@ export class Files {
   showView(viewIndex: number): void {
     const id = this.mark.peek()?.id ?? -1;
     batch(() => {
-      this.viewNumber.value = viewIndex;
-      this.chosen.value = -1;
+      this.viewIndex.value = viewIndex;
+      this.selectedMark.value = -1;
       this.#resetWindow();
       if (id !== -1) this.goTo(id);
     });
@@ -134,13 +136,13 @@ export class Files {
   /** Selects the mark with this ID, switching charts if the current chart does not have the mark. */
   goTo(id: MarkId): void {
     const views = this.opened.peek()?.views ?? [];
-    const viewIndexes = [this.viewNumber.peek(), ...views.keys()];
+    const viewIndexes = [this.viewIndex.peek(), ...views.keys()];
     for (const viewIndex of viewIndexes) {
       const mark = views[viewIndex]?.chart.marks.findIndex((each) => each.id === id) ?? -1;
       if (mark < 0) continue;
       batch(() => {
-        if (viewIndex !== this.viewNumber.peek()) {
-          this.viewNumber.value = viewIndex;
+        if (viewIndex !== this.viewIndex.peek()) {
+          this.viewIndex.value = viewIndex;
           this.#resetWindow();
         }
         this.select(mark);
@@ -152,7 +154,7 @@ export class Files {
   select(mark: number): void {
     const x = this.chart.peek()?.marks[mark]?.x;
     batch(() => {
-      this.chosen.value = mark;
+      this.selectedMark.value = mark;
       if (x === undefined) return;
       const { from, to } = this.window.peek();
       const margin = (to - from) / 8;
@@ -163,12 +165,12 @@ export class Files {
   /** Selects the next mark in this direction. During a search, only matches count. */
   step(direction: 1 | -1): void {
     const marks = this.chart.peek()?.marks ?? [];
-    const found = this.found.peek();
-    const current = this.chosen.peek();
+    const matches = this.matches.peek();
+    const current = this.selectedMark.peek();
     const { from, to } = this.window.peek();
     const start = current >= 0 ? current : firstMarkFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
-    if (found !== null) {
-      const next = direction > 0 ? found.find((each) => each > start) : found.findLast((each) => each < start);
+    if (matches !== null) {
+      const next = direction > 0 ? matches.find((each) => each > start) : matches.findLast((each) => each < start);
       if (next !== undefined) this.select(next);
       return;
     }
@@ -227,7 +229,7 @@ export class Files {
   #beginLoading(): void {
     this.#stopWorker();
     this.problem.value = '';
-    this.progress.value = { text: 'Opening', share: null };
+    this.progress.value = { text: 'Opening', fraction: null };
   }
 
   #stopWorker(): void {
@@ -236,9 +238,9 @@ export class Files {
     this.progress.value = null;
   }
 
-  #fail(sentence: string): void {
+  #fail(message: string): void {
     this.#stopWorker();
-    this.problem.value = sentence;
+    this.problem.value = message;
   }
 
   #onMessage(message: ToView): void {
@@ -249,7 +251,7 @@ export class Files {
       case 'opened':
         return this.#onOpened(message.opened);
       case 'found':
-        return this.#onFound(message.finding, message.view);
+        return this.#onFinding(message.finding, message.view);
       case 'failed':
         return this.#fail(message.sentence);
       case 'done':
@@ -263,8 +265,8 @@ export class Files {
     this.origin = this.#pendingRequest;
     batch(() => {
       this.opened.value = opened;
-      this.viewNumber.value = 0;
-      this.chosen.value = -1;
+      this.viewIndex.value = 0;
+      this.selectedMark.value = -1;
       this.search.value = '';
       this.#resetWindow();
       this.#showFocus();
@@ -275,7 +277,7 @@ export class Files {
    * Shows the checker's result. The user may already be exploring the diagram, so the view only moves if the finding
    * points to a mark.
    */
-  #onFound(finding: Finding, view: NamedChart | null): void {
+  #onFinding(finding: Finding, view: NamedChart | null): void {
     const opened = this.opened.peek();
     if (opened === null) return;
     batch(() => {
@@ -331,18 +333,18 @@ function findReachable(
   byLane: readonly (readonly number[])[],
   marks: readonly ChartMark[],
   start: number,
-  steps: ReadonlyMap<number, readonly number[]>,
+  edges: ReadonlyMap<number, readonly number[]>,
 ): (number | undefined)[] {
   const positions = new Int32Array(marks.length);
   for (const lane of byLane) for (const [position, mark] of lane.entries()) positions[mark] = position;
   const visitedCounts = byLane.map(() => 0);
-  const open = [start];
-  for (let mark = open.pop(); mark !== undefined; mark = open.pop()) {
+  const stack = [start];
+  for (let mark = stack.pop(); mark !== undefined; mark = stack.pop()) {
     const { lane } = marks[mark] as ChartMark;
     const endPosition = (positions[mark] as number) + 1;
     const laneMarks = byLane[lane] as readonly number[];
     for (let position = visitedCounts[lane] as number; position < endPosition; position++) {
-      open.push(...(steps.get(laneMarks[position] as number) ?? []));
+      stack.push(...(edges.get(laneMarks[position] as number) ?? []));
     }
     visitedCounts[lane] = Math.max(visitedCounts[lane] as number, endPosition);
   }

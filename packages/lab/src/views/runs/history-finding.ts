@@ -15,8 +15,8 @@ import {
   type Violation,
 } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
+import { formatOperation, plural, valueText } from './format.ts';
 import type { Finding, Step } from './opened.ts';
-import { formatOperation, plural, valueText } from './words.ts';
 
 /** The number of operations shown from the end of a valid order, where the violation is. */
 const SHOWN_STEPS = 5;
@@ -48,22 +48,22 @@ function runChecker(events: readonly HistoryEvent[], where: CheckInput['where'])
   const verdict = checkLinearizable(events, { where });
   const { result, reason, violation, assumed } = verdict;
   if (violation === undefined) return findingWithoutViolation(result, reason, events);
-  const other = findPassingModel(events, verdict);
-  if (other === null) {
+  const passingModel = findPassingModel(events, verdict);
+  if (passingModel === null) {
     const notes =
       assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
     return { ...describeViolation(violation, pairOperations(events, where), 'Process'), notes };
   }
   return unknownFinding(
     'These operations have two meanings.',
-    `They are wrong for a ${verdict.model}, but not for a ${other}. Use polder check --model to say what they are.`,
+    `They are wrong for a ${verdict.model}, but not for a ${passingModel}. Use polder check --model to say what they are.`,
     [],
   );
 }
 
 /** Returns the name of another model that matches the operations and finds no violation, or null. */
-function findPassingModel(events: readonly HistoryEvent[], { model: own }: Verdict): string | null {
-  const passingModel = otherModels(events, own).find((model) => {
+function findPassingModel(events: readonly HistoryEvent[], { model: checkedModel }: Verdict): string | null {
+  const passingModel = otherModels(events, checkedModel).find((model) => {
     try {
       return checkLinearizable(events, { model }).result !== 'invalid';
     } catch {
@@ -74,9 +74,9 @@ function findPassingModel(events: readonly HistoryEvent[], { model: own }: Verdi
 }
 
 function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
-  const other = events.findIndex(({ f }) => f !== 'txn');
-  if (other >= 0) {
-    const more = `${capitalize(where(other))} is not a transaction, and it may have written what a transaction read.`;
+  const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
+  if (nonTransactionIndex >= 0) {
+    const more = `${capitalize(where(nonTransactionIndex))} is not a transaction, and it may have written what a transaction read.`;
     return unknownFinding('Transactions and other operations are checked separately.', more, []);
   }
   const operations = pairOperations(events, where);

@@ -112,8 +112,8 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
   const toX = (x: number): number => left + (x - window.from) * scale;
   const { lanes: allLanes, titles, contentHeight } = layOutLanes(chart, frame);
   const isVisible = (lane: number): boolean => {
-    const { y, height: own } = allLanes[lane] as LaneShape;
-    return y + own > 0 && y - own < height - TICKS_HEIGHT;
+    const { y, height: laneHeight } = allLanes[lane] as LaneShape;
+    return y + laneHeight > 0 && y - laneHeight < height - TICKS_HEIGHT;
   };
   const laneY = (lane: number): number => (allLanes[lane] as LaneShape).y;
   const bars = layOutBars(chart, window, toX, allLanes);
@@ -167,9 +167,9 @@ function layOutLanes(
       y += TITLE_HEIGHT;
     }
     const { min, max } = type === 'client' ? CLIENT_LANE_HEIGHT : PROCESS_LANE_HEIGHT;
-    const own = min + fraction * (max - min);
-    y += own;
-    return { lane, name, type, y: y - own / 2, height: own };
+    const laneHeight = min + fraction * (max - min);
+    y += laneHeight;
+    return { lane, name, type, y: y - laneHeight / 2, height: laneHeight };
   });
   return { lanes: shapes, titles, contentHeight: y + top + TICKS_HEIGHT };
 }
@@ -190,14 +190,25 @@ function layOutBars(
     // When zoomed out, skips bars that the previous one would cover.
     if (end < (lastXByLane.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING) continue;
     lastXByLane.set(lane, end);
-    const own = Math.min(30, height - 6);
+    const barHeight = Math.min(30, height - 6);
     const width = Math.max(2, end - start);
     // The text starts at the visible part of a long bar.
-    const space = own < 17 ? 0 : end - Math.max(start, toX(window.from)) - 14;
+    const space = barHeight < 17 ? 0 : end - Math.max(start, toX(window.from)) - 14;
     const hasIcon = space > textWidth(text) + 26;
     const fittedText = fitText(text, hasIcon ? space - 18 : space);
     const innerText = fittedText === text || space > MIN_TRUNCATE_WIDTH ? fittedText : '';
-    shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, innerText, hasIcon });
+    shapes.push({
+      from,
+      to,
+      text,
+      outcome,
+      x: start,
+      width,
+      y: y - barHeight / 2,
+      height: barHeight,
+      innerText,
+      hasIcon,
+    });
   }
   return shapes;
 }
@@ -285,12 +296,12 @@ function coneShapes(
   left: number,
   right: number,
 ): ConeShape[] {
-  const inside = (x: number): number => Math.max(left, Math.min(right, x));
+  const clampX = (x: number): number => Math.max(left, Math.min(right, x));
   return lanes.map(({ lane, y, height }) => ({
     y: y - height / 2,
     height,
-    beforeX: inside(toX(before[lane] as number)),
-    afterX: inside(toX(after[lane] as number)),
+    beforeX: clampX(toX(before[lane] as number)),
+    afterX: clampX(toX(after[lane] as number)),
   }));
 }
 

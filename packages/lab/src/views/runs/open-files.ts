@@ -8,10 +8,10 @@ import { setupTitle } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { timeAt } from './axis.ts';
-import { Files, type ReaderWorker } from './files.ts';
+import { FileViewer, type ReaderWorker } from './files.ts';
 import type { ToWorker } from './opened.ts';
 
-export const openFiles = new Files(
+export const openFiles = new FileViewer(
   () => new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' }) as unknown as ReaderWorker,
 );
 
@@ -27,16 +27,16 @@ export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atU
   return { plan, atUs: clock === null ? 0 : timeAt(clock, x) };
 }
 
-async function buildPlan({ source, bug, own }: ToWorker): Promise<Plan> {
+async function buildPlan({ source, bug, ownScenario }: ToWorker): Promise<Plan> {
   const isFile = source instanceof Uint8Array;
-  const setup = isFile ? await traceToSetup(decodeText(source), own) : source.setup;
+  const setup = isFile ? await traceToSetup(decodeText(source), ownScenario) : source.setup;
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
 }
 
 /** Returns a shareable URL for the run, or '' if the file is not a run. Such files never leave this browser. */
 export async function currentLink(): Promise<string> {
   const current = await currentPlan();
-  return current === null ? '' : formatAddress({ view: 'runs', ...current, pick: '', engine: '', viewState: '' });
+  return current === null ? '' : formatAddress({ view: 'runs', ...current, selection: '', runHash: '', viewState: '' });
 }
 
 /**
@@ -53,5 +53,10 @@ export function currentRun(run: RunStore): ToWorker {
   // The extra microsecond includes all events at the current time.
   const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
   const pastChanges = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
-  return { name, source: { setup, code: findCodePath(setup), changes: pastChanges, untilUs }, bug: null, own: null };
+  return {
+    name,
+    source: { setup, code: findCodePath(setup), changes: pastChanges, untilUs },
+    bug: null,
+    ownScenario: null,
+  };
 }

@@ -10,11 +10,11 @@ import type { Plan } from '../../run/messages.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
 import { ADVICE, rejectUnsupportedFile } from './file-kind.ts';
+import { plural, valueText } from './format.ts';
 import { checkHistory } from './history-finding.ts';
 import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
 import { type ReplayedRun, renumberSteps, toOpenedFile } from './replayed-run.ts';
-import { plural, valueText } from './words.ts';
 
 /**
  * Matches a line with a process and its vector clock, or a ShiViz header line with the regular expression for clocks.
@@ -37,13 +37,16 @@ export async function open(request: ToWorker, post: PostToView): Promise<void> {
 async function openRun(
   name: string,
   replayRequest: ReplayRequest,
-  broken: ReplayedRun['broken'],
+  originalViolation: ReplayedRun['broken'],
   post: PostToView,
 ): Promise<void> {
-  post({ type: 'opened', opened: toOpenedFile({ ...(await replay(replayRequest, post)), name, broken }) });
+  post({
+    type: 'opened',
+    opened: toOpenedFile({ ...(await replay(replayRequest, post)), name, broken: originalViolation }),
+  });
 }
 
-async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
+async function openFile({ name, bug, ownScenario }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
   rejectUnsupportedFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
   const start = text.slice(0, SNIFF_LENGTH);
@@ -52,10 +55,10 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: P
   if (VECTOR_CLOCK_PATTERN.test(start)) return openLog(name, text, post);
   if (!TRACE_PATTERN.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
-  const setup = await traceToSetup(text, own);
+  const setup = await traceToSetup(text, ownScenario);
   const replayRequest = {
     setup: bug === null ? setup : { ...setup, bug },
-    code: own?.code ?? null,
+    code: ownScenario?.code ?? null,
     changes: [],
     untilUs: null,
   };
@@ -88,7 +91,7 @@ function parsePlanLink(link: string): Plan | null {
 }
 
 function openHistory(name: string, text: string, post: PostToView): void {
-  post({ type: 'progress', text: 'Reading', share: null });
+  post({ type: 'progress', text: 'Reading', fraction: null });
   const parsed = parseHistory(name, text);
   const events = isKvHistory(parsed.events) ? parsed.events : inModelWords(parsed.events);
   const allKeysView: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
@@ -101,7 +104,7 @@ function openHistory(name: string, text: string, post: PostToView): void {
     notes: [],
   };
   post({ type: 'opened', opened: { name, views: [allKeysView], finding: pendingFinding, told: null } });
-  post({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
+  post({ type: 'progress', text: 'Looking for an order that explains every answer', fraction: null });
   const finding = checkHistory({ ...parsed, events });
   post({ type: 'found', finding, view: keyView(events, finding) });
 }
@@ -125,7 +128,7 @@ function keyView(events: readonly HistoryEvent[], { result, focus }: Finding): N
 }
 
 function openLog(name: string, text: string, post: PostToView): void {
-  post({ type: 'progress', text: 'Reading', share: null });
+  post({ type: 'progress', text: 'Reading', fraction: null });
   const traces = readShiViz(text);
   const views: NamedChart[] = [];
   const notes: string[] = [];

@@ -50,7 +50,7 @@ export interface OpenedFile {
 /** A progress report while a file is read. `fraction` runs from 0 to 1, and is null if unknown. */
 export interface Progress {
   readonly text: string;
-  readonly share: number | null;
+  readonly fraction: number | null;
 }
 
 export type ToView =
@@ -71,5 +71,5 @@ export interface ToWorker {
   /** The ID in `BUGS` of a bug to inject into all members, or null. */
   readonly bug: string | null;
   /** The user's own scenario, to which a trace may belong, or null. */
-  readonly own: OwnScenario | null;
+  readonly ownScenario: OwnScenario | null;
 }

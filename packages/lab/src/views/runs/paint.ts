@@ -38,11 +38,11 @@ export type Colours = Readonly<Record<(typeof COLOUR_VARIABLES)[number], string>
 /** The marks (events on the chart) to highlight, each identified by its index. */
 export interface Emphasis {
   /** The selected mark, or -1. */
-  readonly chosen: number;
+  readonly selectedMark: number;
   /** The mark at the end of the violating operation, or -1. */
-  readonly broken: number;
+  readonly violationMark: number;
   /** The marks that match the search, or null if there is no search. */
-  readonly found: ReadonlySet<number> | null;
+  readonly matches: ReadonlySet<number> | null;
 }
 
 export function readColours(element: Element): Colours {
@@ -130,57 +130,64 @@ export class Painter {
     context.setLineDash([]);
   }
 
-  #drawArrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { chosen, broken }: Emphasis): void {
-    const isBroken = type === 'client' && broken >= 0 && (from === broken || to === broken);
-    const isSelected = chosen >= 0 && (from === chosen || to === chosen);
-    const colour = type === 'lost' || isBroken ? 'bad' : isSelected ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
-    if (type === 'client' && !isBroken) this.#context.setLineDash([2, 3]);
-    this.#drawLine(x1, y1, x2, y2, colour, isBroken || isSelected ? 2 : 1.1);
+  #drawArrow({ x1, y1, x2, y2, type, from, to }: ArrowShape, { selectedMark, violationMark }: Emphasis): void {
+    const isViolation = type === 'client' && violationMark >= 0 && (from === violationMark || to === violationMark);
+    const isSelected = selectedMark >= 0 && (from === selectedMark || to === selectedMark);
+    const colour = type === 'lost' || isViolation ? 'bad' : isSelected ? 'ink' : type === 'client' ? 'ink-3' : 'line-2';
+    if (type === 'client' && !isViolation) this.#context.setLineDash([2, 3]);
+    this.#drawLine(x1, y1, x2, y2, colour, isViolation || isSelected ? 2 : 1.1);
     this.#context.setLineDash([]);
     if (type === 'lost') this.#drawCross(x2, y2, 4, 'bad');
   }
 
-  #drawDot({ mark, x, y, tone }: DotShape, { chosen, found }: Emphasis, isDense: boolean): void {
+  #drawDot({ mark, x, y, tone }: DotShape, { selectedMark, matches }: Emphasis, isDense: boolean): void {
     const context = this.#context;
-    const isMatch = found?.has(mark) === true;
-    const radius = mark === chosen ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
-    context.globalAlpha = found === null || isMatch || mark === chosen ? 1 : 0.25;
+    const isMatch = matches?.has(mark) === true;
+    const radius = mark === selectedMark ? 7 : isMatch ? 6 : isDense ? 1.8 : tone === 'plain' ? 3 : 4.5;
+    context.globalAlpha = matches === null || isMatch || mark === selectedMark ? 1 : 0.25;
     context.beginPath();
     context.arc(x, y, radius, 0, 7);
     const colour = ({ plain: 'ink-3', good: 'good', bad: 'bad', unknown: 'ask', lead: 'lead', fault: 'bad' } as const)[
       tone
     ];
-    context.fillStyle = this.#colours[mark === chosen ? 'sheet' : isMatch ? 'ask' : colour];
+    context.fillStyle = this.#colours[mark === selectedMark ? 'sheet' : isMatch ? 'ask' : colour];
     context.fill();
-    context.strokeStyle = this.#colours[mark === chosen ? 'ink' : 'paper'];
-    context.lineWidth = mark === chosen ? 2.5 : 1.25;
-    if (!isDense || mark === chosen) context.stroke();
+    context.strokeStyle = this.#colours[mark === selectedMark ? 'ink' : 'paper'];
+    context.lineWidth = mark === selectedMark ? 2.5 : 1.25;
+    if (!isDense || mark === selectedMark) context.stroke();
     context.globalAlpha = 1;
   }
 
   #drawBar(
     { x, y, width, height, innerText, hasIcon, outcome, from, to }: BarShape,
-    { chosen, broken, found }: Emphasis,
+    { selectedMark, violationMark, matches }: Emphasis,
     left: number,
   ): void {
     const context = this.#context;
-    const isBroken = broken >= 0 && (from === broken || to === broken);
-    const isSelected = chosen >= 0 && (from === chosen || to === chosen);
-    const isMatch = found === null || found.has(from) || found.has(to);
+    const isViolation = violationMark >= 0 && (from === violationMark || to === violationMark);
+    const isSelected = selectedMark >= 0 && (from === selectedMark || to === selectedMark);
+    const isMatch = matches === null || matches.has(from) || matches.has(to);
     context.globalAlpha = isMatch || isSelected ? 1 : 0.3;
     context.beginPath();
     context.roundRect(x, y, width, height, Math.min(5, width / 3));
-    context.fillStyle = this.#colours[isBroken ? 'bad-soft' : width < 6 ? 'ink-3' : 'sheet'];
+    context.fillStyle = this.#colours[isViolation ? 'bad-soft' : width < 6 ? 'ink-3' : 'sheet'];
     context.fill();
-    context.strokeStyle = this.#colours[isBroken ? 'bad' : isSelected ? 'ink' : 'ink-3'];
-    context.lineWidth = isBroken || isSelected ? 2 : 1.1;
+    context.strokeStyle = this.#colours[isViolation ? 'bad' : isSelected ? 'ink' : 'ink-3'];
+    context.lineWidth = isViolation || isSelected ? 2 : 1.1;
     if (outcome === 'info') context.setLineDash([3, 3]);
-    if (width >= 6 || isBroken) context.stroke();
+    if (width >= 6 || isViolation) context.stroke();
     context.setLineDash([]);
     const start = Math.max(x, left);
     if (innerText !== '')
-      this.#drawText(innerText, start + 8, y + height / 2 + 4.5, isBroken ? 'bad' : 'ink', 13, isBroken ? 600 : 500);
-    if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isBroken ? 'broken' : outcome);
+      this.#drawText(
+        innerText,
+        start + 8,
+        y + height / 2 + 4.5,
+        isViolation ? 'bad' : 'ink',
+        13,
+        isViolation ? 600 : 500,
+      );
+    if (hasIcon) this.#drawIcon(x + width - 13, y + height / 2, isViolation ? 'broken' : outcome);
     context.globalAlpha = 1;
   }
 

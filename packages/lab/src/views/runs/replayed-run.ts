@@ -38,20 +38,20 @@ export function renumberSteps(steps: readonly StoryStep[]): readonly StoryStep[]
   }));
 }
 
-export function toOpenedFile(told: ReplayedRun): OpenedFile {
-  const { name, members, steps } = told;
+export function toOpenedFile(replayedRun: ReplayedRun): OpenedFile {
+  const { name, members, steps } = replayedRun;
   const slice = causalSlice(steps);
   const all = { name: 'Everything', chart: traceChart(steps, members) };
   const isShorter = slice.length < steps.length;
   const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(slice, members) }, all] : [all];
-  return { name, views, finding: describeRun(told, slice), told };
+  return { name, views, finding: describeRun(replayedRun, slice), told: replayedRun };
 }
 
 function describeRun({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
   const notes = unplayed.map((sentence) => replaceIdsWithNames(sentence));
   if (violation === null) return passingFinding(broken, notes);
-  const told = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
-  if (told !== null) return { ...told, notes };
+  const clientFinding = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
+  if (clientFinding !== null) return { ...clientFinding, notes };
   const title = `${capitalize(replaceIdsWithNames(violation.sentence)).replace(/\.$/, '')}.`;
   const last = slice.findLast(({ event, member }) => event.type !== 'violation' && member > 0);
   return {
@@ -128,8 +128,8 @@ function capitalize(text: string): string {
 }
 
 /** Returns one to three sentences about the replica that gave this response, or '' if there is nothing notable. */
-function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
-  const { member, atUs, asked } = answer;
+function explainResponse(steps: readonly StoryStep[], response: StoryStep, members: number): string {
+  const { member, atUs, asked } = response;
   const begunUs = steps[asked]?.atUs ?? atUs;
   const spans = computeSpans(steps, members).filter(
     ({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs),
@@ -144,7 +144,7 @@ function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members
   const responseText = hasReceivedMessage
     ? `${name} answered.`
     : `${name} answered from its own copy, without asking the others.`;
-  const other = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
-  if (isCut) return `${responseText} It was cut off${other}.`;
+  const leaderClause = leader === undefined ? '' : ` and did not know that ${memberName(leader.member)} had taken over`;
+  if (isCut) return `${responseText} It was cut off${leaderClause}.`;
   return leader === undefined ? responseText : `${responseText} By then, ${memberName(leader.member)} led.`;
 }

@@ -6,9 +6,9 @@ import { type Chart, ChartBuilder } from '@polder/core/clocks';
 import { describe, expect, test, vi } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import { type ReportContent, renderReport } from '../../report/content.ts';
-import { FIRST_SETUP } from '../../run/setup.ts';
+import { DEFAULT_SETUP } from '../../run/setup.ts';
 import { clientLanes } from './file-charts.ts';
-import { causalCone, Files, type ReaderWorker } from './files.ts';
+import { causalCone, FileViewer, type ReaderWorker } from './files.ts';
 import { layOut, markAt } from './layout.ts';
 import { open } from './open.ts';
 import { currentRun } from './open-files.ts';
@@ -24,7 +24,7 @@ const readExample = (file: string): string => readFileSync(new URL(`./examples/$
 async function openContent(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
   let openedFile: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
-  await open({ name: 'file', source, bug, own: null }, (message) => {
+  await open({ name: 'file', source, bug, ownScenario: null }, (message) => {
     if (message.type === 'opened') openedFile = message.opened;
     if (message.type !== 'found' || openedFile === null) return;
     const { finding, view } = message;
@@ -65,10 +65,10 @@ describe('a saved page', () => {
     const linked = await openContent(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
     expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
-    const end = await openContent(
+    const partialRun = await openContent(
       await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']),
     );
-    expect(end).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
+    expect(partialRun).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
 
   test('shows a log again', async () => {
@@ -111,7 +111,7 @@ describe('a trace', () => {
     let openedFile: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, code: null, changes: [], untilUs: null };
-    await open({ name: 'seed', source, bug: null, own: null }, (message) => {
+    await open({ name: 'seed', source, bug: null, ownScenario: null }, (message) => {
       if (message.type === 'opened') openedFile = message.opened;
     });
     const { finding, views } = openedFile as unknown as OpenedFile;
@@ -127,15 +127,15 @@ describe('a trace', () => {
 
   test('the user’s changes are replayed exactly as they happened on the page', async () => {
     const { run, settle } = newRun();
-    run.begin(FIRST_SETUP);
+    run.begin(DEFAULT_SETUP);
     await settle();
-    const acts = [
+    const changes = [
       { type: 'write', member: 2, value: 1 },
       { type: 'stop', member: 2 },
       { type: 'write', member: 3, value: 2 },
     ] as const;
-    for (const act of acts) {
-      run.change(act);
+    for (const change of changes) {
+      run.change(change);
       await settle();
       run.seek(run.atUs.value + 150_000);
       await settle();
@@ -304,8 +304,8 @@ describe('a file that is not a run', () => {
   test('is not confused with a history in another encoding', async () => {
     const text = readExample('register.edn');
     const { finding } = await openContent(text);
-    for (const mark of ['', '\ufeff']) {
-      const littleEndian = Buffer.from(mark + text, 'utf16le');
+    for (const bom of ['', '\ufeff']) {
+      const littleEndian = Buffer.from(bom + text, 'utf16le');
       expect((await openContent(littleEndian)).finding).toEqual(finding);
       expect((await openContent(littleEndian.swap16())).finding).toEqual(finding);
     }
@@ -316,7 +316,7 @@ describe('a file that is not a run', () => {
     const file = new File([readExample('register.edn')], 'huge.edn');
     vi.spyOn(file, 'size', 'get').mockReturnValue(3e9);
     const read = vi.spyOn(file, 'arrayBuffer');
-    const files = new Files(() => expect.fail('no worker is needed'));
+    const files = new FileViewer(() => expect.fail('no worker is needed'));
     await files.openFile(file);
     expect(files.problem.value).toMatch(/^huge.edn is too large: it has 3000 MB/);
     expect(read).not.toHaveBeenCalled();
@@ -361,8 +361,8 @@ test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
 test('many clients share lanes, but never at the same time', () => {
   const fewClients = clientLanes([2, 0, 2, 1], 'client');
   expect(fewClients.lanes.map(({ name }) => name)).toEqual(['client 0', 'client 1', 'client 2']);
-  const moments = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
-  const { lanes, laneOf } = clientLanes(moments, 'process');
+  const eventClients = Array.from({ length: 20 }, (_, i) => [i, i + 1, i]).flat();
+  const { lanes, laneOf } = clientLanes(eventClients, 'process');
   expect(lanes.map(({ name }) => name)).toEqual(['process 0, 2…', 'process 1, 3…']);
   expect(laneOf.size).toBe(21);
 });
@@ -414,8 +414,8 @@ describe('the diagram', () => {
 
 describe('the open file', () => {
   /** Returns a `FileViewer` whose worker runs in the test's thread. */
-  function createFiles(): Files {
-    return new Files(() => {
+  function createViewer(): FileViewer {
+    return new FileViewer(() => {
       const worker: ReaderWorker = {
         onmessage: null,
         onerror: null,
@@ -428,17 +428,17 @@ describe('the open file', () => {
       return worker;
     });
   }
-  const waitUntilRead = (files: Files): Promise<void> =>
+  const waitUntilRead = (files: FileViewer): Promise<void> =>
     vi.waitUntil(() => files.progress.value === null).then(() => undefined);
   const file = (name: string, bug: string | null = null): ToWorker => ({
     name,
     source: new TextEncoder().encode(readExample(name)),
     bug,
-    own: null,
+    ownScenario: null,
   });
 
   test('initially selects the violation, and keeps it selected after switching charts', async () => {
-    const files = createFiles();
+    const files = createViewer();
     files.open(file('stale-read.trace.json', BUG));
     await waitUntilRead(files);
     expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
@@ -450,7 +450,7 @@ describe('the open file', () => {
   });
 
   test('steps through the matches of a search', async () => {
-    const files = createFiles();
+    const files = createViewer();
     files.open(file('orders.shiviz'));
     await waitUntilRead(files);
     files.search.value = 'REFUSED';
@@ -459,15 +459,15 @@ describe('the open file', () => {
       files.step(1);
       hits.push(files.mark.value?.text.replace(/.*: /, '') ?? '');
     }
-    expect(files.found.value).toHaveLength(3);
+    expect(files.matches.value).toHaveLength(3);
     expect(hits.every((text) => text.includes('refused'))).toBe(true);
   });
 
   test('stays open if the next file cannot be read', async () => {
-    const files = createFiles();
+    const files = createViewer();
     files.open(file('orders.shiviz'));
     await waitUntilRead(files);
-    files.open({ name: 'x', source: new Uint8Array(), bug: null, own: null });
+    files.open({ name: 'x', source: new Uint8Array(), bug: null, ownScenario: null });
     await waitUntilRead(files);
     expect(files.problem.value).toBe('This file is empty.');
     expect(files.opened.value?.name).toBe('orders.shiviz');

@@ -4,11 +4,11 @@
  */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
-import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
+import { type Fault, narrateStory, type StoryMoment, type StoryStep } from '@polder/core/simulation';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
-import { formatOperation, truncate, valueText } from './words.ts';
+import { formatOperation, truncate, valueText } from './format.ts';
 
 /** How far a client's operation is drawn beyond the replica's handling of it, on both sides, in axis steps. */
 const CLIENT_OFFSET = 3.4;
@@ -59,10 +59,10 @@ class TraceChart {
     for (const step of this.#steps) this.#connect(step);
     for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
     for (const span of computeSpans(this.#steps, this.#members)) {
-      const endX = span.toUs === null ? this.#axis.length : this.#axis.at(span.toUs);
+      const endX = span.toUs === null ? this.#axis.length : this.#axis.xAt(span.toUs);
       this.#builder.spans.push({
         lane: this.#memberLane(span.member),
-        x: this.#axis.at(span.fromUs),
+        x: this.#axis.xAt(span.fromUs),
         endX,
         type: span.type,
       });
@@ -79,9 +79,9 @@ class TraceChart {
     const groups = new Map<string, StoryStep[]>();
     for (const step of this.#steps) {
       if (step.member === 0 || step.event.type === 'unanswered') continue;
-      const name = `${step.member} ${step.atUs}`;
-      const group = groups.get(name);
-      if (group === undefined) groups.set(name, [step]);
+      const key = `${step.member} ${step.atUs}`;
+      const group = groups.get(key);
+      if (group === undefined) groups.set(key, [step]);
       else group.push(step);
     }
     for (const group of groups.values()) {
@@ -91,7 +91,7 @@ class TraceChart {
       const mark = this.#builder.mark({
         id: momentId(first),
         lane: this.#memberLane(first.member),
-        x: this.#axis.at(first.atUs),
+        x: this.#axis.xAt(first.atUs),
         text,
         label: labels[0] ?? '',
         tone: group.map(stepTone).find((tone) => tone !== 'plain') ?? 'plain',
@@ -106,7 +106,7 @@ class TraceChart {
   #connect(step: StoryStep): void {
     const { id, atUs, member, event, causes } = step;
     const mark = this.#marks.get(id) ?? -1;
-    const x = this.#axis.at(atUs);
+    const x = this.#axis.xAt(atUs);
     switch (event.type) {
       case 'asked': {
         const text = `Client ${event.client} asks ${memberName(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
@@ -190,7 +190,7 @@ export function storyText(steps: readonly StoryStep[]): string {
 
 /** Narrates the steps, with the names that members and clients have in the pictures. */
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
-  return tell(steps, maxMoments).map(({ atUs, text }) => ({
+  return narrateStory(steps, maxMoments).map(({ atUs, text }) => ({
     atUs,
     text: replaceIdsWithNames(text)
       .replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')
@@ -245,11 +245,11 @@ export function computeSpans(steps: readonly StoryStep[], members: number): Trac
   const leaders = new Set<number>();
   let cuts = new Set<string>();
   const updateSpan = (member: number, type: ChartSpan['type'], isActive: boolean, atUs: number): void => {
-    const name = `${type} ${member}`;
-    const pending = openSpans.get(name);
-    if (isActive && pending === undefined) openSpans.set(name, { member, type, fromUs: atUs });
+    const key = `${type} ${member}`;
+    const pending = openSpans.get(key);
+    if (isActive && pending === undefined) openSpans.set(key, { member, type, fromUs: atUs });
     if (isActive || pending === undefined) return;
-    openSpans.delete(name);
+    openSpans.delete(key);
     if (pending.fromUs < atUs) spans.push({ ...pending, toUs: atUs });
   };
   for (const { atUs, member, event } of steps) {

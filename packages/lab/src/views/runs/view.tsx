@@ -7,7 +7,7 @@ import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
 import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
-import type { Files } from './files.ts';
+import type { FileViewer } from './files.ts';
 import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
@@ -77,7 +77,12 @@ const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
 async function openServed(path: string, name: string): Promise<void> {
   const response = await fetch(`./${path}`);
   if (!response.ok) throw new Error(`${name} is no longer served. Run "polder lab" with this file again.`);
-  files.open({ name, source: new Uint8Array(await response.arrayBuffer()), bug: null, own: ownScenario.peek() });
+  files.open({
+    name,
+    source: new Uint8Array(await response.arrayBuffer()),
+    bug: null,
+    ownScenario: ownScenario.peek(),
+  });
 }
 
 /** Shows the selected moment in the Cluster view. */
@@ -85,13 +90,13 @@ async function showInCluster(): Promise<void> {
   const current = await currentPlan();
   if (current === null) return;
   lastOpenedKey = JSON.stringify(current.plan);
-  location.hash = formatAddress({ view: 'cluster', ...current, pick: '', engine: '', viewState: '' });
+  location.hash = formatAddress({ view: 'cluster', ...current, selection: '', runHash: '', viewState: '' });
 }
 
 // ── The text column ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 interface FilePanelProps {
-  readonly files: Files;
+  readonly files: FileViewer;
   /** Called to show the run in the ring of replicas. */
   readonly onWatch: () => void;
 }
@@ -148,14 +153,14 @@ function FilePanel({ files, onWatch }: FilePanelProps): JSX.Element {
   );
 }
 
-function Progress({ files }: { readonly files: Files }): JSX.Element | null {
+function Progress({ files }: { readonly files: FileViewer }): JSX.Element | null {
   const progress = files.progress.value;
   if (progress === null) return null;
-  const { text, share } = progress;
+  const { text, fraction } = progress;
   return (
     <div class="progress" role="status">
       <label>
-        {text}… <progress {...(share === null ? {} : { value: share })} max={1} />
+        {text}… <progress {...(fraction === null ? {} : { value: fraction })} max={1} />
       </label>
       <button type="button" class="text" aria-keyshortcuts="Escape" onClick={() => files.stop()}>
         Stop
@@ -164,7 +169,7 @@ function Progress({ files }: { readonly files: Files }): JSX.Element | null {
   );
 }
 
-function ErrorMessage({ files }: { readonly files: Files }): JSX.Element {
+function ErrorMessage({ files }: { readonly files: FileViewer }): JSX.Element {
   const text = files.problem.value;
   return (
     <div role="alert" class={text === '' ? '' : 'problem'}>
@@ -206,9 +211,14 @@ const EXAMPLES: readonly Example[] = [
   },
 ];
 
-async function openExample(files: Files, id: string): Promise<void> {
+async function openExample(files: FileViewer, id: string): Promise<void> {
   const example = EXAMPLES.find((each) => each.id === id);
   if (example === undefined) return;
   const { default: text } = await example.load();
-  files.open({ name: `Example: ${example.file}`, source: new TextEncoder().encode(text), bug: example.bug, own: null });
+  files.open({
+    name: `Example: ${example.file}`,
+    source: new TextEncoder().encode(text),
+    bug: example.bug,
+    ownScenario: null,
+  });
 }

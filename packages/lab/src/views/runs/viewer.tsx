@@ -11,7 +11,7 @@ import { drawOn } from '../../page/drawings.ts';
 import { Icon } from '../../page/icons.tsx';
 import { useSize } from '../../page/size.ts';
 import { themeChanges } from '../../page/theme.ts';
-import type { Files } from './files.ts';
+import type { FileViewer } from './files.ts';
 import { layOut, markAt, type Shapes } from './layout.ts';
 import type { Finding } from './opened.ts';
 import { type Colours, Painter, readColours } from './paint.ts';
@@ -24,7 +24,13 @@ const ICONS: Readonly<Record<Finding['result'], string>> = {
 };
 
 /** The verdict and its explanation. */
-export function FindingView({ finding, files }: { readonly finding: Finding; readonly files: Files }): JSX.Element {
+export function FindingView({
+  finding,
+  files,
+}: {
+  readonly finding: Finding;
+  readonly files: FileViewer;
+}): JSX.Element {
   const { result, title, more, order, notes } = finding;
   return (
     <>
@@ -77,11 +83,11 @@ export function FindingView({ finding, files }: { readonly finding: Finding; rea
 // ── Controls ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Above the diagram: which part of the file is shown, and the search. */
-export function Controls({ files }: { readonly files: Files }): JSX.Element {
+export function Controls({ files }: { readonly files: FileViewer }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   const views = files.opened.value?.views ?? [];
-  const found = files.found.value;
-  const matchNumber = found === null ? 0 : found.indexOf(files.chosen.value) + 1;
+  const matches = files.matches.value;
+  const matchNumber = matches === null ? 0 : matches.indexOf(files.selectedMark.value) + 1;
   return (
     <div class="controls">
       {views.length > 1 && (
@@ -90,7 +96,7 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
             <button
               key={name}
               type="button"
-              aria-pressed={i === files.viewNumber.value}
+              aria-pressed={i === files.viewIndex.value}
               onClick={() => files.showView(i)}
             >
               {name}
@@ -116,7 +122,7 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
           Go to the search
         </button>
         <span class="count" role="status">
-          {found === null ? '' : matchNumber > 0 ? `${matchNumber} of ${found.length}` : `${found.length} found`}
+          {matches === null ? '' : matchNumber > 0 ? `${matchNumber} of ${matches.length}` : `${matches.length} found`}
         </span>
       </div>
       <div class="zoom">
@@ -148,7 +154,7 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
 }
 
 /** The selected event, with buttons to step to its neighbours. */
-export function SelectedEvent({ files }: { readonly files: Files }): JSX.Element {
+export function SelectedEvent({ files }: { readonly files: FileViewer }): JSX.Element {
   const mark = files.mark.value;
   return (
     <div class="chosen">
@@ -196,11 +202,11 @@ export function SelectedEvent({ files }: { readonly files: Files }): JSX.Element
 /** A pointer press that moves less than this counts as a click. */
 const CLICK_PX = 5;
 
-export function Diagram({ files }: { readonly files: Files }): JSX.Element {
+export function Diagram({ files }: { readonly files: FileViewer }): JSX.Element {
   const { box, size } = useSize();
   const canvas = useRef<HTMLCanvasElement>(null);
   const top = useSignal(0);
-  const press = useRef<{ x: number; y: number; moved: number } | null>(null);
+  const press = useRef<{ x: number; y: number; movedPx: number } | null>(null);
   const shapes = useComputed((): Shapes | null => {
     const chart = files.chart.value;
     const { width, height } = size.value;
@@ -215,7 +221,8 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
     const element = canvas.current;
     const currentShapes = shapes.value;
     if (element === null || currentShapes === null) return;
-    const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.matchSet.value };
+    const { selectedMark, violationMark, matchSet } = files;
+    const emphasis = { selectedMark: selectedMark.value, violationMark: violationMark.value, matches: matchSet.value };
     drawOn(element, size.value, (pen) => new Painter(pen, element).paint(currentShapes, size.value, emphasis));
   });
   /** Scrolls the lanes if they overflow. */
@@ -243,18 +250,18 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
         onWheel={onWheel}
         onPointerDown={(event) => {
           event.currentTarget.setPointerCapture(event.pointerId);
-          press.current = { x: event.clientX, y: event.clientY, moved: 0 };
+          press.current = { x: event.clientX, y: event.clientY, movedPx: 0 };
         }}
         onPointerMove={(event) => {
           const last = press.current;
           if (last === null) return;
           const [x, y] = [event.clientX - last.x, event.clientY - last.y];
-          press.current = { x: event.clientX, y: event.clientY, moved: last.moved + Math.abs(x) + Math.abs(y) };
+          press.current = { x: event.clientX, y: event.clientY, movedPx: last.movedPx + Math.abs(x) + Math.abs(y) };
           files.move(-x * stepsPerPx());
           scroll(-y);
         }}
         onPointerUp={(event) => {
-          const moved = press.current?.moved ?? 0;
+          const moved = press.current?.movedPx ?? 0;
           press.current = null;
           if (moved > CLICK_PX || shapes.value === null) return;
           files.select(markAt(shapes.value, event.offsetX, event.offsetY));
@@ -270,7 +277,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
 const HEIGHT = 40;
 
 /** A minimap of the whole file, in which the user drags the visible window. */
-export function Overview({ files }: { readonly files: Files }): JSX.Element {
+export function Overview({ files }: { readonly files: FileViewer }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const { box, size } = useSize();
   useSignalEffect(() => {

@@ -3,7 +3,7 @@
  * scenarios only when the user searches for one of its bugs.
  */
 import type { RunReport } from '@polder/core/simulation';
-import type { AnyScenario, Instrumentation, Tap } from '../../engine/engine.ts';
+import type { AnyScenario, Instrumentation, RecorderHook } from '../../engine/engine.ts';
 import type { AnyRun, ProtocolAdapter } from '../../engine/recorder.ts';
 import { ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
 
@@ -15,7 +15,12 @@ export interface BugScenario {
    * Returns the scenario that exposes a bug. The replicas report to the `tap` tracer, and record their writes in
    * `writeIndexes`. With `untilRead`, a lost write does not end the run until a client's read reveals it.
    */
-  readonly createScenario: (bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean) => AnyScenario;
+  readonly createScenario: (
+    bug: ZooBug,
+    tap: RecorderHook,
+    writeIndexes: WriteIndexes,
+    untilRead: boolean,
+  ) => AnyScenario;
   /** Whether the violation is visible in the picture. */
   readonly isVisible: (run: AnyRun, report: RunReport, writeIndexes: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
@@ -46,9 +51,9 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
  */
 export async function findTraceCampaign(
   name: string,
-  keepsRule: boolean,
+  omitsBug: boolean,
 ): Promise<{
-  readonly campaign: (inside: Instrumentation) => AnyScenario;
+  readonly campaign: (instrumentation: Instrumentation) => AnyScenario;
   readonly adapter: ProtocolAdapter | undefined;
 } | null> {
   const untilRead = name.endsWith(UNTIL_READ_SUFFIX);
@@ -56,7 +61,7 @@ export async function findTraceCampaign(
   if (bug === undefined) return null;
   const { createScenario, adapter } = await loadBugScenario(bug);
   // An empty ID matches no bug, so the scenario injects none.
-  const injected = keepsRule ? { ...bug, id: '' } : bug;
+  const injected = omitsBug ? { ...bug, id: '' } : bug;
   return { campaign: ({ tap }) => createScenario(injected, tap, new Map(), untilRead), adapter };
 }
 

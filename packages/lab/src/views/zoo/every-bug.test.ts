@@ -24,7 +24,8 @@ function inputsUntil({ history, faults }: Recording, untilUs: number) {
 
 function expectClientReportsLoss({ seed, recording, story, drawn, last }: FailingRun): void {
   const value = last.lost.slice('x='.length);
-  const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
+  const saved =
+    story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never commits the write`);
   const read = recording.history.at(-1);
   expect(read, `seed ${seed}`).toMatchObject({ type: 'ok', f: 'read', key: 'x' });
   expect(String(read?.value), `seed ${seed}`).not.toBe(value);
@@ -47,23 +48,25 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
     expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
     expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
-    const drawn = (momentUs: number) => {
+    const drawnScenesAt = (momentUs: number) => {
       const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
       return decorateWorlds(scenes, story, comparison);
     };
-    const both = drawn(atUs);
-    const shown = [both.withRule, both.withoutRule].map(({ members, flights, clients = [] }) => ({
-      members: members.map(({ role, log }) => [role, log.map(({ text, isSaved }) => [text, isSaved])]),
-      messages: flights.map(({ word }) => word).filter((word) => word !== ''),
-      clients: clients.map(({ says }) => says),
-    }));
+    const scenesAtDifference = drawnScenesAt(atUs);
+    const shown = [scenesAtDifference.withRule, scenesAtDifference.withoutRule].map(
+      ({ members, flights, clients = [] }) => ({
+        members: members.map(({ role, log }) => [role, log.map(({ text, isSaved }) => [text, isSaved])]),
+        messages: flights.map(({ word }) => word).filter((word) => word !== ''),
+        clients: clients.map(({ says }) => says),
+      }),
+    );
     const part = /a client/.test(toPlainText(words))
       ? 'clients'
       : /says|votes for/.test(toPlainText(words))
         ? 'messages'
         : 'members';
     expect(shown[0]?.[part], `seed ${seed}: ${toPlainText(words)}`).not.toEqual(shown[1]?.[part]);
-    expect(drawn(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
+    expect(drawnScenesAt(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
   });
 
   if (guarantee !== 'saved writes stay') return;

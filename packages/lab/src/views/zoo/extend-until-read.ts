@@ -41,21 +41,24 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
  * Returns the run's script, followed by variants in which fewer operations use `x`. Other writes can mask the loss: a
  * write with an unknown outcome may take effect at any time, and a later write may overwrite the value.
  */
-function candidateScripts({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
+function candidateScripts(
+  { trace, faultTimes, healedAtUs, history }: RunReport,
+  lostValues: readonly unknown[],
+): Script[] {
   // Adds the simulator's own final repairs, which not every trace contains.
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
-  const all = [
+  const fullScript = [
     ...(trace?.script ?? []).filter((step) => step.do === 'operation' || step.atUs < healedUs),
     ...faultTimes.filter(({ atUs }) => atUs >= healedUs).map((each) => faultStep(each.atUs, each.fault)),
   ].sort((a, b) => a.atUs - b.atUs);
-  const saved = history.flatMap(({ type, f, value }) => (type === 'ok' && f === 'write' ? [value] : []));
+  const acknowledgedValues = history.flatMap(({ type, f, value }) => (type === 'ok' && f === 'write' ? [value] : []));
   const isFaultOrWriteOf = (step: ScriptStep, values: readonly unknown[]): boolean =>
     step.do === 'fault' || (step.operation.f === 'write' && values.includes(step.operation.value));
   const scripts = [
-    all,
-    all.filter((step) => isFaultOrWriteOf(step, saved)),
-    ...(lost.length > 0 ? lost : saved.slice(-1)).map((value) =>
-      all.map((step) => (isFaultOrWriteOf(step, [value]) ? step : moveToOtherKey(step))),
+    fullScript,
+    fullScript.filter((step) => isFaultOrWriteOf(step, acknowledgedValues)),
+    ...(lostValues.length > 0 ? lostValues : acknowledgedValues.slice(-1)).map((value) =>
+      fullScript.map((step) => (isFaultOrWriteOf(step, [value]) ? step : moveToOtherKey(step))),
     ),
   ];
   return [...new Map(scripts.map((script) => [JSON.stringify(script), script])).values()];
@@ -83,17 +86,22 @@ function appendRead(spec: AnyScenario['spec'], lossyTrace: Trace, healedUs: numb
     while (run.simulation.nowUs < endUs && run.step());
     return { trace, run, history: run.clients?.history ?? [] };
   };
-  const startsUs = healedUs + AFTER_HEALING.restartUs;
-  const { simulation } = runUntil(lossyTrace.script, startsUs).run;
+  const restartAtUs = healedUs + AFTER_HEALING.restartUs;
+  const { simulation } = runUntil(lossyTrace.script, restartAtUs).run;
   const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
-  const repaired = [...lossyTrace.script, ...stopped.map((member) => faultStep(startsUs, { type: 'restart', member }))];
-  for (const readsUs of AFTER_HEALING.readDelaysUs) {
-    const atUs = healedUs + readsUs;
-    const before = runUntil(repaired, atUs);
-    const saved = before.history.findLast(({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok')?.value;
-    const write = scriptOperations(lossyTrace).find(({ f, value }) => f === 'write' && value === saved);
-    if (write === undefined || before.run.over) return null;
-    const leaders = simulation.ids.filter((id) => before.run.simulation.member(id).status()?.leads === true);
+  const repaired = [
+    ...lossyTrace.script,
+    ...stopped.map((member) => faultStep(restartAtUs, { type: 'restart', member })),
+  ];
+  for (const readDelayUs of AFTER_HEALING.readDelaysUs) {
+    const atUs = healedUs + readDelayUs;
+    const beforeRead = runUntil(repaired, atUs);
+    const acknowledgedValue = beforeRead.history.findLast(
+      ({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok',
+    )?.value;
+    const write = scriptOperations(lossyTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
+    if (write === undefined || beforeRead.run.over) return null;
+    const leaders = simulation.ids.filter((id) => beforeRead.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
       const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.timeoutUs };

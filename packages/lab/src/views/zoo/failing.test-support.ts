@@ -31,8 +31,8 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     if (shrunk === null) continue;
     const setup = await traceToSetup(shrunk.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
-    const story = buildStory(recording, { bug, asked: shrunk.asked });
-    const drawn = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
+    const story = buildStory(recording, { bug, receivers: shrunk.receivers });
+    const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
     const compare = async (): Promise<WorldComparison> => {
       const recordings = {
         withRule: (await playSetup({ ...setup, keepsRule: true }, recording.endUs)).recording,
@@ -45,7 +45,7 @@ export async function findFailingRun(id: string, afterSeed = 0) {
       };
     };
     const last = story.at(-1) ?? expect.fail('there is no story');
-    return { seed, recording, story, drawn, last, compare, run, settle };
+    return { seed, recording, story, drawn: drawnSceneAt, last, compare, run, settle };
   }
   return expect.fail(`100 seeds after seed ${afterSeed} do not show ${id}`);
 }

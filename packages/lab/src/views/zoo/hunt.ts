@@ -25,18 +25,18 @@ export interface FailingRun {
   readonly isSecret: boolean;
   readonly seed: number;
   /** The replica that received each request, in order. Older links list only the last requests. */
-  readonly asked: readonly number[];
+  readonly receivers: readonly number[];
   /** The bug whose rule the user has guessed, or empty. */
   readonly guess: string;
 }
 
-export function formatFailingRun({ bug, isSecret, seed, asked, guess }: FailingRun): string {
-  return [bug.id, isSecret ? 1 : 0, seed, asked.join('-'), guess].join('.');
+export function formatFailingRun({ bug, isSecret, seed, receivers, guess }: FailingRun): string {
+  return [bug.id, isSecret ? 1 : 0, seed, receivers.join('-'), guess].join('.');
 }
 
 /** Parses a failing run from the view state. Returns null if there is none. */
 export function parseFailingRun(viewState: string): FailingRun | null {
-  const [, id = '', secret, seed, asked = '', guess = ''] =
+  const [, id = '', secret, seed, receivers = '', guess = ''] =
     /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
   const bug = findBug(id);
   if (bug === undefined) return null;
@@ -44,14 +44,14 @@ export function parseFailingRun(viewState: string): FailingRun | null {
     bug,
     isSecret: secret === '1',
     seed: Number(seed),
-    asked: asked.split('-').map(Number),
+    receivers: receivers.split('-').map(Number),
     guess: findBug(guess)?.id ?? '',
   };
 }
 
 /** Returns four bugs, whose rules are the quiz's options. The seed determines the position of the correct one. */
 export function quizOptions({ bug, seed }: FailingRun): readonly ZooBug[] {
-  const answers = bug.others.map((id) => findBug(id)).filter((each) => each !== undefined);
+  const answers = bug.distractors.map((id) => findBug(id)).filter((each) => each !== undefined);
   const position = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
   return [...answers.slice(0, position), bug, ...answers.slice(position)];
 }
@@ -97,10 +97,10 @@ export class Hunt {
   /** The protocol whose bugs are offered. */
   readonly protocol: ReadonlySignal<ZooProtocol>;
   /** The failing run that the picture shows, or null. */
-  readonly found: ReadonlySignal<FailingRun | null>;
+  readonly failingRun: ReadonlySignal<FailingRun | null>;
   readonly story: ReadonlySignal<readonly StoryMoment[]>;
   /** The index of the current moment in the story. */
-  readonly at: ReadonlySignal<number>;
+  readonly momentIndex: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
   readonly comparison: ReadonlySignal<WorldComparison | null>;
@@ -109,23 +109,23 @@ export class Hunt {
     this.#run = run;
     this.search = searchInWorkers(
       (shrunk) => void this.#onFound(shrunk),
-      (sentence) => (run.notice.value = sentence),
+      (message) => (run.notice.value = message),
     );
     this.protocol = computed(
-      () => this.found.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
+      () => this.failingRun.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
     );
-    this.found = computed(() =>
+    this.failingRun = computed(() =>
       run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null,
     );
     this.story = computed(() => {
       const { recording } = run;
-      return recording === null || this.found.value === null ? [] : buildStory(recording, this.found.value);
+      return recording === null || this.failingRun.value === null ? [] : buildStory(recording, this.failingRun.value);
     });
-    this.at = computed(() => findMomentIndex(this.story.value, run.atUs.value));
+    this.momentIndex = computed(() => findMomentIndex(this.story.value, run.atUs.value));
     this.isOver = computed(() => run.atUs.value >= (this.story.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
     this.comparison = computed(() => {
-      const [{ recording }, found] = [run, this.found.value];
-      if (recording === null || found === null || this.story.value.length === 0) return null;
+      const [{ recording }, failingRun] = [run, this.failingRun.value];
+      if (recording === null || failingRun === null || this.story.value.length === 0) return null;
       const plan = { ...run.plan, setup: { ...run.setup.value, keepsRule: true } } as const;
       const withRule = getOtherRecording(run, plan, recording.endUs);
       if (withRule === null) return null;
@@ -133,18 +133,18 @@ export class Hunt {
       return {
         recordings,
         difference: findFirstDifference(recordings, recording.endUs),
-        requests: listRequests(recording, found),
+        requests: listRequests(recording, failingRun),
       };
     });
   }
 
   /** Starts following the run. Returns a cleanup function, which also stops the search. */
   start(): () => void {
-    const { found, story } = this;
+    const { failingRun, story } = this;
     const disposers = [
       effect(() => {
         // A link opens the run at one moment, but the story needs the whole run.
-        if (found.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
+        if (failingRun.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
         if (story.value.length > 0 && this.#isNewRun) this.show(0);
       }),
       effect(() => {
@@ -161,7 +161,7 @@ export class Hunt {
         this.#run.seek(atUs);
       }),
     ];
-    const current = found.peek();
+    const current = failingRun.peek();
     if (current !== null) this.search.begin(current.bug.id);
     return () => {
       for (const dispose of disposers) dispose();
@@ -177,17 +177,17 @@ export class Hunt {
   /** Searches for the first run that shows this bug, or a random bug if the ID is unknown. */
   find(id: string): void {
     const bugs = bugsOfProtocol(this.protocol.peek());
-    const secret = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
+    const randomBug = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
     const bug = bugs.find((each) => each.id === id);
-    this.#searchedBug = { bug: bug ?? secret, isSecret: bug === undefined };
+    this.#searchedBug = { bug: bug ?? randomBug, isSecret: bug === undefined };
     this.search.find(this.#searchedBug.bug.id, 0);
   }
 
   findNext(): void {
-    const found = this.found.peek();
-    if (found === null || this.search.isWaiting.peek()) return;
-    this.#searchedBug = found;
-    this.search.find(found.bug.id, found.seed);
+    const failingRun = this.failingRun.peek();
+    if (failingRun === null || this.search.isWaiting.peek()) return;
+    this.#searchedBug = failingRun;
+    this.search.find(failingRun.bug.id, failingRun.seed);
   }
 
   /** Goes back to the list of bugs. */
@@ -197,9 +197,9 @@ export class Hunt {
   }
 
   guess(id: string): void {
-    const found = this.found.peek();
-    if (found === null) return;
-    this.#run.viewState.value = formatFailingRun({ ...found, guess: id });
+    const failingRun = this.failingRun.peek();
+    if (failingRun === null) return;
+    this.#run.viewState.value = formatFailingRun({ ...failingRun, guess: id });
     this.#hasJustGuessed.value = id !== '';
   }
 
@@ -224,8 +224,8 @@ export class Hunt {
   /** Plays on to the next moment, or jumps there if playback is already under way. */
   next(): void {
     const now = this.#run.atUs.peek();
-    const stop = this.story.peek().find(({ atUs }) => atUs > now);
-    if (stop !== undefined) this.#playUpTo(stop.atUs, now);
+    const nextMoment = this.story.peek().find(({ atUs }) => atUs > now);
+    if (nextMoment !== undefined) this.#playUpTo(nextMoment.atUs, now);
   }
 
   /** Plays both runs up to their first difference. */

@@ -29,22 +29,22 @@ const RADIUS = { x: 44, y: 40 } as const;
 /**
  * Builds a thumbnail of a scene. `lostWrite` is the label of a committed entry that is lost at this moment, or empty.
  */
-export function buildThumbnail(scene: Scene, lost = ''): Picture {
+export function buildThumbnail(scene: Scene, lostWrite = ''): Picture {
   const layout = smallLayout(scene.members.length);
   const members = scene.members.map((member): PictureMember => {
     const { x, y, side } = layout.positions[member.id - 1] as ReplicaPosition;
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
     const offset = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
-    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: getCellStyle(newest, lost) };
+    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: getCellStyle(newest, lostWrite) };
     return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
   });
   const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
   return { members, river: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
 }
 
-function getCellStyle({ text, isSaved }: SceneEntry, lost: string): CellStyle {
-  if (text === lost) return 'lost';
+function getCellStyle({ text, isSaved }: SceneEntry, lostWrite: string): CellStyle {
+  if (text === lostWrite) return 'lost';
   return isSaved ? 'saved' : 'waiting';
 }
 
@@ -93,7 +93,7 @@ export interface SeedStrip {
 export interface SeedStripInput {
   readonly trials: ReadonlyMap<number, Trial>;
   /** The seed of the run that is displayed, or 0. */
-  readonly shown: number;
+  readonly shownSeed: number;
   readonly width: number;
   readonly height: number;
 }
@@ -101,14 +101,14 @@ export interface SeedStripInput {
 /** The strip has space for at least this many lines. Beyond that, the lines are drawn closer together. */
 const LINES_MIN = 100;
 
-export function layOutSeedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
+export function layOutSeedStrip({ trials, shownSeed, width, height }: SeedStripInput): SeedStrip {
   const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
   const spacing = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
   const max = Math.max(1, ...all.map(({ events }) => events));
   const lines = all.map(({ seed, events, isFailure }): SeedShape => {
     // Failing runs are drawn at full length. They end early, so they would otherwise be the shortest.
     const relativeLength = isFailure ? 1 : 0.25 + (0.5 * events) / max;
-    return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shown };
+    return { seed, x: (seed - 0.5) * spacing, length: relativeLength * height, isFailure, isShown: seed === shownSeed };
   });
   const failed = all.filter(({ isFailure }) => isFailure).length;
   return { lines, lineWidth: Math.max(0.75, Math.min(2.5, spacing * 0.35)), failed, passed: all.length - failed };

@@ -19,11 +19,11 @@ export function decorateScene(scene: Scene, story: readonly StoryMoment[], opera
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lost);
   if (operations.length === 0) return { ...scene, members };
-  const read = isEnd ? story.at(-1)?.asked.findLast(({ f }) => f === 'read') : undefined;
+  const read = isEnd ? story.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
   const figures = assignFigures(operations, members.length);
-  const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
+  const readerFigure = read === undefined ? -1 : figures[operations.findIndex((each) => isSameOperation(each, read))];
   const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
-    if (figure !== victim) return client;
+    if (figure !== readerFigure) return client;
     const says =
       lost === '' ? `I get ${formatKeyValue(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
     return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
@@ -64,7 +64,7 @@ export function decorateWorlds(
 }
 
 function storyRequests(story: readonly StoryMoment[]): readonly ClientOperation[] {
-  return [...new Set(story.flatMap((stop) => stop.asked))].sort((a, b) => a.beganUs - b.beganUs);
+  return [...new Set(story.flatMap((moment) => moment.operations))].sort((a, b) => a.beganUs - b.beganUs);
 }
 
 function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {

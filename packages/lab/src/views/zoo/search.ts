@@ -11,12 +11,12 @@ export interface SearchRequest {
 export type SearchResponse =
   | { readonly type: 'tried'; readonly trial: Trial }
   /** `shrunk` is null if the run cannot be shown. */
-  | { readonly type: 'shortened'; readonly short: ShrunkRun | null };
+  | { readonly type: 'shortened'; readonly shrunk: ShrunkRun | null };
 
 /** A worker, or a test double. */
 export interface Searcher {
   readonly request: (request: SearchRequest, onResponse: (response: SearchResponse) => void) => void;
-  readonly end: () => void;
+  readonly terminate: () => void;
 }
 
 /** At least this many seeds always run, so that the user sees how often the bug causes a failure. */
@@ -59,16 +59,16 @@ export class Search {
   }
 
   /** Searches for the first failing run after this seed. */
-  find(bug: string, after: number): void {
+  find(bug: string, afterSeed: number): void {
     this.begin(bug);
-    this.#afterSeed = after;
+    this.#afterSeed = afterSeed;
     this.isWaiting.value = true;
     for (const searcher of this.#idle.splice(0)) this.#assignWork(searcher);
   }
 
   /** Ends all workers. */
   stop(): void {
-    for (const searcher of this.#searchers) searcher.end();
+    for (const searcher of this.#searchers) searcher.terminate();
     this.#searchers = [];
     this.#idle = [];
     this.#bug = '';
@@ -95,8 +95,8 @@ export class Search {
         this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {
         this.#isShrinking = false;
-        if (response.short === null) this.#afterSeed = seed;
-        else this.#finish(response.short);
+        if (response.shrunk === null) this.#afterSeed = seed;
+        else this.#finish(response.shrunk);
       }
       for (const each of [searcher, ...this.#idle.splice(0)]) this.#assignWork(each);
     });
@@ -113,7 +113,7 @@ const WORKERS_MAX = 4;
 
 export function searchInWorkers(
   onFound: (shrunk: ShrunkRun | null) => void,
-  onError: (sentence: string) => void,
+  onError: (message: string) => void,
 ): Search {
   const newSearcher = (): Searcher => {
     const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
@@ -123,15 +123,15 @@ export function searchInWorkers(
         worker.onmessage = ({ data }) => onResponse(data);
         worker.postMessage(request);
       },
-      end: () => worker.terminate(),
+      terminate: () => worker.terminate(),
     };
   };
   return new Search(newSearcher, Math.min(WORKERS_MAX, navigator.hardwareConcurrency), onFound);
 }
 
 /** Returns the first failing seed after this one, or null while it is not known. */
-export function findFirstFailure(trials: ReadonlyMap<number, Trial>, after: number): number | null {
-  for (let seed = after + 1; ; seed++) {
+export function findFirstFailure(trials: ReadonlyMap<number, Trial>, afterSeed: number): number | null {
+  for (let seed = afterSeed + 1; ; seed++) {
     const trial = trials.get(seed);
     if (trial === undefined) return null;
     if (trial.isFailure) return seed;

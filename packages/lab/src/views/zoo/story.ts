@@ -8,7 +8,7 @@ import type { TracedViolation } from '@polder/core/simulation';
 import type { Words } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/river.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
-import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
+import { countUntil, latestAt, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
 import { memberName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
@@ -16,14 +16,14 @@ interface MomentText {
   /** The caption of the thumbnail. */
   readonly title: string;
   /** `detail` is the explanation below the headline. */
-  readonly main: Words;
-  readonly more: Words;
+  readonly headline: Words;
+  readonly detail: Words;
 }
 
 /** A moment of the story. `operations` lists the client requests that its text mentions. */
 interface RequestMoment extends MomentText {
   readonly atUs: number;
-  readonly asked: readonly ClientOperation[];
+  readonly operations: readonly ClientOperation[];
 }
 
 export interface StoryMoment extends RequestMoment {
@@ -40,82 +40,85 @@ const MAX_MOMENTS = 5;
 interface Milestone {
   atUs: number;
   leader: number;
-  saved: string[];
+  committedWrites: string[];
 }
 
 /** The information that a link carries about a run, besides the run itself. */
 interface RunInfo {
   readonly bug: Pick<ZooBug, 'guarantee'>;
   /** The replica that received each request, in order. Older links list only some requests, up to the last read. */
-  readonly asked: readonly number[];
+  readonly receivers: readonly number[];
 }
 
 /** Returns all client operations of a run. */
 export function listRequests(
   recording: Recording,
-  { asked: members }: Pick<RunInfo, 'asked'>,
+  { receivers }: Pick<RunInfo, 'receivers'>,
 ): readonly ClientOperation[] {
-  const reads = listOperations(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
-  return listOperations(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
+  const countThroughLastRead = listOperations(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
+  return listOperations(recording, [
+    ...Array<number>(Math.max(0, countThroughLastRead - receivers.length)).fill(0),
+    ...receivers,
+  ]);
 }
 
 /** Builds the story of a failing run. It is empty until the end of the run is known. */
-export function buildStory(recording: Recording, known: RunInfo): readonly StoryMoment[] {
+export function buildStory(recording: Recording, runInfo: RunInfo): readonly StoryMoment[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
-  const { bug } = known;
-  const asked = listRequests(recording, known);
-  const lossStory = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, asked) : null;
+  const { bug } = runInfo;
+  const operations = listRequests(recording, runInfo);
+  const lossStory = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, operations) : null;
   if (lossStory !== null) return lossStory;
   const describeEndAfter = (atUs: number): FinalMoment =>
-    describeEnd(recording, violation, asked, describeFaults(recording, atUs, recording.endUs));
-  const stops = recording.moments.some(({ type }) => type === 'elected')
-    ? buildLeaderMoments(recording, asked, violation.atUs, describeEndAfter(0).lost ?? '')
-    : buildResponseMoments(recording, asked, violation.atUs, MAX_MOMENTS - 1);
-  const last = describeEndAfter(stops.at(-1)?.atUs ?? 0);
-  const writes = asked.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lost);
-  const end = { lost: '', asked: writes, ...last, atUs: recording.endUs, isEnd: true };
-  return [...stops.map((stop) => ({ ...stop, isEnd: false, lost: '' })), end];
+    describeEnd(recording, violation, operations, describeFaults(recording, atUs, recording.endUs));
+  const moments = recording.moments.some(({ type }) => type === 'elected')
+    ? buildLeaderMoments(recording, operations, violation.atUs, describeEndAfter(0).lost ?? '')
+    : buildResponseMoments(recording, operations, violation.atUs, MAX_MOMENTS - 1);
+  const last = describeEndAfter(moments.at(-1)?.atUs ?? 0);
+  const writes = operations.filter(({ f, value }) => f === 'write' && `x=${String(value)}` === last.lost);
+  const end = { lost: '', operations: writes, ...last, atUs: recording.endUs, isEnd: true };
+  return [...moments.map((moment) => ({ ...moment, isEnd: false, lost: '' })), end];
 }
 
 /** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
-function explainLossUntilRead(recording: Recording, asked: readonly ClientOperation[]): StoryMoment[] | null {
-  const last = asked.at(-1);
+function explainLossUntilRead(recording: Recording, operations: readonly ClientOperation[]): StoryMoment[] | null {
+  const last = operations.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
-  const write = asked
+  const write = operations
     .filter(({ f, key, end }) => f === 'write' && key === 'x' && end?.type === 'ok')
     .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
     .at(-1);
   if (last?.f !== 'read' || last.end?.atUs !== recording.endUs || write === undefined || healedUs === undefined)
     return null;
   const lost = `x=${String(write.value)}`;
-  const before = buildLeaderMoments(recording, asked, healedUs, lost).map((stop) => ({
-    ...stop,
+  const earlierMoments = buildLeaderMoments(recording, operations, healedUs, lost).map((moment) => ({
+    ...moment,
     isEnd: false,
     lost: '',
   }));
   const atUs = last.beganUs - 1;
-  before.push(...explainSelfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
+  earlierMoments.push(...explainSelfStop(recording, lost, write, earlierMoments.at(-1)?.atUs ?? 0, atUs));
   const lossMoment = {
-    ...describeCopies(recording, last.member, lost, before.at(-1)?.atUs ?? 0, atUs),
+    ...describeCopies(recording, last.member, lost, earlierMoments.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
     lost,
-    asked: [write],
+    operations: [write],
   };
   // A client that has timed out in between has a new process number in the history.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
     title: `${formatWrite(lost)} is lost`,
-    main: [
+    headline: [
       `The client that wrote ${formatWrite(lost)} asks `,
       read.member,
       ` for x, and gets ${formatKeyValue(read.value)}.`,
     ],
-    more: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
+    detail: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
   };
-  return [...before, lossMoment, { ...end, isEnd: true, lost, asked: [read] }];
+  return [...earlierMoments, lossMoment, { ...end, isEnd: true, lost, operations: [read] }];
 }
 
 /** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
@@ -140,21 +143,21 @@ function explainSelfStop(
     {
       atUs,
       title: stopped.length === 1 ? `${memberName(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
-      main: joinWords(describePartitionChange(recording, fromUs, atUs), main),
-      more: [
+      headline: joinWords(describePartitionChange(recording, fromUs, atUs), main),
+      detail: [
         `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops rather than go on.`,
       ],
       isEnd: false,
       lost: '',
-      asked: [write],
+      operations: [write],
     },
   ];
 }
 
 /** Describes what has happened to the copies of a lost write. */
 function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
-  const { role, leader: followed = 0 } = stateAt(recording, reader, atUs) ?? {};
-  const leader = role === 'leader' ? reader : followed;
+  const { role, leader: knownLeader = 0 } = stateAt(recording, reader, atUs) ?? {};
+  const leader = role === 'leader' ? reader : knownLeader;
   const holders = findHolders(recording, lost, atUs);
   const previousHolders = findHolders(recording, lost, fromUs);
   const dropped = previousHolders.filter((id) => !holders.includes(id));
@@ -168,16 +171,16 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
           leader,
           `, which has no ${formatWrite(lost)}.`,
         ];
-  const more = describeHolders(holders, reader, lost);
+  const detail = describeHolders(holders, reader, lost);
   const recovered = memberIds(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
     title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    main: joinWords(
+    headline: joinWords(
       describePartitionChange(recording, fromUs, atUs),
       buildSentence(recovered, 'starts again', 'start again'),
       main,
     ),
-    more,
+    detail,
   };
 }
 
@@ -190,54 +193,60 @@ function describeHolders(holders: readonly number[], reader: number, lost: strin
 /** Explains the run by its elections and commits, especially the commit of the `lost` write. */
 function buildLeaderMoments(
   recording: Recording,
-  asked: readonly ClientOperation[],
+  operations: readonly ClientOperation[],
   endUs: number,
   lost: string,
 ): readonly RequestMoment[] {
   const all = listMilestones(recording, endUs, lost);
-  const commitPosition = all.findIndex(({ saved }) => saved.includes(lost));
+  const commitPosition = all.findIndex(({ committedWrites }) => committedWrites.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
   const first = Math.max(0, all.length + 1 - MAX_MOMENTS);
   const milestones = all.filter(
     (_, i) => i === commitPosition || i >= first + (commitPosition >= 0 && commitPosition < first ? 1 : 0),
   );
   let beforeUs = 0;
-  return milestones.map((outcome, i) => {
-    const { leader, saved } = outcome;
-    const text = saved.includes(lost) ? lost : saved.at(-1);
-    const write = asked.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
+  return milestones.map((milestone, i) => {
+    const { leader, committedWrites } = milestone;
+    const text = committedWrites.includes(lost) ? lost : committedWrites.at(-1);
+    const write = operations.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
     // The story pauses when the client has its response, unless something else comes first.
-    const atUs = answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
-    const before = describeFaults(recording, beforeUs, atUs);
+    const atUs =
+      answeredUs < (milestones[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, milestone.atUs) : milestone.atUs;
+    const faultWords = describeFaults(recording, beforeUs, atUs);
     beforeUs = atUs;
-    const elected = leader === 0 ? [] : describeElection(recording, leader, outcome.atUs);
-    const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
+    const electionWords = leader === 0 ? [] : describeElection(recording, leader, milestone.atUs);
+    const moment = { atUs, operations: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
     if (text === undefined) {
       const leaderLacksWrite =
         commitPosition >= 0 &&
-        all.indexOf(outcome) > commitPosition &&
+        all.indexOf(milestone) > commitPosition &&
         !findHolders(recording, lost, atUs).includes(leader);
       const introduction = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
-      const more = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
-      return { ...stop, title: `${memberName(leader)} leads`, main: joinWords(before, elected), more };
+      const detail = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
+      return {
+        ...moment,
+        title: `${memberName(leader)} leads`,
+        headline: joinWords(faultWords, electionWords),
+        detail,
+      };
     }
-    if (milestones.slice(0, i).some((each) => each.saved.includes(text))) {
-      const main = joinWords(before, [`${formatWrite(text)} arrives again, and is written a second time.`]);
-      const more = ['Its client had no answer, so it has asked once more.'];
-      return { ...stop, title: `${formatWrite(text)} again`, main, more };
+    if (milestones.slice(0, i).some((each) => each.committedWrites.includes(text))) {
+      const headline = joinWords(faultWords, [`${formatWrite(text)} arrives again, and is written a second time.`]);
+      const detail = ['Its client had no answer, so it has asked once more.'];
+      return { ...moment, title: `${formatWrite(text)} again`, headline, detail };
     }
-    const copies = joinWords(savedBy(recording, text, atUs), [
+    const copies = joinWords(describeReplicasWith(recording, text, atUs), [
       answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
     ]);
-    const main = leader === 0 ? joinWords(before, copies) : joinWords(before, elected);
-    return { ...stop, title: `${formatWrite(text)} is saved`, main, more: leader === 0 ? [] : copies };
+    const headline = leader === 0 ? joinWords(faultWords, copies) : joinWords(faultWords, electionWords);
+    return { ...moment, title: `${formatWrite(text)} is saved`, headline, detail: leader === 0 ? [] : copies };
   });
 }
 
 /** Returns the index of the next moment at or after this time. */
 export function findMomentIndex(story: readonly StoryMoment[], atUs: number): number {
-  const next = story.findIndex((stop) => stop.atUs >= atUs);
+  const next = story.findIndex((moment) => moment.atUs >= atUs);
   return next === -1 ? story.length - 1 : next;
 }
 
@@ -259,12 +268,13 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
   for (const { atUs, type, member, text } of momentsWithCommit(recording, lost)) {
     if (atUs >= endUs) break;
     const last = milestones.at(-1);
-    const isQuiet = last !== undefined && !recording.faults.some((each) => each.atUs > last.atUs && each.atUs <= atUs);
-    if (type === 'elected') milestones.push({ atUs, leader: member, saved: [] });
-    else if (type === 'saved' && last !== undefined && isQuiet) {
+    const hasNoFaultSince =
+      last !== undefined && !recording.faults.some((each) => each.atUs > last.atUs && each.atUs <= atUs);
+    if (type === 'elected') milestones.push({ atUs, leader: member, committedWrites: [] });
+    else if (type === 'saved' && last !== undefined && hasNoFaultSince) {
       last.atUs = atUs;
-      last.saved.push(text);
-    } else if (type === 'saved') milestones.push({ atUs, leader: 0, saved: [text] });
+      last.committedWrites.push(text);
+    } else if (type === 'saved') milestones.push({ atUs, leader: 0, committedWrites: [text] });
   }
   return milestones;
 }
@@ -272,26 +282,26 @@ function listMilestones(recording: Recording, endUs: number, lost: string): Mile
 type Details = NonNullable<TracedViolation['details']>;
 
 /** The story's last moment. If a client got a wrong response, its read is the last element of `operations`. */
-type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lost' | 'asked'>>;
+type FinalMoment = MomentText & Partial<Pick<StoryMoment, 'lost' | 'operations'>>;
 
 /** Describes the violation. `faultWords` describes the faults since the story's previous moment. */
 function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
-  asked: readonly ClientOperation[],
-  before: Words,
+  operations: readonly ClientOperation[],
+  faultWords: Words,
 ): FinalMoment {
-  if (rule === 'Election Safety') return describeTwoLeaders(recording, details, before);
-  if (rule === 'Leader Completeness') return describeLostWrite(recording, details, before);
-  if (rule === 'One value chosen') return describeReplacedWrite(recording, details, before);
-  if (rule === 'Agreement') return describeDisagreement(recording, details, before);
-  return describeWrongAnswer(asked, before);
+  if (rule === 'Election Safety') return describeTwoLeaders(recording, details, faultWords);
+  if (rule === 'Leader Completeness') return describeLostWrite(recording, details, faultWords);
+  if (rule === 'One value chosen') return describeReplacedWrite(recording, details, faultWords);
+  if (rule === 'Agreement') return describeDisagreement(recording, details, faultWords);
+  return describeWrongAnswer(operations, faultWords);
 }
 
-function describeTwoLeaders(recording: Recording, { members = [], term }: Details, before: Words): FinalMoment {
+function describeTwoLeaders(recording: Recording, { members = [], term }: Details, faultWords: Words): FinalMoment {
   const [first = 0, second = 0] = members;
   const votes = [first, second].map((id) => votersAt(recording, id, recording.endUs));
-  const both = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
+  const doubleVoters = (votes[0] ?? []).filter((id) => votes[1]?.includes(id));
   const voteCounts: Words = [
     first,
     ` has ${votes[0]?.length} of ${recording.size} votes, and `,
@@ -300,20 +310,28 @@ function describeTwoLeaders(recording: Recording, { members = [], term }: Detail
   ];
   return {
     title: 'Two leaders',
-    main: joinWords(before, [first, ' and ', second, ` both lead term ${term}.`]),
-    more: both.length === 0 ? voteCounts : [...listNames(both), ' voted for both. They can now save different values.'],
+    headline: joinWords(faultWords, [first, ' and ', second, ` both lead term ${term}.`]),
+    detail:
+      doubleVoters.length === 0
+        ? voteCounts
+        : [...listNames(doubleVoters), ' voted for both. They can now save different values.'],
   };
 }
 
-function describeLostWrite(recording: Recording, details: Details, before: Words): FinalMoment {
+function describeLostWrite(recording: Recording, details: Details, faultWords: Words): FinalMoment {
   const { members: [leader = 0] = [], index: from = Number.POSITIVE_INFINITY } = details;
   const text = recording.moments.findLast(({ type, index }) => type === 'saved' && index >= from)?.text ?? 'a write';
   const votes = votersAt(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lost: text,
     title: `${formatWrite(text)} is lost`,
-    main: joinWords(before, [...listNames(votes), ' vote for ', leader, `, which does not have ${formatWrite(text)}.`]),
-    more: [
+    headline: joinWords(faultWords, [
+      ...listNames(votes),
+      ' vote for ',
+      leader,
+      `, which does not have ${formatWrite(text)}.`,
+    ]),
+    detail: [
       'The log of ',
       leader,
       ` counts now, and is to replace ${formatWrite(text)} everywhere. A saved write is gone.`,
@@ -321,19 +339,19 @@ function describeLostWrite(recording: Recording, details: Details, before: Words
   };
 }
 
-function describeReplacedWrite(recording: Recording, { index = 0 }: Details, before: Words): FinalMoment {
+function describeReplacedWrite(recording: Recording, { index = 0 }: Details, faultWords: Words): FinalMoment {
   const text = acknowledgedAt(recording, index);
   const leader = newestLeader(recording);
   const votes = stateAt(recording, leader, recording.endUs)?.votes.filter((id) => id !== leader) ?? [];
-  const elected =
+  const electionWords =
     votes.length === 0
       ? [leader, ' leads.']
       : [...listNames(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
   return {
     lost: text,
     title: `${formatWrite(text)} is lost`,
-    main: joinWords(before, elected),
-    more: [leader, ` puts something else in the place of ${formatWrite(text)}. A saved write is gone.`],
+    headline: joinWords(faultWords, electionWords),
+    detail: [leader, ` puts something else in the place of ${formatWrite(text)}. A saved write is gone.`],
   };
 }
 
@@ -355,7 +373,7 @@ function newestLeader(recording: Recording): number {
   return Math.max(0, terms.indexOf(Math.max(...terms)));
 }
 
-function describeDisagreement(recording: Recording, details: Details, before: Words): FinalMoment {
+function describeDisagreement(recording: Recording, details: Details, faultWords: Words): FinalMoment {
   const { members: [member = 0] = [], index: sequence = 0 } = details;
   const savedBy = (id: number): string =>
     stateAt(recording, id, recording.endUs)
@@ -369,32 +387,32 @@ function describeDisagreement(recording: Recording, details: Details, before: Wo
   });
   return {
     title: 'Two truths',
-    main: joinWords(before, [
+    headline: joinWords(faultWords, [
       other,
       ` saves ${savedBy(other) || 'nothing'}, and `,
       member,
       ` ${ownWrites || 'nothing'} in its place.`,
     ]),
-    more: ['A liar has told each of them something else. Their data differ from here on.'],
+    detail: ['A liar has told each of them something else. Their data differ from here on.'],
   };
 }
 
 /** Explains the run by the clients' responses, for leaderless protocols. */
 function buildResponseMoments(
   recording: Recording,
-  asked: readonly ClientOperation[],
+  operations: readonly ClientOperation[],
   endUs: number,
   count: number,
 ): readonly RequestMoment[] {
-  const completed = asked
+  const completed = operations
     .flatMap((each) =>
       each.end === null || each.end.atUs >= endUs || each.end.type === 'info' ? [] : [{ each, ...each.end }],
     )
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
   return completed.map(({ each, atUs, type }, i) => {
-    const before = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
-    return { atUs, asked: [each], ...describeResponse(recording, { ...each, atUs, type }, before) };
+    const faultWords = describeFaults(recording, completed[i - 1]?.atUs ?? 0, atUs);
+    return { atUs, operations: [each], ...describeResponse(recording, { ...each, atUs, type }, faultWords) };
   });
 }
 
@@ -403,61 +421,61 @@ type CompletedOperation = ClientOperation & { readonly atUs: number; readonly ty
 function describeResponse(
   recording: Recording,
   { member, f, value, atUs, type }: CompletedOperation,
-  before: Words,
+  faultWords: Words,
 ): MomentText {
   const text = formatKeyValue(value);
-  const at: Words = member === 0 ? [] : [' at ', member];
+  const locationWords: Words = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
-    const main = joinWords(before, ['A client reads x', ...at, ` and gets ${text}.`]);
-    return { title: `Somebody reads ${text}`, main, more: [] };
+    const headline = joinWords(faultWords, ['A client reads x', ...locationWords, ` and gets ${text}.`]);
+    return { title: `Somebody reads ${text}`, headline, detail: [] };
   }
-  const main = joinWords(before, [`A client writes ${text}`, ...at, '.']);
-  if (type === 'fail') return { title: `${text} has failed`, main, more: ['It hears that this has failed.'] };
+  const headline = joinWords(faultWords, [`A client writes ${text}`, ...locationWords, '.']);
+  if (type === 'fail') return { title: `${text} has failed`, headline, detail: ['It hears that this has failed.'] };
   return {
     title: `${text} is saved`,
-    main,
-    more: [...savedBy(recording, `x=${String(value)}`, atUs), ' The client hears that it is saved.'],
+    headline,
+    detail: [...describeReplicasWith(recording, `x=${String(value)}`, atUs), ' The client hears that it is saved.'],
   };
 }
 
 /** Explains why the last response is wrong. */
-function describeWrongAnswer(asked: readonly ClientOperation[], before: Words): FinalMoment {
-  const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
-  if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
-  const got = formatKeyValue(read.value);
+function describeWrongAnswer(operations: readonly ClientOperation[], faultWords: Words): FinalMoment {
+  const read = operations.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
+  if (read === undefined) return { title: 'A wrong answer', headline: faultWords, detail: [] };
+  const resultText = formatKeyValue(read.value);
   const who: Words = read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
-  const main = joinWords(before, [...who, ` and gets ${got}.`]);
-  const write = asked.find(({ f, value }) => f === 'write' && value === read.value);
+  const headline = joinWords(faultWords, [...who, ` and gets ${resultText}.`]);
+  const write = operations.find(({ f, value }) => f === 'write' && value === read.value);
   if (read.value !== null && write === undefined) {
     return {
       title: 'A lie',
-      asked: [read],
-      main,
-      more: ['But nobody has written that. One replica lies, and the client believes it.'],
+      operations: [read],
+      headline,
+      detail: ['But nobody has written that. One replica lies, and the client believes it.'],
     };
   }
   if (write?.end?.type === 'fail') {
     return {
       title: 'Not failed at all',
-      asked: [write, read],
-      main,
-      more: [`But the client that wrote ${got} was told that this had failed.`],
+      operations: [write, read],
+      headline,
+      detail: [`But the client that wrote ${resultText} was told that this had failed.`],
     };
   }
-  const known = asked
+  const precedingOperation = operations
     .filter(({ value, end }) => value !== read.value && end?.type === 'ok' && end.atUs <= read.beganUs)
     .sort((a, b) => (a.end?.atUs ?? 0) - (b.end?.atUs ?? 0))
     .at(-1);
-  const earlierReadPhrase = known?.f === 'read' ? 'another client had read' : '';
+  const earlierReadPhrase = precedingOperation?.f === 'read' ? 'another client had read' : '';
   const more =
     earlierReadPhrase === ''
-      ? `But ${formatKeyValue(known?.value)} was saved before.`
-      : `But ${earlierReadPhrase} ${formatKeyValue(known?.value)} before.`;
+      ? `But ${formatKeyValue(precedingOperation?.value)} was saved before.`
+      : `But ${earlierReadPhrase} ${formatKeyValue(precedingOperation?.value)} before.`;
   return {
     title: 'An old answer',
-    asked: known === undefined ? [read] : [known, read],
-    main,
-    more: [`${more} The answer is out of date.`],
+    operations: precedingOperation === undefined ? [read] : [precedingOperation, read],
+    headline,
+    detail: [`${more} The answer is out of date.`],
   };
 }
 
@@ -494,7 +512,7 @@ function buildSentence(members: readonly number[], one: string, many: string): W
 
 function describePartitionChange(recording: Recording, fromUs: number, toUs: number): Words {
   const groupsAt = (atUs: number): number[][] =>
-    partitionGroups(recording.size, latest(recording.cuts, atUs)?.links ?? []);
+    partitionGroups(recording.size, latestAt(recording.cuts, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];
@@ -505,13 +523,13 @@ function describePartitionChange(recording: Recording, fromUs: number, toUs: num
 function describeElection(recording: Recording, leader: number, atUs: number): Words {
   const votes = votersAt(recording, leader, atUs).filter((id) => id !== leader);
   if (votes.length === 0) return [leader, ' leads.'];
-  const [verb, whom] =
-    stateAt(recording, leader, atUs)?.decides?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
-  return [...listNames(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${whom} `, leader, ', which now leads.'];
+  const [verb, connective] =
+    stateAt(recording, leader, atUs)?.quorumRule?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
+  return [...listNames(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${connective} `, leader, ', which now leads.'];
 }
 
 /** Returns a sentence that lists the replicas with this write. */
-function savedBy(recording: Recording, text: string, atUs: number): Words {
+function describeReplicasWith(recording: Recording, text: string, atUs: number): Words {
   return buildSentence(findHolders(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
 }
 
@@ -530,17 +548,17 @@ function isUp(recording: Recording, member: number, atUs: number): boolean {
 }
 
 function stateAt(recording: Recording, member: number, atUs: number): MemberState | null {
-  return latest(recording.members[member] ?? [], atUs);
+  return latestAt(recording.members[member] ?? [], atUs);
 }
 
 /** Returns the members that elected this leader, itself included. */
 function votersAt(recording: Recording, leader: number, atUs: number): readonly number[] {
   const states = recording.members[leader] ?? [];
-  const known = states.slice(
+  const pastStates = states.slice(
     0,
     countUntil(states, atUs, (state) => state.atUs),
   );
-  return known.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
+  return pastStates.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
 }
 
 function joinWords(...parts: readonly Words[]): Words {

@@ -1,6 +1,13 @@
 /** Runs seeds with an injected bug, and shrinks the first run that fails. */
 import { defined } from '@polder/core';
-import { formatTrace, Run, type RunOptions, type RunReport, shrinking, type Trace } from '@polder/core/simulation';
+import {
+  createShrinkSearch,
+  formatTrace,
+  Run,
+  type RunOptions,
+  type RunReport,
+  type Trace,
+} from '@polder/core/simulation';
 import { partitionGroups } from '../../ring/river.ts';
 import type { Link } from '../../run/recording.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, type WriteIndexes } from './bug-scenario.ts';
@@ -20,7 +27,7 @@ export interface ShrunkRun {
   readonly seed: number;
   readonly trace: string;
   /** The replica that received each request, in order. */
-  readonly asked: readonly number[];
+  readonly receivers: readonly number[];
 }
 
 /** Further attempts would barely shrink a run, and would keep the user waiting. */
@@ -52,7 +59,9 @@ export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): T
 /** Shrinks a failing run. Returns null if it loses a write that no client can observe. */
 export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): ShrunkRun | null {
   const { trace: recorded } = runSeed(bugScenario, bug, seed, { record: true });
-  const search = shrinking(defined(recorded ?? undefined, 'the run was recorded'), { maxRuns: MAX_SHRINK_ATTEMPTS });
+  const search = createShrinkSearch(defined(recorded ?? undefined, 'the run was recorded'), {
+    maxRuns: MAX_SHRINK_ATTEMPTS,
+  });
   let step = search.next();
   while (step.done !== true) {
     let report: RunReport;
@@ -69,7 +78,7 @@ export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): 
   const shrunkTrace = rerun.violation === null ? step.value.trace : renumbered;
   const trace = bug.guarantee === 'saved writes stay' ? extendUntilRead(bugScenario, bug, shrunkTrace) : shrunkTrace;
   if (trace === null) return null;
-  return { seed, trace: formatTrace(trace), asked: scriptOperations(trace).map(({ member }) => member) };
+  return { seed, trace: formatTrace(trace), receivers: scriptOperations(trace).map(({ member }) => member) };
 }
 
 /** Renumbers the written values from 1, because shrinking has removed most of them. */

@@ -26,27 +26,27 @@ const FORM_ID = 'mistakes';
 function Words({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   useEffect(() => hunt.start(), []);
-  const found = hunt.found.value;
+  const failingRun = hunt.failingRun.value;
   const scene = run.scene.value;
-  if (found === null) return <BugPicker hunt={hunt} />;
-  const stop = hunt.story.value[hunt.at.value];
-  if (stop === undefined || scene === null) return <div class="caption" />;
-  if (found.guess !== '') return <AnswerReveal hunt={hunt} found={found} />;
+  if (failingRun === null) return <BugPicker hunt={hunt} />;
+  const moment = hunt.story.value[hunt.momentIndex.value];
+  if (moment === undefined || scene === null) return <div class="caption" />;
+  if (failingRun.guess !== '') return <AnswerReveal hunt={hunt} found={failingRun} />;
   return (
     <>
       <div class="caption" aria-live="polite">
         <p class="number">
-          {hunt.at.value + 1} of {hunt.story.value.length}
+          {hunt.momentIndex.value + 1} of {hunt.story.value.length}
         </p>
         <h1>
-          <Sentence words={preventLineBreaks(stop.main)} scene={scene} />
+          <Sentence words={preventLineBreaks(moment.headline)} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence words={preventLineBreaks(stop.more)} scene={scene} />
+          <Sentence words={preventLineBreaks(moment.detail)} scene={scene} />
         </p>
       </div>
       {hunt.isOver.value ? (
-        <Quiz hunt={hunt} found={found} />
+        <Quiz hunt={hunt} found={failingRun} />
       ) : (
         <div class="acts">
           <ActionButton icon="right" label="What happens next" shortcut="Enter" onClick={() => hunt.next()} />
@@ -58,7 +58,7 @@ function Words({ run }: ViewProps): JSX.Element {
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function preventLineBreaks(words: StoryMoment['main']): StoryMoment['main'] {
+function preventLineBreaks(words: StoryMoment['headline']): StoryMoment['headline'] {
   return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
@@ -80,9 +80,7 @@ function BugPicker({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       <>
         <div class="caption" aria-live="polite">
           <h1>Looking for a run that goes wrong.</h1>
-          <p class="more">
-            Each line is one run. In each, different replicas stop, and the network is cut elsewhere.
-          </p>
+          <p class="more">Each line is one run. In each, different replicas stop, and the network is cut elsewhere.</p>
         </div>
         <div class="acts">
           <ActionButton icon="back" label="Choose another bug" shortcut="Escape" onClick={() => hunt.leave()} />
@@ -184,15 +182,15 @@ function AnswerReveal({ hunt, found }: { readonly hunt: Hunt; readonly found: Fa
 
 function Stage({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
-  const found = hunt.found.value;
-  if (found === null)
+  const failingRun = hunt.failingRun.value;
+  if (failingRun === null)
     return hunt.search.isWaiting.value ? <SeedStripView hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
   // The comparison is shown only after the user has guessed, because the bug-free run would give the answer away.
-  if (found.guess !== '') return <Comparison run={run} found={found} />;
+  if (failingRun.guess !== '') return <Comparison run={run} found={failingRun} />;
   const scene = run.scene.value;
   return (
     <div class="telling">
-      <SeedStripView hunt={hunt} found={found} />
+      <SeedStripView hunt={hunt} found={failingRun} />
       <div class="now-picture">
         <Ring scene={scene === null ? null : decorateScene(scene, hunt.story.value)} />
       </div>
@@ -254,8 +252,8 @@ function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: F
   const { width } = size.value;
   const trials = hunt.search.trials.value;
   const height = found === null ? SEEDS_HEIGHT.alone : SEEDS_HEIGHT.beside;
-  const shown = found?.seed ?? 0;
-  const { lines, lineWidth, passed, failed } = layOutSeedStrip({ trials, shown, width, height });
+  const shownSeed = found?.seed ?? 0;
+  const { lines, lineWidth, passed, failed } = layOutSeedStrip({ trials, shownSeed, width, height });
   const isSearchingNext = found !== null && hunt.search.isWaiting.value;
   return (
     <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
@@ -295,7 +293,7 @@ function SeedStripView({ hunt, found }: { readonly hunt: Hunt; readonly found: F
 function Story({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
   const { recording } = run;
-  const storyIndex = hunt.at.value;
+  const storyIndex = hunt.momentIndex.value;
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
     // Scrolls to the current thumbnail, because they do not all fit on a narrow screen.

@@ -12,6 +12,6 @@ onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<SearchRequest
   const response: SearchResponse =
     type === 'try'
       ? { type: 'tried', trial: runTrial(bugScenario, bug, seed) }
-      : { type: 'shortened', short: shrinkRun(bugScenario, bug, seed) };
+      : { type: 'shortened', shrunk: shrinkRun(bugScenario, bug, seed) };
   postMessage(response);
 };

@@ -20,8 +20,8 @@ describe('the list of bugs', () => {
       // For these bugs, the zoo cites another paper with the same rule.
       const citedElsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
       if (!citedElsewhere.includes(id)) expect(zooEntry.source).toContain(section);
-      expect(new Set([id, ...bug.others]).size).toBe(4);
-      expect(bug.others.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
+      expect(new Set([id, ...bug.distractors]).size).toBe(4);
+      expect(bug.distractors.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
     },
   );
 });
@@ -30,8 +30,8 @@ describe('the story of a failing run', () => {
   test('describes two leaders, and who voted for both', async () => {
     const { recording, last } = await findFailingRun('r2-votes-again-in-a-term');
     expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
-    expect(said(last.main)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
-    expect(said(last.more)).toMatch(/voted for both/);
+    expect(said(last.headline)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
+    expect(said(last.detail)).toMatch(/voted for both/);
     const { members } = buildThumbnail(sceneAt(recording, last.atUs, 0));
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
@@ -51,7 +51,7 @@ describe('the story of a failing run', () => {
     expect(membersWithCopy(saved)).toHaveLength(2);
     expect(saved?.clients).toContainEqual(expect.objectContaining({ says: 'x = 1 is saved', mood: 'saved' }));
     expect(membersWithCopy(replaced)).toEqual([]);
-    expect(said(story.at(-2)?.main ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
+    expect(said(story.at(-2)?.headline ?? [])).toMatch(/^[A-E] and [A-E] start again\./);
     expect(recording.ending?.violation?.rule).toBe('Linearizability');
     const name = saved?.clients?.find(({ mood }) => mood === 'saved')?.name;
     expect(drawn(last.atUs).clients).toContainEqual(
@@ -71,15 +71,15 @@ describe('the story of a failing run', () => {
 
   test('describes a stale read, and the replica that served it', async () => {
     const { last } = await findFailingRun('r9-any-member-answers-reads');
-    expect(said(last.main)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
-    expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
+    expect(said(last.headline)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
+    expect(said(last.detail)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
   test('describes a run of the leaderless registers by the responses to its clients', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
-    expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
-    expect(said(story[1]?.main ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
+    expect(said(story[0]?.detail ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
+    expect(said(story[1]?.headline ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
     const { members } = buildThumbnail(sceneAt(recording, recording.endUs, 0));
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
@@ -91,7 +91,7 @@ describe('the story of a failing run', () => {
       'write y',
       'read x',
     ]);
-    expect(story.map(({ main }) => said(main)).join(' ')).not.toMatch(/vote/);
+    expect(story.map(({ headline }) => said(headline)).join(' ')).not.toMatch(/vote/);
     const { members, clients } = drawn(last.atUs);
     expect(clients).toContainEqual(expect.objectContaining({ says: 'You said 1 was saved!', mood: 'protests' }));
     // The other replicas keep the write, so the picture marks their copies.
@@ -102,7 +102,7 @@ describe('the story of a failing run', () => {
   test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
     const { recording, story, drawn } = await findFailingRun('r3-compares-nothing');
     const stop = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
-    expect(said(stop.main)).toMatch(/^A, B and C notice a contradiction, and stop\./);
+    expect(said(stop.headline)).toMatch(/^A, B and C notice a contradiction, and stop\./);
     expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
     expect(
       buildThumbnail(drawn(stop.atUs))
@@ -113,18 +113,18 @@ describe('the story of a failing run', () => {
 
   test('describes a forged reply that a PBFT client accepts', async () => {
     const { last } = await findFailingRun('b9-believes-the-first-reply');
-    expect(said(last.main)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
+    expect(said(last.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
   test('maps a time between two moments to the later one', () => {
     const story = [10, 20, 30].map((atUs) => ({
       atUs,
       title: '',
-      main: [],
-      more: [],
+      headline: [],
+      detail: [],
       isEnd: false,
       lost: '',
-      asked: [],
+      operations: [],
     }));
     expect([0, 10, 11, 30, 31].map((atUs) => findMomentIndex(story, atUs))).toEqual([0, 0, 1, 2, 2]);
   });
@@ -135,12 +135,12 @@ test('explain() describes what the members did at the violation', async () => {
   run.explain();
   await settle();
   expect(run.notice.value).toBe('');
-  expect(run.explained.value.join('\n')).toMatch(/becomes the leader/);
+  expect(run.explanation.value.join('\n')).toMatch(/becomes the leader/);
 });
 
 describe('the search', () => {
   const FAILURES = new Set([4, 6, 120]);
-  const SHRUNK = { trace: '', asked: [] };
+  const SHRUNK = { trace: '', receivers: [] };
 
   /** Returns a search whose fake workers respond out of order. Shrinking the seed `unshowableSeed` yields no run. */
   function newSearch(unshowableSeed = 0) {
@@ -149,12 +149,12 @@ describe('the search', () => {
     const newSearcher = (): Searcher => ({
       request: ({ type, seed }: SearchRequest, onAnswer: (answer: SearchResponse) => void) => {
         const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
-        const short = seed === unshowableSeed ? null : { ...SHRUNK, seed };
-        pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));
+        const shrunk = seed === unshowableSeed ? null : { ...SHRUNK, seed };
+        pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', shrunk }));
       },
-      end: () => void (pending.length = 0),
+      terminate: () => void (pending.length = 0),
     });
-    const search = new Search(newSearcher, 3, (short) => found.push(short?.seed ?? null));
+    const search = new Search(newSearcher, 3, (shrunk) => found.push(shrunk?.seed ?? null));
     const settle = (): void => {
       // Delivers the responses out of order.
       for (let round = 1; pending.length > 0; round++) pending.splice((round * 7) % pending.length, 1)[0]?.();
@@ -206,7 +206,7 @@ describe('the search', () => {
       [1, { seed: 1, events: 900, isFailure: false }],
       [2, { seed: 2, events: 100, isFailure: true }],
     ]);
-    const { lines, passed, failed } = layOutSeedStrip({ trials, shown: 2, width: 500, height: 40 });
+    const { lines, passed, failed } = layOutSeedStrip({ trials, shownSeed: 2, width: 500, height: 40 });
     expect(lines).toMatchObject([
       { seed: 1, x: 2.5, length: 30, isShown: false },
       { seed: 2, x: 7.5, length: 40, isShown: true },
@@ -216,7 +216,13 @@ describe('the search', () => {
 });
 
 describe('a link to a failing run', () => {
-  const FAILING_RUN: FailingRun = { bug: getBug('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
+  const FAILING_RUN: FailingRun = {
+    bug: getBug('s1-half-elects'),
+    isSecret: true,
+    seed: 12,
+    receivers: [1, 3],
+    guess: '',
+  };
 
   test('round-trips the bug and the guess', () => {
     for (const found of [FAILING_RUN, { ...FAILING_RUN, isSecret: false, guess: 's1-half-commits' }]) {
@@ -227,7 +233,7 @@ describe('a link to a failing run', () => {
   });
 
   test('still parses in the legacy format, which has only the last request’s replica', () => {
-    expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FAILING_RUN, asked: [3] });
+    expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FAILING_RUN, receivers: [3] });
   });
 
   test('the quiz has four options, and the seed determines the position of the correct one', () => {

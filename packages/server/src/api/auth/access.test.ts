@@ -53,8 +53,8 @@ describe('one member with authentication', () => {
   });
 
   test('rejects wrong passwords and invalid tokens, without revealing details', async () => {
-    const failed = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
-    for (const name of ['ann', 'nix']) await expect(anonymous.login(name, 'wrong')).rejects.toMatchObject(failed);
+    const authFailure = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
+    for (const name of ['ann', 'nix']) await expect(anonymous.login(name, 'wrong')).rejects.toMatchObject(authFailure);
     const forged = await Client.connect(member, 'KzyvqzSwzVLjRfhX.12');
     await expect(forged.get('a')).rejects.toMatchObject({ code: 16, message: 'etcdserver: invalid auth token' });
     await forged.close();
@@ -176,9 +176,9 @@ describe('members of a cluster', () => {
   test('a partitioned member still checks names and passwords', async () => {
     const addresses = await loopbackMembers(3);
     members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
-    const [last, ...others] = members;
-    if (last === undefined) throw new Error('expected three members');
-    const client = await Client.connect(last);
+    const [survivor, ...others] = members;
+    if (survivor === undefined) throw new Error('expected three members');
+    const client = await Client.connect(survivor);
     clients.push(client);
     await enableAuth(client);
     await Promise.all(others.map((member) => member.close()));
@@ -206,25 +206,25 @@ describe('members of a cluster', () => {
       clients.push(client);
       return client;
     };
-    const before = await start();
-    await enableAuth(before);
+    const clientBeforeRestart = await start();
+    await enableAuth(clientBeforeRestart);
     const password = 'correct-horse-battery';
-    const root = await before.loginAs('root');
+    const root = await clientBeforeRestart.loginAs('root');
     await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password });
-    const token = await before.login('ann', password);
+    const token = await clientBeforeRestart.login('ann', password);
     await members[0]?.close();
     for (const file of await readdir(directory, { recursive: true, withFileTypes: true })) {
       if (!file.isFile()) continue;
       const bytes = await readFile(join(file.parentPath, file.name));
       expect(bytes.includes(password) || bytes.includes(token), file.name).toBe(false);
     }
-    const after = await start();
-    await expect(after.get('a')).rejects.toMatchObject(USER_EMPTY);
-    const ann = await after.loginAs('ann', password);
+    const clientAfterRestart = await start();
+    await expect(clientAfterRestart.get('a')).rejects.toMatchObject(USER_EMPTY);
+    const ann = await clientAfterRestart.loginAs('ann', password);
     await ann.put('a');
     await expect(ann.get('b')).rejects.toMatchObject(DENIED);
     // The owner of the process does not need root's password.
     await members[0]?.propose({ type: 'auth', command: { do: 'disable' } }, {});
-    expect(await after.get('b')).toEqual([]);
+    expect(await clientAfterRestart.get('b')).toEqual([]);
   });
 });

@@ -30,9 +30,9 @@ test('resetPassword creates root, and later replaces its password and invalidate
   await reset('root', 'old');
   expect(await isEnabled(client)).toBe(false);
   await client.call('Auth/AuthEnable', rpc.AuthEnableRequest);
-  const before = await client.loginAs('root', 'old');
+  const oldSession = await client.loginAs('root', 'old');
   await reset('root', 'new');
-  await expect(before.put('a')).rejects.toMatchObject({ code: GrpcCode.unauthenticated });
+  await expect(oldSession.put('a')).rejects.toMatchObject({ code: GrpcCode.unauthenticated });
   await expect(client.login('root', 'old')).rejects.toThrow('authentication failed');
   expect(await isEnabled(await client.loginAs('root', 'new'))).toBe(true);
 });

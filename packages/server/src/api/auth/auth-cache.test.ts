@@ -29,11 +29,11 @@ function createMachineWithRoot(): KvStateMachine {
 test('after a restart, the cached users apply until the state has caught up', () => {
   const { auth } = createMachineWithRoot();
   new AuthCache(directory).save(auth);
-  const next = new AuthCache(directory);
-  const cachedUsers = next.newerThan(new KvStateMachine().auth);
+  const reopenedCache = new AuthCache(directory);
+  const cachedUsers = reopenedCache.getUsersIfNewerThan(new KvStateMachine().auth);
   if (cachedUsers === null || cachedUsers === 'unreadable') throw new Error('expected cached users');
   expect([cachedUsers.auth.enabled, cachedUsers.auth.user('root')?.roles]).toEqual([true, ['root']]);
-  expect(next.newerThan(auth)).toBeNull();
+  expect(reopenedCache.getUsersIfNewerThan(auth)).toBeNull();
 });
 
 test('a cluster that never had authentication stores nothing', () => {
@@ -45,9 +45,9 @@ test('a damaged file is reported as unreadable, and is replaced later', () => {
   writeFileSync(join(directory, 'access'), 'torn');
   const cache = new AuthCache(directory);
   const { auth } = createMachineWithRoot();
-  expect(cache.newerThan(auth)).toBe('unreadable');
+  expect(cache.getUsersIfNewerThan(auth)).toBe('unreadable');
   cache.save(auth);
-  expect(cache.newerThan(auth)).toBeNull();
+  expect(cache.getUsersIfNewerThan(auth)).toBeNull();
 });
 
 test('users stay cached in memory if the write fails, and are stored later', () => {
@@ -55,7 +55,7 @@ test('users stay cached in memory if the write fails, and are stored later', () 
   const cache = new AuthCache(missing);
   const { auth } = createMachineWithRoot();
   expect(() => cache.save(auth)).toThrow('ENOENT');
-  expect(cache.newerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
+  expect(cache.getUsersIfNewerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
   mkdirSync(missing);
   cache.save(auth);
   expect(readdirSync(missing)).toEqual(['access']);

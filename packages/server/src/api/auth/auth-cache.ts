@@ -33,7 +33,7 @@ export class AuthCache {
    * Returns the cached users if they are newer than the given state, otherwise null. Returns `unreadable` if the file
    * is damaged.
    */
-  newerThan({ enabled, revision }: Auth): KnownUsers | 'unreadable' | null {
+  getUsersIfNewerThan({ enabled, revision }: Auth): KnownUsers | 'unreadable' | null {
     if (this.#cached === null) return null;
     const { users } = this.#cached;
     if (users === null) return 'unreadable';

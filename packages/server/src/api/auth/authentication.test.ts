@@ -121,9 +121,9 @@ describe('a member with users', () => {
     for (const password of ['hunter2', '73194265', '{"p":"hunter2"}']) {
       const body = `{"name":"ann","password":${password}}`;
       const response = await fetch(new URL('/v3/auth/authenticate', member.clientUrl ?? ''), { method: 'POST', body });
-      const answer = await response.text();
+      const responseText = await response.text();
       expect(response.status).toBe(400);
-      expect(answer).not.toMatch(/hunter2|73194265/);
+      expect(responseText).not.toMatch(/hunter2|73194265/);
     }
   });
 });

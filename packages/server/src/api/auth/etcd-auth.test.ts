@@ -1,4 +1,4 @@
-import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
+import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { collectAuthFacts } from '../../testing/auth-facts.ts';
@@ -114,7 +114,7 @@ test('users, roles and permissions give the same responses as in etcd', async ()
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  const facts = await askEtcd((address) => {
+  const facts = await withEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
     return collectAuthFacts(hostname, Number(port));
   });

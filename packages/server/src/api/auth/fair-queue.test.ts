@@ -32,7 +32,7 @@ test('on overflow, only jobs in the longest queue are rejected', async () => {
 test('a failed job does not delay others', async () => {
   const queue = new FairQueue();
   const failing = queue.run('ann', () => Promise.reject(new Error('no')));
-  const after = queue.run('ann', async () => 'done');
+  const nextJob = queue.run('ann', async () => 'done');
   await expect(failing).rejects.toThrow('no');
-  expect(await after).toBe('done');
+  expect(await nextJob).toBe('done');
 });

@@ -75,20 +75,20 @@ test('HS256, HS384 and HS512 need the same secret', () => {
 
 test('a weak or public key gets a warning that names its file', () => {
   const small = writePair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
-  const [letter, long] = [write('letter', 'a'), write('long', 'x'.repeat(64))];
-  for (const [method, file, why] of [
-    ['HS256', letter, 'is shorter than 32 bytes'],
+  const [oneLetterKey, longKey] = [write('letter', 'a'), write('long', 'x'.repeat(64))];
+  for (const [method, file, weakness] of [
+    ['HS256', oneLetterKey, 'is shorter than 32 bytes'],
     ['HS512', secret, 'is shorter than 64 bytes'],
     ['HS256', rsa.pub, 'is a public key'],
     ['RS256', small.key, 'is shorter than 2048 bits'],
     ['HS256', secret, null],
-    ['HS512', long, null],
+    ['HS512', longKey, null],
     ['RS256', rsa.key, null],
     ['ES256', p256.key, null],
   ] as const) {
     const warnings: string[] = [];
     readAuthToken(`jwt,sign-method=${method},priv-key=${file}`, (message) => warnings.push(message));
-    const expected = why === null ? [] : [expect.stringMatching(`${file} is weak: .* ${why}`)];
+    const expected = weakness === null ? [] : [expect.stringMatching(`${file} is weak: .* ${weakness}`)];
     expect(warnings, `${method} ${file}`).toEqual(expected);
   }
 });
@@ -100,17 +100,35 @@ test('a token cannot choose its verification algorithm', () => {
   const [signed = ''] = /^[^.]+\.[^.]+/.exec(forge({ alg: 'HS256' }, ANN)) ?? [];
   const publicKey = pairs.rsa.publicKey.export({ type: 'spki', format: 'pem' });
   const withPublicKey = `${signed}.${createHmac('sha256', publicKey).update(signed).digest('base64url')}`;
-  const others = [unsigned, withPublicKey, forge({ alg: 'RS512' }, ANN), forge({}, ANN), '', 'a.b.c', 'bnVsbA.bnVsbA.'];
-  expect(others.map((token) => tokens.verifyClaims(token))).toEqual(others.map(() => null));
+  const invalidTokens = [
+    unsigned,
+    withPublicKey,
+    forge({ alg: 'RS512' }, ANN),
+    forge({}, ANN),
+    '',
+    'a.b.c',
+    'bnVsbA.bnVsbA.',
+  ];
+  expect(invalidTokens.map((token) => tokens.verifyClaims(token))).toEqual(invalidTokens.map(() => null));
 });
 
 test('a token is valid only between nbf and exp, and only with etcd’s claims', () => {
   const tokens = createTokens(RS256);
   const now = Math.floor(Date.now() / 1_000);
-  const claims = (extraClaims: object) => tokens.verifyClaims(forge({ alg: 'RS256' }, { ...ANN, ...extraClaims }));
-  expect([claims({ exp: now + 60 }), claims({ nbf: now - 60 }), claims({ iss: 'login.example' })]).not.toContain(null);
-  for (const wrong of [{ exp: now - 1 }, { nbf: now + 60 }, { exp: 'never' }, { username: 7 }, { revision: '8' }]) {
-    expect(claims(wrong), JSON.stringify(wrong)).toBeNull();
+  const verifyWith = (extraClaims: object) => tokens.verifyClaims(forge({ alg: 'RS256' }, { ...ANN, ...extraClaims }));
+  expect([
+    verifyWith({ exp: now + 60 }),
+    verifyWith({ nbf: now - 60 }),
+    verifyWith({ iss: 'login.example' }),
+  ]).not.toContain(null);
+  for (const invalidClaims of [
+    { exp: now - 1 },
+    { nbf: now + 60 },
+    { exp: 'never' },
+    { username: 7 },
+    { revision: '8' },
+  ]) {
+    expect(verifyWith(invalidClaims), JSON.stringify(invalidClaims)).toBeNull();
   }
   const [, payload = ''] = createTokens(`${RS256},ttl=2h`).issue(ANN).split('.');
   const { exp } = JSON.parse(Buffer.from(payload, 'base64url').toString());

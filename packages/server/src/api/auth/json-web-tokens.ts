@@ -23,7 +23,7 @@ interface ValidityPeriod {
 
 const OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl'];
 /** etcd's default. */
-const TTL = '5m';
+const DEFAULT_TTL = '5m';
 /**
  * Size of the cache of verified tokens. Clients send a token with every request, and verifying it costs more than the
  * request.
@@ -49,7 +49,7 @@ export function readAuthToken(setting = 'simple', warn: (message: string) => voi
   }
   const method = settings.get('sign-method');
   if (method === undefined) throw invalidSettingError('sign-method is missing. Specify one, such as sign-method=RS256');
-  const ttlMs = Math.round(parseDuration(settings.get('ttl') ?? TTL)) || 0;
+  const ttlMs = Math.round(parseDuration(settings.get('ttl') ?? DEFAULT_TTL)) || 0;
   if (ttlMs < 1_000) throw invalidSettingError('ttl must be a duration of at least 1s, such as 5m');
   const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, settings.get(name)));
   try {
@@ -80,13 +80,13 @@ export class JsonWebTokens {
     const { sign } = this.#keys;
     if (sign === null) throw new GrpcError(GrpcCode.unknown, 'auth: token signing attempted with verify-only key');
     const exp = Math.floor((Date.now() + this.#ttlMs) / 1_000);
-    const signed = [
+    const signingInput = [
       { alg: this.#method, typ: 'JWT' },
       { username, revision, exp },
     ]
       .map(encode)
       .join('.');
-    return `${signed}.${sign(Buffer.from(signed)).toString('base64url')}`;
+    return `${signingInput}.${sign(Buffer.from(signingInput)).toString('base64url')}`;
   }
 
   /** Returns null if the token is not valid now. */
@@ -152,7 +152,7 @@ function formatWeakKeyWarning(method: string, path: string | undefined, weakness
   return `The key of authToken (--auth-token) in ${path} is weak: ${weakness}. Anyone who obtains it can log in as root. ${advice}`;
 }
 
-function invalidSettingError(why: string, cause?: unknown): PolderError {
-  const message = `authToken (--auth-token) is not valid: ${why}. The member was not started.`;
+function invalidSettingError(reason: string, cause?: unknown): PolderError {
+  const message = `authToken (--auth-token) is not valid: ${reason}. The member was not started.`;
   return new PolderError('InvalidOptions', message, cause === undefined ? undefined : { cause });
 }

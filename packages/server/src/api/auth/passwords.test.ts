@@ -29,14 +29,16 @@ describe('a password', () => {
     const hash = await passwords.hash('secret', NEVER_ABORTED);
     expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);
     const controller = new AbortController();
-    const ended = Promise.allSettled([1, 2, 3].map((n) => passwords.matches(hash, String(n), controller.signal)));
+    const guessOutcomes = Promise.allSettled(
+      [1, 2, 3].map((n) => passwords.matches(hash, String(n), controller.signal)),
+    );
     const first = await Promise.race([
       passwords.matches(hash, 'secret', NEVER_ABORTED),
-      ended.then(() => 'the guesses'),
+      guessOutcomes.then(() => 'the guesses'),
     ]);
     expect(first).toBe(true);
     controller.abort();
-    expect((await ended).map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);
+    expect((await guessOutcomes).map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);
   });
 
   test('is checked once for a hundred simultaneous clients', async () => {

@@ -39,8 +39,8 @@ export class Passwords {
       const text = `etcdserver: a password has at most ${MAX_PASSWORD_BYTES} bytes`;
       throw new GrpcError(GrpcCode.invalidArgument, text);
     }
-    const head = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
-    const hashed = this.queue.run('', async () => Buffer.concat([head, await deriveKey(head, password)]));
+    const header = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
+    const hashed = this.queue.run('', async () => Buffer.concat([header, await deriveKey(header, password)]));
     return unlessAborted(hashed, signal);
   }
 

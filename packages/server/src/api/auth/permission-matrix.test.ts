@@ -181,10 +181,13 @@ describe('gRPC', () => {
     expect(await tryCall(path, request, 'unknown')).toContain('invalid auth token');
   });
 
-  test.each(Object.entries(USER_RPCS))('%s serves authenticated users, but not anonymous clients', async (path, request) => {
-    expect(await tryCall(path, request, annToken)).toBe('allowed');
-    expect(await tryCall(path, request)).toContain('user name is empty');
-  });
+  test.each(Object.entries(USER_RPCS))(
+    '%s serves authenticated users, but not anonymous clients',
+    async (path, request) => {
+      expect(await tryCall(path, request, annToken)).toBe('allowed');
+      expect(await tryCall(path, request)).toContain('user name is empty');
+    },
+  );
 
   test('a watch is cancelled on creation if the caller lacks permission', async () => {
     for (const client of [anonymous, ann]) {

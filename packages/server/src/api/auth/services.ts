@@ -1,6 +1,6 @@
 /** The services on a member's client port, and their per-client permission checks. */
 import { utf8 } from '@polder/core';
-import { FOR_ROOT, type OwnRequest } from '@polder/core/kv';
+import { type OwnRequest, ROOT_PROBE } from '@polder/core/kv';
 import type { RegisterRequest } from '@polder/core/registers';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import type { LeaseOperations, MembershipOperations, Store } from '../../store/store.ts';
@@ -37,7 +37,7 @@ export function guardServices(
     store,
     membership: membership && {
       perform: async (request, signal) => {
-        await confirmPermission(FOR_ROOT, signal);
+        await confirmPermission(ROOT_PROBE, signal);
         return membership.perform(request, signal);
       },
     },
@@ -46,14 +46,14 @@ export function guardServices(
       remainingSeconds: (...args) => leases.remainingSeconds(...args),
       // Renewing a lease keeps its keys alive, so it needs the same permission as deleting them.
       keepAlive: async (id, options) => {
-        if (store.refusal(FOR_ROOT) !== null) await confirmPermission({ type: 'leaseRevoke', id }, options.signal);
+        if (store.refusal(ROOT_PROBE) !== null) await confirmPermission({ type: 'leaseRevoke', id }, options.signal);
         return leases.keepAlive(id, options);
       },
     },
     registers: registers && registers.guarded((request) => checkPermission(store, toStoreRequest(request))),
     faults: faults && {
       apply: (rules) => {
-        checkPermission(store, FOR_ROOT);
+        checkPermission(store, ROOT_PROBE);
         faults.apply(rules);
       },
       list: () => faults.list(),

@@ -73,9 +73,9 @@ test('a token survives a restart but not a password change, and may name a futur
   await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password: 'new' });
   await expect(ann.put('a')).rejects.toMatchObject(OLD_REVISION);
   const issuer = readAuthToken(authToken);
-  const issued = issuer?.issue({ username: 'ann', revision: Number.MAX_SAFE_INTEGER });
-  await (await connect(member, issued)).put('a');
-  const unknown = await connect(member, issuer?.issue({ username: 'nix', revision: Number.MAX_SAFE_INTEGER }));
-  await expect(unknown.put('a')).rejects.toMatchObject(INVALID_TOKEN);
-  await expect((await connect(member, `${issued}x`)).put('a')).rejects.toMatchObject(INVALID_TOKEN);
+  const futureToken = issuer?.issue({ username: 'ann', revision: Number.MAX_SAFE_INTEGER });
+  await (await connect(member, futureToken)).put('a');
+  const unknownUser = await connect(member, issuer?.issue({ username: 'nix', revision: Number.MAX_SAFE_INTEGER }));
+  await expect(unknownUser.put('a')).rejects.toMatchObject(INVALID_TOKEN);
+  await expect((await connect(member, `${futureToken}x`)).put('a')).rejects.toMatchObject(INVALID_TOKEN);
 });

@@ -21,18 +21,18 @@ export interface SigningKeys {
   readonly weakness: string | null;
 }
 
-interface Family {
+interface AlgorithmFamily {
   /** The accepted key types, by Node's `asymmetricKeyType` names. */
-  readonly keys: readonly string[];
+  readonly keyTypes: readonly string[];
   readonly options: object;
 }
 
 const { RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING, RSA_PSS_SALTLEN_AUTO, RSA_PSS_SALTLEN_DIGEST } = constants;
-const FAMILIES: Readonly<Record<string, Family>> = {
-  RS: { keys: ['rsa'], options: { padding: RSA_PKCS1_PADDING } },
-  PS: { keys: ['rsa', 'rsa-pss'], options: { padding: RSA_PKCS1_PSS_PADDING } },
-  ES: { keys: ['ec'], options: { dsaEncoding: 'ieee-p1363' } },
-  EdDSA: { keys: ['ed25519'], options: {} },
+const FAMILIES: Readonly<Record<string, AlgorithmFamily>> = {
+  RS: { keyTypes: ['rsa'], options: { padding: RSA_PKCS1_PADDING } },
+  PS: { keyTypes: ['rsa', 'rsa-pss'], options: { padding: RSA_PKCS1_PSS_PADDING } },
+  ES: { keyTypes: ['ec'], options: { dsaEncoding: 'ieee-p1363' } },
+  EdDSA: { keyTypes: ['ed25519'], options: {} },
 };
 /** Minimum RSA key size (RFC 7518, section 3.3). */
 const MIN_RSA_BITS = 2048;
@@ -71,7 +71,9 @@ function parseKey(option: string, parse: () => KeyObject): KeyObject {
   try {
     return parse();
   } catch (cause) {
-    throw new Error(`the file given as ${option} contains no suitable PEM key, or the key needs a passphrase`, { cause });
+    throw new Error(`the file given as ${option} contains no suitable PEM key, or the key needs a passphrase`, {
+      cause,
+    });
   }
 }
 
@@ -80,12 +82,12 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
   const computeHmac = (data: Buffer): Buffer => createHmac(digest, secret).update(data).digest();
   // The secret must be at least as long as the digest (RFC 7518, section 3.2).
   const isShort = secret.length < digestBytes;
-  const length = `the secret is shorter than ${digestBytes} bytes`;
+  const tooShortReason = `the secret is shorter than ${digestBytes} bytes`;
   return {
     weakness: PUBLIC_KEY_PATTERN.test(secret.toString('latin1'))
       ? 'the secret is a public key'
       : isShort
-        ? length
+        ? tooShortReason
         : null,
     sign: computeHmac,
     verify: (data, signature) => {
@@ -95,9 +97,13 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
   };
 }
 
-function checkType(method: string, { keys }: Family, { asymmetricKeyType, asymmetricKeyDetails }: KeyObject): void {
+function checkType(
+  method: string,
+  { keyTypes }: AlgorithmFamily,
+  { asymmetricKeyType, asymmetricKeyDetails }: KeyObject,
+): void {
   const curve = asymmetricKeyDetails?.namedCurve;
-  if (keys.includes(String(asymmetricKeyType)) && curve === CURVES[method]) return;
-  const [actualType, expectedType] = [curve ?? asymmetricKeyType, CURVES[method] ?? keys[0]];
+  if (keyTypes.includes(String(asymmetricKeyType)) && curve === CURVES[method]) return;
+  const [actualType, expectedType] = [curve ?? asymmetricKeyType, CURVES[method] ?? keyTypes[0]];
   throw new Error(`sign-method=${method} needs a key of type ${expectedType}, but this one is ${actualType}`);
 }

@@ -105,9 +105,9 @@ const catchUp = {
 };
 
 /** Awaits a request that is blocked by the guard, after advancing the clock past all of the guard's timeouts. */
-async function afterTimeLimits(waiting: Promise<void> | null): Promise<void> {
+async function awaitPastTimeouts(blockedRequest: Promise<void> | null): Promise<void> {
   using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
-  await waiting;
+  await blockedRequest;
 }
 
 test('a member that is catching up serves registers once its leader reports that authentication is off', async () => {
@@ -133,7 +133,7 @@ test('a member that is catching up serves registers once its leader reports that
   await expect.poll(() => sent).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
   await blockedRequest;
-  await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await expect(awaitPastTimeouts(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 test('link faults can be removed on a member that receives from its leader but cannot send to it', async () => {
@@ -147,8 +147,8 @@ test('link faults can be removed on a member that receives from its leader but c
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);
-  await afterTimeLimits(startGuard.wait('/polder/links'));
-  await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await awaitPastTimeouts(startGuard.wait('/polder/links'));
+  await expect(awaitPastTimeouts(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restarts alone', (storage) => {
@@ -159,16 +159,16 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     await enableAuth(first);
     await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
-    const alone = await start('m3', storage);
+    const isolatedClient = await start('m3', storage);
     const [kv, read, written] = await Promise.all([
-      alone.http('/v3/kv/range', SECRET),
-      alone.http('/polder/registers/read', { key: 'secret', level: 'weak' }),
-      alone.http('/polder/registers/write', { key: 'planted', value: 'x' }),
+      isolatedClient.http('/v3/kv/range', SECRET),
+      isolatedClient.http('/polder/registers/read', { key: 'secret', level: 'weak' }),
+      isolatedClient.http('/polder/registers/write', { key: 'planted', value: 'x' }),
     ]);
     expect([kv[0], read[0], written[0]].every((status) => status >= 400)).toBe(true);
     expect(`${kv[1]}${read[1]}`).not.toMatch(new RegExp(`hidden|${HIDDEN}`));
-    expect((await alone.http('/livez'))[0]).toBe(200);
-    expect((await alone.http('/polder/status'))[0]).toBe(200);
+    expect((await isolatedClient.http('/livez'))[0]).toBe(200);
+    expect((await isolatedClient.http('/polder/status'))[0]).toBe(200);
   });
 
   test('serves registers to its cached users', async () => {
@@ -177,16 +177,16 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     await writeRegister('a', 'v');
     await (await third.loginAs('root')).get('secret');
     await stop('m1', 'm2', 'm3');
-    const alone = await start('m3', storage);
+    const isolatedClient = await start('m3', storage);
     const readStatus = async (user: string, key: string): Promise<number> =>
-      (await alone.http('/polder/registers/read', { key, level: 'weak' }, basic(user)))[0];
+      (await isolatedClient.http('/polder/registers/read', { key, level: 'weak' }, basic(user)))[0];
     expect([
       await readStatus('ann:ann', 'a'),
       await readStatus('ann:ann', 'secret'),
       await readStatus('ann:no', 'a'),
     ]).toEqual([200, 403, 401]);
     // The KV store stays unavailable, because its permissions may have changed since the restart.
-    expect((await alone.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
+    expect((await isolatedClient.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
   });
 
   test('serves registers and its own state if there are no users', async () => {
@@ -195,8 +195,8 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     for (const value of ['v', 'w']) await running.get('m3')?.put('open', value);
     await writeRegister('open', 'v');
     await stop('m1', 'm2', 'm3');
-    const alone = await start('m3', storage);
-    expect((await alone.http('/v3/kv/range', SECRET))[0]).toBe(200);
-    expect((await alone.http('/polder/registers/read', { key: 'open', level: 'weak' }))[0]).toBe(200);
+    const isolatedClient = await start('m3', storage);
+    expect((await isolatedClient.http('/v3/kv/range', SECRET))[0]).toBe(200);
+    expect((await isolatedClient.http('/polder/registers/read', { key: 'open', level: 'weak' }))[0]).toBe(200);
   });
 });

@@ -99,7 +99,7 @@ export class StartGuard {
   onUsersChanged(): void {
     const { machine, options } = this.#host;
     // Entries from the replayed log are older than the stored users.
-    if (!this.isCurrent && this.#cache.newerThan(machine.auth) !== null) return;
+    if (!this.isCurrent && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
     try {
       this.#cache.save(machine.auth);
     } catch (error) {
@@ -113,7 +113,7 @@ export class StartGuard {
   /** The newest users that this member knows, from its state or from the cache. */
   get users(): Pick<KvMachine, 'auth' | 'refusal'> {
     const { machine } = this.#host;
-    const cached = this.isCurrent ? null : this.#cache.newerThan(machine.auth);
+    const cached = this.isCurrent ? null : this.#cache.getUsersIfNewerThan(machine.auth);
     return cached === null || cached === 'unreadable' ? machine : cached;
   }
 
@@ -157,7 +157,7 @@ export class StartGuard {
     if ((leader !== 0 && path !== LINK_FAULTS_PATH) || WATCH_PATHS.test(path)) return false;
     // A joining member has no vote until it has caught up.
     if (!mayVote(configuration, options.self.id)) return false;
-    if (this.#cache.newerThan(machine.auth) === 'unreadable') return false;
+    if (this.#cache.getUsersIfNewerThan(machine.auth) === 'unreadable') return false;
     return !this.users.auth.enabled || path === LINK_FAULTS_PATH || REGISTER_PATHS.test(path);
   }
 

@@ -12,7 +12,7 @@ const MAX_TOKENS = 100_000;
 
 interface Login {
   readonly caller: Caller;
-  readonly untilUs: number;
+  readonly expiresAtUs: number;
 }
 
 export class Tokens {
@@ -37,9 +37,9 @@ export class Tokens {
     const { answer } = result.response;
     if (!this.onUsersChanged() || answer.type !== 'letIn') return;
     this.#renew(nowUs, toMapKey(answer.token), answer.caller);
-    for (const [name, { untilUs }] of this.#logins) {
-      if (untilUs > nowUs && this.#logins.size <= MAX_TOKENS) break;
-      this.#logins.delete(name);
+    for (const [tokenHash, { expiresAtUs }] of this.#logins) {
+      if (expiresAtUs > nowUs && this.#logins.size <= MAX_TOKENS) break;
+      this.#logins.delete(tokenHash);
     }
   }
 
@@ -50,16 +50,16 @@ export class Tokens {
 
   /** Returns null if the token is unknown or expired. */
   findCaller(nowUs: number, token: string): Caller | null {
-    const name = toMapKey(hashToken(token));
-    const login = this.#logins.get(name);
-    if (login === undefined || login.untilUs <= nowUs) return null;
-    this.#renew(nowUs, name, login.caller);
+    const tokenHash = toMapKey(hashToken(token));
+    const login = this.#logins.get(tokenHash);
+    if (login === undefined || login.expiresAtUs <= nowUs) return null;
+    this.#renew(nowUs, tokenHash, login.caller);
     return login.caller;
   }
 
-  #renew(nowUs: number, name: string, caller: Caller): void {
-    this.#logins.delete(name);
-    this.#logins.set(name, { caller, untilUs: nowUs + this.#ttlUs });
+  #renew(nowUs: number, tokenHash: string, caller: Caller): void {
+    this.#logins.delete(tokenHash);
+    this.#logins.set(tokenHash, { caller, expiresAtUs: nowUs + this.#ttlUs });
   }
 }
 

@@ -66,7 +66,7 @@ export class AlarmBoard implements Alarms {
     this.corruption = this.#createCorruptionAlarms();
     this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
-      if (this.isRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
+      if (this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
     }, BROADCAST_INTERVAL_MS);
     timer.unref();
     host.onClose(async () => {
@@ -76,7 +76,7 @@ export class AlarmBoard implements Alarms {
   }
 
   /** Whether a client has stopped the cluster's writes with NOSPACE. */
-  get isRaised(): boolean {
+  get isNoSpaceRaised(): boolean {
     return this.#noSpaceAlarms.ids.length > 0;
   }
 

@@ -7,7 +7,7 @@ import {
   AlarmType,
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { FOR_ROOT, FOR_USERS } from '@polder/core/kv';
+import { AUTHENTICATED_PROBE, ROOT_PROBE } from '@polder/core/kv';
 import type { Alarms, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission } from './errors.ts';
@@ -27,7 +27,7 @@ interface Alarm {
 
 /** Returns the alarms that were requested, raised or disarmed. */
 async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, signal: AbortSignal): Promise<Alarm[]> {
-  checkPermission(store, action === AlarmAction.GET ? FOR_USERS : FOR_ROOT);
+  checkPermission(store, action === AlarmAction.GET ? AUTHENTICATED_PROBE : ROOT_PROBE);
   // As in etcd, the response lists the alarms of all members, even if the request names a member.
   if (action === AlarmAction.GET)
     return listAlarms(store).filter((each) => alarm === AlarmType.NONE || alarm === each.alarm);
@@ -58,7 +58,8 @@ function listAlarms(store: Store): Alarm[] {
 export function listStatusErrors(store: Store): string[] {
   const { leader, catchUp } = store.status();
   const errors = leader === 0 ? ['etcdserver: no leader'] : [];
-  if (catchUp !== 'done') errors.push('this member has just started, and may be missing writes made since it last stopped');
+  if (catchUp !== 'done')
+    errors.push('this member has just started, and may be missing writes made since it last stopped');
   // etcd omits an id that is 0.
   const describe = ({ memberID, alarm }: Alarm): string =>
     `${memberID === 0n ? '' : `memberID:${memberID} `}alarm:${alarm === AlarmType.NOSPACE ? 'NOSPACE' : 'CORRUPT'} `;

@@ -41,14 +41,14 @@ class TwoMembers extends MemoryStore {
   readonly #storage = new LmdbStorage({ directory, owner: 'me', deliver: (_, result) => this.#onDelivered(result) });
   readonly #durable = new DurableKvStateMachine({ storage: this.#storage });
   #onDelivered: (result: DiskResult) => void = () => undefined;
-  applied = 0;
+  lastAppliedIndex = 0;
 
   override async propose(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     const response = await super.propose(request, options);
     const { index, term, result } = response;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
     expectSame(result, this.#durable.apply({ term, index, origin, command: encodeKvRequest(request) }));
-    this.applied = index;
+    this.lastAppliedIndex = index;
     return response;
   }
 
@@ -63,7 +63,8 @@ class TwoMembers extends MemoryStore {
   }
 
   async checkpoint(): Promise<void> {
-    if (this.#durable.durable.index < this.applied) await this.#runDiskOperation((machine) => machine.checkpoint(1, 7));
+    if (this.#durable.durable.index < this.lastAppliedIndex)
+      await this.#runDiskOperation((machine) => machine.checkpoint(1, 7));
   }
 
   async close(): Promise<void> {
@@ -92,8 +93,8 @@ function serialize(machine: { save(writer: ByteWriter): void }): Uint8Array {
   return writer.finish();
 }
 
-function expectSame(one: KvResult, other: KvResult | null): void {
-  if (!isDeepStrictEqual(one, other)) expect(other).toEqual(one);
+function expectSame(expected: KvResult, actual: KvResult | null): void {
+  if (!isDeepStrictEqual(expected, actual)) expect(actual).toEqual(expected);
 }
 
 const LEASES: LeaseOperations = {
@@ -124,8 +125,8 @@ const int64 = fc.oneof(
 );
 const lease = mostly(fc.constant(0n), fc.constantFrom(1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)), 5);
 /** Generates an enum value, occasionally one that the proto file does not define. */
-const arbitraryEnum = <Name extends number>(names: number): fc.Arbitrary<Name> =>
-  mostly(fc.nat(names - 1), fc.constantFrom(names, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
+const arbitraryEnum = <Name extends number>(valueCount: number): fc.Arbitrary<Name> =>
+  mostly(fc.nat(valueCount - 1), fc.constantFrom(valueCount, -1, 2 ** 31 - 1), 200) as fc.Arbitrary<Name>;
 const flag = fc.boolean();
 const value = fc.uint8Array({ maxLength: 3 });
 

@@ -103,7 +103,7 @@ function roleMethods(store: Store): [string, GrpcMethod][] {
       'RoleGrantPermission',
       rpc.AuthRoleGrantPermissionRequest,
       rpc.AuthRoleGrantPermissionResponse,
-      ({ name: role, perm }, signal) => grantCommand(store, role, permissionFromWire(perm), signal),
+      ({ name: role, perm }, signal) => buildGrantCommand(store, role, permissionFromWire(perm), signal),
     ),
     commandMethod(
       store,
@@ -131,11 +131,11 @@ function rpcPath(name: string): string {
 function commandMethod<Request>(
   store: Store,
   name: string,
-  requests: rpc.MessageFns<Request>,
-  responses: rpc.MessageFns<HasHeader>,
+  requestCodec: rpc.MessageFns<Request>,
+  responseCodec: rpc.MessageFns<HasHeader>,
   toCommand: (request: Request, signal: AbortSignal) => AuthCommand | Promise<AuthCommand>,
 ): [string, GrpcMethod] {
-  return unary(rpcPath(name), requests, responses, async (request, signal) => {
+  return unary(rpcPath(name), requestCodec, responseCodec, async (request, signal) => {
     const { header } = await executeAuthCommand(store, await toCommand(request, signal), 'done', signal);
     return { header };
   });
@@ -170,7 +170,7 @@ async function withHashedPassword(
  * Builds the grant command, and rejects an empty key range as etcd does. The state machine still accepts empty ranges,
  * because old logs must replay unchanged and such permissions must stay revocable.
  */
-async function grantCommand(
+async function buildGrantCommand(
   store: Store,
   role: string,
   permission: Permission,
@@ -185,11 +185,15 @@ async function grantCommand(
   throw etcdError('invalidAuthManagement');
 }
 
-const ACCESSES = { [Type.READ]: 'read', [Type.WRITE]: 'write', [Type.READWRITE]: 'readWrite' } as const;
+const ACCESS_BY_PERMISSION_TYPE = {
+  [Type.READ]: 'read',
+  [Type.WRITE]: 'write',
+  [Type.READWRITE]: 'readWrite',
+} as const;
 
 function permissionFromWire(wire: WirePermission | undefined): Permission {
   if (wire === undefined) throw new GrpcError(GrpcCode.invalidArgument, 'etcdserver: permission not given');
-  const access = (ACCESSES as Readonly<Record<number, Permission['access']>>)[wire.permType];
+  const access = (ACCESS_BY_PERMISSION_TYPE as Readonly<Record<number, Permission['access']>>)[wire.permType];
   if (access === undefined) throw new GrpcError(GrpcCode.invalidArgument, 'etcdserver: unknown permission type');
   return { access, key: wire.key, rangeEnd: wire.rangeEnd };
 }

@@ -7,13 +7,13 @@ const MINUTE_MS = 60_000;
  * Returns a [minute, revision] pair for each compaction. The store is written once a minute, so its revision is the
  * minute plus 1.
  */
-function run(schedule: Schedule | null, minutes: number, leadsFrom = 0): [number, number][] {
+function run(schedule: Schedule | null, minutes: number, leaderFromMinute = 0): [number, number][] {
   if (schedule === null) return [];
   const compactions: [number, number][] = [];
-  for (let nowMs = schedule.everyMs; nowMs <= minutes * MINUTE_MS; nowMs += schedule.everyMs) {
+  for (let nowMs = schedule.checkIntervalMs; nowMs <= minutes * MINUTE_MS; nowMs += schedule.checkIntervalMs) {
     const minute = nowMs / MINUTE_MS;
     const targetRevision = schedule.next(nowMs, Math.floor(minute) + 1);
-    if (targetRevision === null || minute < leadsFrom) continue;
+    if (targetRevision === null || minute < leaderFromMinute) continue;
     schedule.onCompacted(nowMs, targetRevision);
     compactions.push([minute, targetRevision]);
   }
@@ -29,9 +29,9 @@ describe('automatic compaction', () => {
       [60, 28],
       [90, 58],
     ]);
-    const long = run(create({ autoCompactionRetention: '3' }), 400);
-    expect(long.map(([minute]) => minute)).toEqual([180, 240, 300, 360]);
-    for (const [minute, revision] of long) expect(minute - revision).toBeGreaterThanOrEqual(179);
+    const longPeriodCompactions = run(create({ autoCompactionRetention: '3' }), 400);
+    expect(longPeriodCompactions.map(([minute]) => minute)).toEqual([180, 240, 300, 360]);
+    for (const [minute, revision] of longPeriodCompactions) expect(minute - revision).toBeGreaterThanOrEqual(179);
   });
 
   it('in revision mode, retains the configured number of revisions and checks every five minutes', () => {
@@ -49,9 +49,9 @@ describe('automatic compaction', () => {
   it('accepts etcd’s retention formats, and names the option when it rejects a value', () => {
     expect(create({})).toBeNull();
     for (const retention of ['0', 0, '0h']) expect(create({ autoCompactionRetention: retention })).toBeNull();
-    expect(create({ autoCompactionRetention: '1h30m' })?.everyMs).toBe(6 * MINUTE_MS);
-    expect(create({ autoCompactionRetention: 1 })?.everyMs).toBe(6 * MINUTE_MS);
-    expect(create({ autoCompactionRetention: '1.5s' })?.everyMs).toBe(150);
+    expect(create({ autoCompactionRetention: '1h30m' })?.checkIntervalMs).toBe(6 * MINUTE_MS);
+    expect(create({ autoCompactionRetention: 1 })?.checkIntervalMs).toBe(6 * MINUTE_MS);
+    expect(create({ autoCompactionRetention: '1.5s' })?.checkIntervalMs).toBe(150);
     for (const retention of ['', 'h', '-1', '5x', '1h 30m', '1e3']) {
       expect(() => create({ autoCompactionRetention: retention }), retention).toThrow(/^autoCompactionRetention is /);
     }

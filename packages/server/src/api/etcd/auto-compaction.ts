@@ -26,7 +26,7 @@ const COMPACT_TIMEOUT_MS = 60_000;
  * recent revisions.
  */
 export interface Schedule {
-  readonly everyMs: number;
+  readonly checkIntervalMs: number;
   /** Returns the revision to compact, or null. Must be called once per `checkIntervalMs`. */
   next(nowMs: number, revision: number): number | null;
   onCompacted(nowMs: number, revision: number): void;
@@ -56,7 +56,7 @@ export function createSchedule(options: AutoCompactionOptions, nowMs: number, re
 }
 
 class RevisionSchedule implements Schedule {
-  readonly everyMs = REVISION_CHECK_MS;
+  readonly checkIntervalMs = REVISION_CHECK_MS;
   readonly #retention: number;
   #lastCompacted = 0;
 
@@ -75,7 +75,7 @@ class RevisionSchedule implements Schedule {
 }
 
 class PeriodicSchedule implements Schedule {
-  readonly everyMs: number;
+  readonly checkIntervalMs: number;
   readonly #periodMs: number;
   /** Revisions of the store at the last checks, oldest first. */
   readonly #revisions: number[];
@@ -84,7 +84,7 @@ class PeriodicSchedule implements Schedule {
   #lastCompactedMs: number;
 
   constructor(periodMs: number, nowMs: number, revision: number) {
-    this.everyMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / CHECKS_PER_PERIOD));
+    this.checkIntervalMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / CHECKS_PER_PERIOD));
     this.#periodMs = periodMs;
     this.#waitMs = periodMs;
     this.#lastCompactedMs = nowMs;
@@ -94,7 +94,7 @@ class PeriodicSchedule implements Schedule {
   next(nowMs: number, revision: number): number | null {
     const [oldest = 0] = this.#revisions;
     this.#revisions.push(revision);
-    if (this.#revisions.length > Math.floor(this.#periodMs / this.everyMs) + 1) this.#revisions.shift();
+    if (this.#revisions.length > Math.floor(this.#periodMs / this.checkIntervalMs) + 1) this.#revisions.shift();
     return nowMs - this.#lastCompactedMs >= this.#waitMs && oldest !== this.#lastCompacted ? oldest : null;
   }
 
@@ -118,7 +118,7 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
   const schedule = createSchedule(options, performance.now(), store.status().revision);
   startHistoryWarning(host, store, schedule !== null);
   if (schedule === null) return;
-  const closed = new AbortController();
+  const closeController = new AbortController();
   const timer = setInterval(() => {
     const { role, revision, isRepairing } = store.status();
     // While a damaged store is being repaired, its revision is reset. Recording it would delay compaction by a whole
@@ -126,27 +126,27 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
     if (isRepairing) return;
     const targetRevision = schedule.next(performance.now(), revision);
     if (targetRevision !== null && role === 'leader')
-      void compact(host, store, schedule, targetRevision, closed.signal);
-  }, schedule.everyMs);
+      void compact(host, store, schedule, targetRevision, closeController.signal);
+  }, schedule.checkIntervalMs);
   timer.unref();
   host.onClose(async () => {
     clearInterval(timer);
-    closed.abort();
+    closeController.abort();
   });
 }
 
 function startHistoryWarning(host: CompactionHost, store: Store, hasRetention: boolean): void {
   const { logger } = host.options;
-  const closed = new AbortController();
+  const closeController = new AbortController();
   const warn = (fields: object, message: string): void => logger.warn(fields, message);
-  const warning = new HistoryWarning(store, { hasRetention, warn, signal: closed.signal });
+  const warning = new HistoryWarning(store, { hasRetention, warn, signal: closeController.signal });
   const timer = setInterval(() => {
     warning.check().catch((error: unknown) => logger.debug({ err: error }, 'cannot measure the history'));
   }, HISTORY_CHECK_MS);
   timer.unref();
   host.onClose(async () => {
     clearInterval(timer);
-    closed.abort();
+    closeController.abort();
   });
 }
 
@@ -156,19 +156,19 @@ async function compact(
   store: Store,
   schedule: Schedule,
   revision: number,
-  closed: AbortSignal,
+  closeSignal: AbortSignal,
 ): Promise<void> {
   try {
-    const signal = AbortSignal.any([closed, AbortSignal.timeout(COMPACT_TIMEOUT_MS)]);
+    const signal = AbortSignal.any([closeSignal, AbortSignal.timeout(COMPACT_TIMEOUT_MS)]);
     const { result } = await store.propose({ type: 'compact', revision }, { signal });
     if (result.type === 'error' && result.code !== 'compacted') return;
     schedule.onCompacted(performance.now(), revision);
     logger.info({ revision }, 'compacted the history automatically');
   } catch (error) {
-    if (!closed.aborted) logger.warn({ err: error, revision }, 'cannot compact the history; will retry');
+    if (!closeSignal.aborted) logger.warn({ err: error, revision }, 'cannot compact the history; will retry');
   }
 }
 
-function invalidOptionsError(why: string): PolderError {
-  return new PolderError('InvalidOptions', why);
+function invalidOptionsError(message: string): PolderError {
+  return new PolderError('InvalidOptions', message);
 }

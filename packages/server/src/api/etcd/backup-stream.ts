@@ -5,12 +5,12 @@ import { Backup } from '../../storage/backup/backup.ts';
 import type { Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { storeError } from './errors.ts';
-import { backupStartBytes } from './response-bytes.ts';
+import { encodeSnapshotResponsePrefix } from './response-bytes.ts';
 
 /**
  * A client that stalls for this long is disconnected, because the store cannot reuse its pages while a backup is read.
  */
-const STALL_MS = 60_000;
+const STALL_TIMEOUT_MS = 60_000;
 const NEVER_ABORTED = new AbortController().signal;
 
 export class BackupStream implements DuplexHandler {
@@ -60,7 +60,9 @@ export class BackupStream implements DuplexHandler {
         await drained;
         if (this.#backup === null) return;
         this.#bytesLeft = backup.isComplete ? 0 : Math.max(1, this.#bytesLeft - blob.length);
-        drained = this.#client.send(backupStartBytes(this.#bytesLeft, blob.length), blob) ? null : this.#drain();
+        drained = this.#client.send(encodeSnapshotResponsePrefix(this.#bytesLeft, blob.length), blob)
+          ? null
+          : this.#drain();
       }
       await drained;
       this.#client.end();
@@ -71,7 +73,7 @@ export class BackupStream implements DuplexHandler {
 
   /** Resolves when the stream drains or closes. Fails the stream if the client stalls. */
   async #drain(): Promise<void> {
-    const stall = setTimeout(() => this.#client.fail(stallError()), STALL_MS);
+    const stall = setTimeout(() => this.#client.fail(stallError()), STALL_TIMEOUT_MS);
     await new Promise<void>((resolve) => {
       this.#onDrained = resolve;
     });
@@ -80,5 +82,8 @@ export class BackupStream implements DuplexHandler {
 }
 
 function stallError(): GrpcError {
-  return new GrpcError(GrpcCode.deadlineExceeded, `the client has not read any backup data for ${STALL_MS / 1_000} s`);
+  return new GrpcError(
+    GrpcCode.deadlineExceeded,
+    `the client has not read any backup data for ${STALL_TIMEOUT_MS / 1_000} s`,
+  );
 }

@@ -20,7 +20,7 @@ import {
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
-import { FOR_USERS } from '@polder/core/kv';
+import { AUTHENTICATED_PROBE } from '@polder/core/kv';
 import type { StoreMember } from '../../host/membership/cluster-members.ts';
 import type { MembershipRequest, NumberedChange } from '../../host/membership/request.ts';
 import type { MembershipOperations, Store } from '../../store/store.ts';
@@ -45,7 +45,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
     await perform({ type: 'change', changes: [{ type, member: findMemberNumber(store, id) }], waits: false }, signal);
     return membersResponse();
   };
-  const changes = [
+  const mutatingMethods = [
     unary('/etcdserverpb.Cluster/MemberAdd', MemberAddRequest, MemberAddResponse, async (request, signal) => {
       const member = await memberAdd(store, perform, request, signal);
       return { ...membersResponse(), member: member === undefined ? undefined : memberToWire(member) };
@@ -74,13 +74,13 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return { header: responseHeader(store, store.status().revision) };
     }),
   ];
-  return [list, ...changes.map((method) => restrictToRoot(store, method))];
+  return [list, ...mutatingMethods.map((method) => restrictToRoot(store, method))];
 }
 
 async function memberList(store: Store, request: MemberListRequest, signal: AbortSignal): Promise<MemberListResponse> {
   if (request.linearizable) await store.confirm({ signal });
   // Unauthenticated clients do not learn the members' addresses (etcd’s advisory GHSA-q8m4-xhhv-38mg).
-  checkPermission(store, FOR_USERS);
+  checkPermission(store, AUTHENTICATED_PROBE);
   return { header: responseHeader(store, 0), members: store.members().map(memberToWire) };
 }
 

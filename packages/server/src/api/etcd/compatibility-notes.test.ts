@@ -2,13 +2,13 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { expect, test } from 'vitest';
-import { FIELDS, namesIn, RPCS, SAME_FIELDS } from '../../../../../test/etcd/notes.ts';
+import { FIELDS, listNames, RPCS, SAME_FIELDS } from '../../../../../test/etcd/notes.ts';
 import { descriptors } from '../../generated/descriptors.ts';
 
 const files = descriptors
   .map(({ base64 }) => fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')))
   .filter((file) => /^(etcdserverpb|mvccpb|authpb|v3lockpb|v3electionpb)$/.test(file.package));
-const served = files.flatMap(({ service }) =>
+const servedRpcs = files.flatMap(({ service }) =>
   service.flatMap(({ name, method }) => method.map((each) => `${name}.${each.name}`)),
 );
 const fields = files.flatMap(({ messageType }) =>
@@ -19,12 +19,12 @@ const sameFields = SAME_FIELDS.trim()
   .split('\n')
   .map((line) => line.split(': '));
 const listedFields = [
-  ...namesIn(FIELDS),
+  ...listNames(FIELDS),
   ...sameFields.flatMap(([message = '', names = '']) => names.split(' ').map((name) => `${message}.${name}`)),
 ];
 
 test.each([
-  ['RPC', served, namesIn(RPCS)],
+  ['RPC', servedRpcs, listNames(RPCS)],
   ['field', fields, listedFields],
 ])('every %s that Polder declares is listed exactly once in test/etcd/notes.ts', (_, declared, listed) => {
   expect(declared.length).toBeGreaterThan(20);
@@ -33,9 +33,9 @@ test.each([
 });
 
 test('RPCs noted as absent are not served, and all other noted RPCs and fields exist', () => {
-  const absent = namesIn(RPCS.filter(([, verdict]) => verdict === 'absent'));
-  expect(absent.filter((name) => served.includes(name))).toEqual([]);
-  const present = namesIn(RPCS.filter(([, verdict]) => verdict !== 'absent'));
-  expect(present.filter((name) => !served.includes(name))).toEqual([]);
+  const absent = listNames(RPCS.filter(([, verdict]) => verdict === 'absent'));
+  expect(absent.filter((name) => servedRpcs.includes(name))).toEqual([]);
+  const present = listNames(RPCS.filter(([, verdict]) => verdict !== 'absent'));
+  expect(present.filter((name) => !servedRpcs.includes(name))).toEqual([]);
   expect(listedFields.filter((name) => !fields.includes(name))).toEqual([]);
 });

@@ -64,9 +64,13 @@ test('a raised alarm reaches a member that was down, and an older release does n
   const { corruption } = start(1);
   corruption.raise(0n);
   running.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));
-  const late = start(2);
-  await expect.poll(() => late.corruption.stopsWrites).toBe(true);
-  expect([late.isRaised, late.corruption.disarm(0n), corruption.stopsWrites]).toEqual([false, true, false]);
+  const lateMember = start(2);
+  await expect.poll(() => lateMember.corruption.stopsWrites).toBe(true);
+  expect([lateMember.isNoSpaceRaised, lateMember.corruption.disarm(0n), corruption.stopsWrites]).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });
 
 test('with PBFT, no member can stop the others by declaring the cluster corrupt (I6)', () => {

@@ -3,16 +3,16 @@ import type { DeleteRangeResponse, KeyValue, ResponseOp, TxnResponse } from '@po
 import { runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import {
+  encodeFieldPrefix,
+  encodeKeyValues,
+  encodeNumberField,
+  encodeRangeTrailer,
+  encodeResponseHeader,
   type HeaderFields,
-  headerBytes,
-  numberBytes,
-  pairsBytes,
-  prefixBytes,
-  rangeEndBytes,
 } from './response-bytes.ts';
 
 /** Number of items that one step encodes. A smaller response is encoded synchronously. */
-const STEP_ITEMS = 1_000;
+const ITEMS_PER_STEP = 1_000;
 
 /** Encodes parts of a message. Each `yield` ends a step. */
 type Encoding = Generator<undefined, Uint8Array[], undefined>;
@@ -45,12 +45,12 @@ export class EncodedResponse implements LongResponse {
 
   /** Encodes a message that ends with a list. `encode` encodes one slice of the list. */
   static fromList<Item>(
-    start: Uint8Array,
+    prefix: Uint8Array,
     items: readonly Item[],
     encode: (items: readonly Item[]) => Uint8Array,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    return EncodedResponse.#encodeInSteps(listParts(start, items, encode), true, signal);
+    return EncodedResponse.#encodeInSteps(listParts(prefix, items, encode), true, signal);
   }
 
   static fromDeletion(
@@ -65,7 +65,7 @@ export class EncodedResponse implements LongResponse {
     return EncodedResponse.#encodeInSteps(txnParts(response, header), false, signal);
   }
 
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return this.length;
   }
 
@@ -80,12 +80,12 @@ export class EncodedResponse implements LongResponse {
 
 /** Whether a list has so many items that it should be encoded in steps. */
 export function isLong(items: readonly unknown[]): boolean {
-  return items.length > STEP_ITEMS;
+  return items.length > ITEMS_PER_STEP;
 }
 
 /** Whether a transaction's response has so many key-value pairs that it should be encoded in steps. */
 export function hasManyPairs(response: ResponseOp): boolean {
-  return countPairs(response) > STEP_ITEMS;
+  return countPairs(response) > ITEMS_PER_STEP;
 }
 
 function countPairs(response: ResponseOp): number {
@@ -106,33 +106,33 @@ function totalLength(pieces: readonly Uint8Array[]): number {
 }
 
 function* listParts<Item>(
-  start: Uint8Array,
+  prefix: Uint8Array,
   items: readonly Item[],
   encode: (items: readonly Item[]) => Uint8Array,
 ): Encoding {
-  const parts = [start];
-  for (let at = 0; at < items.length; at += STEP_ITEMS) {
-    parts.push(encode(items.slice(at, at + STEP_ITEMS)));
+  const parts = [prefix];
+  for (let offset = 0; offset < items.length; offset += ITEMS_PER_STEP) {
+    parts.push(encode(items.slice(offset, offset + ITEMS_PER_STEP)));
     yield;
   }
   return parts;
 }
 
 function* txnParts({ succeeded, responses }: TxnResponse, header: HeaderFields): Encoding {
-  const parts = [headerBytes(header), numberBytes(2, succeeded ? 1 : 0)];
+  const parts = [encodeResponseHeader(header), encodeNumberField(2, succeeded ? 1 : 0)];
   for (const response of responses) {
     // The field `responses` contains a message whose only field is the response.
     const { field, content } = yield* operationParts(response);
-    const inner = [prefixBytes(field, totalLength(content)), ...content];
-    parts.push(prefixBytes(3, totalLength(inner)));
+    const inner = [encodeFieldPrefix(field, totalLength(content)), ...content];
+    parts.push(encodeFieldPrefix(3, totalLength(inner)));
     for (const part of inner) parts.push(part);
   }
   return parts;
 }
 
 function* deletionParts({ deleted, prevKvs }: DeleteRangeResponse, header: HeaderFields): Encoding {
-  const parts = yield* listParts(numberBytes(2, deleted), prevKvs, (pairs) => pairsBytes(3, pairs));
-  return [headerBytes(header), ...parts];
+  const parts = yield* listParts(encodeNumberField(2, deleted), prevKvs, (pairs) => encodeKeyValues(3, pairs));
+  return [encodeResponseHeader(header), ...parts];
 }
 
 /** Inside a transaction, a header has only the revision, as in etcd. */
@@ -140,14 +140,19 @@ function* operationParts(
   response: ResponseOp,
 ): Generator<undefined, { field: number; content: Uint8Array[] }, undefined> {
   const header = { clusterId: 0n, memberId: 0n, revision: response.header.revision, term: 0 };
-  const start = headerBytes(header);
+  const encodedHeader = encodeResponseHeader(header);
   switch (response.type) {
     case 'range': {
-      const content = yield* listParts(start, response.kvs, (pairs: readonly KeyValue[]) => pairsBytes(2, pairs));
-      return { field: 1, content: [...content, rangeEndBytes(response)] };
+      const content = yield* listParts(encodedHeader, response.kvs, (pairs: readonly KeyValue[]) =>
+        encodeKeyValues(2, pairs),
+      );
+      return { field: 1, content: [...content, encodeRangeTrailer(response)] };
     }
     case 'put':
-      return { field: 2, content: [start, pairsBytes(2, response.prevKv === null ? [] : [response.prevKv])] };
+      return {
+        field: 2,
+        content: [encodedHeader, encodeKeyValues(2, response.prevKv === null ? [] : [response.prevKv])],
+      };
     case 'deleteRange':
       return { field: 3, content: yield* deletionParts(response, header) };
     case 'txn':

@@ -53,6 +53,6 @@ export function storeError(error: unknown, signal: AbortSignal): unknown {
 
 /** Throws etcd's error if the client may not make this request. `store` is that client's view. */
 export function checkPermission(store: Pick<Store, 'refusal'>, request: OwnRequest): void {
-  const refusal = store.refusal(request);
-  if (refusal !== null) throw etcdError(refusal);
+  const errorCode = store.refusal(request);
+  if (errorCode !== null) throw etcdError(errorCode);
 }

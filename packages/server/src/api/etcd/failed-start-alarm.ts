@@ -13,9 +13,9 @@ import { NO_ALARMS } from './raised-alarms.ts';
 const DAMAGE_CODES = [...LOG_DAMAGE, ...STATE_DAMAGE];
 const RETRANSMIT_MS = 100;
 /** How long to wait for connections to running peers. */
-const CONNECT_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 1_000;
 /** How long to wait for acknowledgements. A peer acknowledges with its next broadcast, which it sends every second. */
-const CONFIRM_MS = 3_000;
+const ACK_TIMEOUT_MS = 3_000;
 
 /**
  * Resolves when the peers list this member as damaged, or after a few seconds. The peer connections must still be open.
@@ -36,7 +36,7 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   const startMs = performance.now();
   while (!peers.every(({ id }) => confirmed.has(id))) {
     const unconfirmed = host.reachable().filter(({ id }) => !confirmed.has(id));
-    if (performance.now() - startMs >= (unconfirmed.length === 0 ? CONNECT_MS : CONFIRM_MS)) return;
+    if (performance.now() - startMs >= (unconfirmed.length === 0 ? CONNECT_TIMEOUT_MS : ACK_TIMEOUT_MS)) return;
     for (const { id } of unconfirmed) network.send(id, report);
     await sleep(RETRANSMIT_MS);
   }

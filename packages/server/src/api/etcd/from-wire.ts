@@ -36,7 +36,7 @@ export function clamp(value: bigint): number {
 }
 
 const ORDERS = { [Order.NONE]: 'none', [Order.ASCEND]: 'ascend', [Order.DESCEND]: 'descend' } as const;
-const SORTS = {
+const SORT_TARGETS = {
   [Sort.KEY]: 'key',
   [Sort.VERSION]: 'version',
   [Sort.CREATE]: 'create',
@@ -51,9 +51,9 @@ const RESULTS = {
 } as const;
 
 /** Looks up an enum value. Clients may send numbers that the proto file does not define. */
-function lookUpEnum<T>(table: Readonly<Record<number, T>>, value: number, text: string): T {
+function lookUpEnum<T>(table: Readonly<Record<number, T>>, value: number, errorMessage: string): T {
   const found = table[value];
-  if (found === undefined) throw new GrpcError(GrpcCode.invalidArgument, text);
+  if (found === undefined) throw new GrpcError(GrpcCode.invalidArgument, errorMessage);
   return found;
 }
 
@@ -65,7 +65,7 @@ export function rangeFromWire(wire: WireRange): RangeRequest {
     limit: clamp(wire.limit),
     revision: clamp(wire.revision),
     sortOrder: lookUpEnum(ORDERS, wire.sortOrder, 'etcdserver: invalid sort option'),
-    sortTarget: lookUpEnum(SORTS, wire.sortTarget, 'etcdserver: invalid sort option'),
+    sortTarget: lookUpEnum(SORT_TARGETS, wire.sortTarget, 'etcdserver: invalid sort option'),
     serializable: wire.serializable,
     keysOnly: wire.keysOnly,
     countOnly: wire.countOnly,

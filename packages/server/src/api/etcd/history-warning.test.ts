@@ -14,9 +14,9 @@ function setUp(hasRetention = false) {
     { hasRetention, warn: (fields, message) => warnings.push({ ...fields, message }), signal: AbortSignal.any([]) },
   );
   /** Each put adds 100 bytes. */
-  const put = async (count: number, keyOf: (at: number) => number): Promise<void> => {
-    for (let at = 0; at < count; at++) {
-      await store.propose({ type: 'put', key: utf8(String(keyOf(at)).padStart(5, '0')), value: new Uint8Array(95) });
+  const put = async (count: number, keyOf: (index: number) => number): Promise<void> => {
+    for (let index = 0; index < count; index++) {
+      await store.propose({ type: 'put', key: utf8(String(keyOf(index)).padStart(5, '0')), value: new Uint8Array(95) });
     }
     await warning.check();
   };
@@ -25,7 +25,7 @@ function setUp(hasRetention = false) {
 
 test('warns once at each threshold, with the size of the history and the remedy', async () => {
   const { warnings, put } = setUp();
-  await put(4_900, (at) => at % 2_100);
+  await put(4_900, (index) => index % 2_100);
   expect(warnings).toEqual([]);
   await put(100, () => 0);
   await put(1_000, () => 0);

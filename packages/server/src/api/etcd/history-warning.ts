@@ -34,24 +34,25 @@ export class HistoryWarning {
   async check(): Promise<void> {
     if (this.#isScanning) return;
     const { sizeBytes, quotaBytes, revision } = this.#store.status();
-    const levelAt = (fraction: number): number => THRESHOLDS.filter((threshold) => fraction >= threshold).length;
+    const countThresholdsReached = (fraction: number): number =>
+      THRESHOLDS.filter((threshold) => fraction >= threshold).length;
     const fraction = sizeBytes / quotaBytes;
-    this.#thresholdsHandled = Math.min(this.#thresholdsHandled, levelAt(fraction + HYSTERESIS));
-    if (levelAt(fraction) <= this.#thresholdsHandled) return;
-    this.#thresholdsHandled = levelAt(fraction);
+    this.#thresholdsHandled = Math.min(this.#thresholdsHandled, countThresholdsReached(fraction + HYSTERESIS));
+    if (countThresholdsReached(fraction) <= this.#thresholdsHandled) return;
+    this.#thresholdsHandled = countThresholdsReached(fraction);
     this.#isScanning = true;
     const currentBytes = await this.#measureCurrentKeys(sizeBytes / 2).finally(() => {
       this.#isScanning = false;
     });
     if (currentBytes >= sizeBytes / 2) return;
     const historyBytes = sizeBytes - currentBytes;
-    const retention = this.#options.hasRetention
+    const retentionAdvice = this.#options.hasRetention
       ? 'shorten --auto-compaction-retention or raise --quota-bytes'
       : 'set --auto-compaction-retention, for example to 1h';
     this.#options.warn(
       { sizeBytes, historyBytes, quotaBytes },
       `the data takes ${percent(fraction)} of the quota, and ${percent(historyBytes / sizeBytes)} of it is history; ` +
-        `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retention}`,
+        `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retentionAdvice}`,
     );
   }
 

@@ -114,8 +114,8 @@ export class LockQueue {
 
   /** Deletes the waiter's key, unless the same lease has requested the lock again since. */
   async #abandon({ key, requestRevision: modRevision }: QueuedWaiter): Promise<void> {
-    const isLatestRequest: Compare = { key, target: 'mod', result: 'equal', modRevision };
-    await this.#executeIf(isLatestRequest, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
+    const latestRequestGuard: Compare = { key, target: 'mod', result: 'equal', modRevision };
+    await this.#executeIf(latestRequestGuard, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
   }
 
   async #grant(): Promise<LeaseId> {
@@ -138,9 +138,9 @@ export class LockQueue {
         'range',
         signal,
       );
-      const [last] = kvs;
-      if (last === undefined) return;
-      const keys = { from: last.key, to: upperBound(last.key, undefined) };
+      const [predecessor] = kvs;
+      if (predecessor === undefined) return;
+      const keys = { from: predecessor.key, to: upperBound(predecessor.key, undefined) };
       await this.#waitForEvent(keys, header.revision, signal, ['put']);
     }
   }
@@ -149,11 +149,15 @@ export class LockQueue {
     keys: KeyRange,
     revision: number,
     signal: AbortSignal,
-    without: readonly 'put'[] = [],
+    ignoredEventTypes: readonly 'put'[] = [],
   ): Promise<void> {
     let events: WatchedEvents | undefined;
     try {
-      events = new WatchedEvents(this.#store.watches, { keys, fromRevision: revision + 1, without }, signal);
+      events = new WatchedEvents(
+        this.#store.watches,
+        { keys, fromRevision: revision + 1, without: ignoredEventTypes },
+        signal,
+      );
       await events.next();
     } catch (error) {
       // The queue may have changed, so the caller reads it again.

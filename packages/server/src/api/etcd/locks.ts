@@ -31,7 +31,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
   const header = (): ResponseHeader => responseHeader(store, store.status().revision);
   return [
     unary('/v3lockpb.Lock/Lock', LockRequest, LockResponse, async ({ name, lease }, signal) => {
-      const waiter = await queue.acquire(name, lease, EMPTY, signal).catch(rethrowWithoutCode);
+      const waiter = await queue.acquire(name, lease, EMPTY, signal).catch(rethrowNotFoundAsUnknown);
       if (waiter === null) throw lockError('mutex: session is expired');
       return { header: header(), key: waiter.key };
     }),
@@ -40,7 +40,9 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
       return { header: header() };
     }),
     unary('/v3electionpb.Election/Campaign', CampaignRequest, CampaignResponse, async (request, signal) => {
-      const waiter = await queue.acquire(request.name, request.lease, request.value, signal).catch(rethrowWithoutCode);
+      const waiter = await queue
+        .acquire(request.name, request.lease, request.value, signal)
+        .catch(rethrowNotFoundAsUnknown);
       if (waiter === null) throw lockError('election: session is expired');
       const { name, key, createRevision, lease } = waiter;
       return { header: header(), leader: { name, key, rev: BigInt(createRevision), lease } };
@@ -89,7 +91,7 @@ function toWaiter(leader: LeaderKey | undefined): Omit<Waiter, 'name'> {
 /**
  * Rethrows NOT_FOUND (an unknown lease) as UNKNOWN, because etcd's Lock and Election services use no specific codes.
  */
-function rethrowWithoutCode(error: unknown): never {
+function rethrowNotFoundAsUnknown(error: unknown): never {
   throw error instanceof GrpcError && error.code === GrpcCode.notFound ? lockError(error.message) : error;
 }
 

@@ -6,7 +6,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
 
-const NONE = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 const KEYS = Array.from({ length: 2_100 }, (_, index) => `k${String(index).padStart(4, '0')}`);
 const ALL = { key: utf8('k'), rangeEnd: utf8('l') };
 const LEASE = 7n;
@@ -14,8 +14,8 @@ const LEASE = 7n;
 let member: Member;
 let client: GrpcClient;
 
-function call<Request extends object>(path: string, requests: rpc.MessageFns<Request>, fields: Partial<Request>) {
-  const request = requests.encode({ ...requests.decode(NONE), ...fields }).finish();
+function call<Request extends object>(path: string, codec: rpc.MessageFns<Request>, fields: Partial<Request>) {
+  const request = codec.encode({ ...codec.decode(EMPTY), ...fields }).finish();
   return client.call(`/etcdserverpb.${path}`, request, { timeoutMs: 60_000 });
 }
 

@@ -8,7 +8,13 @@ import type { KeyValue, LongRange, PairStream } from '@polder/core/kv';
 import { runExclusively, runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import { etcdError, storeError } from './errors.ts';
-import { type HeaderFields, headerBytes, pairsBytes, pairsSize, rangeEndBytes } from './response-bytes.ts';
+import {
+  encodeKeyValues,
+  encodeRangeTrailer,
+  encodeResponseHeader,
+  type HeaderFields,
+  pairsSize,
+} from './response-bytes.ts';
 
 /** Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. */
 const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
@@ -21,7 +27,7 @@ const KVS_FIELD = 2;
 const MAX_SENDING_MS = 10 * 60_000;
 const NO_PAIRS: readonly KeyValue[] = [];
 
-let bufferedBytes = 0;
+let totalBufferedBytes = 0;
 
 export class LongRangeResponse implements LongResponse {
   /** The range, or null once it is closed. */
@@ -31,8 +37,8 @@ export class LongRangeResponse implements LongResponse {
   readonly #bufferedPieces: Uint8Array[] = [];
   /** The pairs of the second pass, or null if everything is buffered. */
   #secondPass: PairStream | null = null;
-  #endBytes: Uint8Array | null = null;
-  #measuredMs = 0;
+  #trailingFields: Uint8Array | null = null;
+  #firstPassEndMs = 0;
   #isClosed = false;
   length = 0;
   readonly hasWholeFields = true;
@@ -53,12 +59,12 @@ export class LongRangeResponse implements LongResponse {
     const response = new LongRangeResponse(range, signal, maxBufferedBytes);
     const measure = () => runInSteps(() => response.#measure(range), { signal });
     try {
-      response.#buffer(headerBytes(header));
+      response.#buffer(encodeResponseHeader(header));
       const { problem, ...outcome } = await (range.isSorted ? runExclusively(measure) : measure());
       if (problem !== null || response.length > MAX_LENGTH) throw etcdError(problem ?? 'requestTooLarge');
-      response.#endBytes = rangeEndBytes(outcome);
-      response.length += response.#endBytes.length;
-      response.#measuredMs = performance.now();
+      response.#trailingFields = encodeRangeTrailer(outcome);
+      response.length += response.#trailingFields.length;
+      response.#firstPassEndMs = performance.now();
       if (response.#secondPass === null) response.#closeRange();
       return response;
     } catch (error) {
@@ -69,9 +75,9 @@ export class LongRangeResponse implements LongResponse {
 
   /** Reads the next batch of pairs to measure its size. Returns null until the range ends. */
   #measure(range: LongRange): LongRange['outcome'] | null {
-    if (this.#secondPass === null && bufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.again();
+    if (this.#secondPass === null && totalBufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.again();
     const pairs = range.next();
-    if (this.#secondPass === null) this.#buffer(pairsBytes(KVS_FIELD, pairs));
+    if (this.#secondPass === null) this.#buffer(encodeKeyValues(KVS_FIELD, pairs));
     else this.length += pairsSize(pairs);
     return range.isDone ? range.outcome : null;
   }
@@ -80,23 +86,23 @@ export class LongRangeResponse implements LongResponse {
     if (bytes.length === 0) return;
     this.#bufferedPieces.push(bytes);
     this.length += bytes.length;
-    bufferedBytes += bytes.length;
+    totalBufferedBytes += bytes.length;
   }
 
-  get heldBytes(): number {
+  get bufferedBytes(): number {
     return totalLength(this.#bufferedPieces);
   }
 
   async next(): Promise<Uint8Array | null> {
     const piece = this.#bufferedPieces.shift();
     if (piece !== undefined) {
-      bufferedBytes -= piece.length;
+      totalBufferedBytes -= piece.length;
       return piece;
     }
     const pairs = await this.#readSecondPass();
-    if (pairs.length > 0) return pairsBytes(KVS_FIELD, pairs);
-    const end = this.#endBytes;
-    this.#endBytes = null;
+    if (pairs.length > 0) return encodeKeyValues(KVS_FIELD, pairs);
+    const end = this.#trailingFields;
+    this.#trailingFields = null;
     return end;
   }
 
@@ -104,7 +110,7 @@ export class LongRangeResponse implements LongResponse {
   async #readSecondPass(): Promise<readonly KeyValue[]> {
     const secondPass = this.#secondPass;
     if (secondPass === null || secondPass.isDone) return NO_PAIRS;
-    checkSendingTime(this.#measuredMs);
+    checkSendingTime(this.#firstPassEndMs);
     return runInSteps(() => {
       const pairs = this.#isClosed ? NO_PAIRS : secondPass.next();
       return pairs.length > 0 || this.#isClosed || secondPass.isDone ? pairs : null;
@@ -116,7 +122,7 @@ export class LongRangeResponse implements LongResponse {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    bufferedBytes -= totalLength(this.#bufferedPieces);
+    totalBufferedBytes -= totalLength(this.#bufferedPieces);
     this.#bufferedPieces.length = 0;
     this.#closeRange();
   }

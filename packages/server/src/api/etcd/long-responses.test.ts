@@ -10,13 +10,13 @@ import { MemoryStore } from '../../testing/memory-store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { LongRangeResponse } from './long-range.ts';
-import { rangeResponseBytes } from './response-bytes.ts';
+import { encodeRangeResponse } from './response-bytes.ts';
 
 /** More keys than a member reads or encodes in one step. */
-const KEYS = 5_000;
+const KEY_COUNT = 5_000;
 const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
 const READ: RangeRequest = { type: 'range', ...ALL };
-const HEADER = { clusterId: 1n, memberId: 2n, revision: KEYS / 100 + 1, term: 3 };
+const HEADER = { clusterId: 1n, memberId: 2n, revision: KEY_COUNT / 100 + 1, term: 3 };
 const NEVER_ABORTED = new AbortController().signal;
 
 let store: MemoryStore;
@@ -28,12 +28,16 @@ let onOpen: () => void;
 
 beforeEach(async () => {
   store = new MemoryStore();
-  for (let from = 0; from < KEYS; from += 100) {
-    const put = (at: number): RequestOp => ({ type: 'put', key: utf8(`k${from + at}`), value: utf8(`v${from + at}`) });
+  for (let from = 0; from < KEY_COUNT; from += 100) {
+    const put = (index: number): RequestOp => ({
+      type: 'put',
+      key: utf8(`k${from + index}`),
+      value: utf8(`v${from + index}`),
+    });
     await store.propose({
       type: 'txn',
       compare: [],
-      success: Array.from({ length: 100 }, (_, at) => put(at)),
+      success: Array.from({ length: 100 }, (_, index) => put(index)),
       failure: [],
     });
   }
@@ -42,11 +46,11 @@ beforeEach(async () => {
   const { versions } = store.machine;
   const view = versions.view.bind(versions);
   vi.spyOn(versions, 'view').mockImplementation(() => {
-    const opened = view();
+    const newView = view();
     openViews++;
     onOpen();
-    vi.spyOn(opened.current, 'close').mockImplementation(() => void openViews--);
-    return opened;
+    vi.spyOn(newView.current, 'close').mockImplementation(() => void openViews--);
+    return newView;
   });
   const onBug = (error: unknown): never => {
     throw error;
@@ -71,10 +75,10 @@ function call<Request extends object>(
 }
 
 async function readAll(response: LongResponse): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  for (let piece = await response.next(); piece !== null; piece = await response.next()) all.push(piece);
+  const pieces: Uint8Array[] = [];
+  for (let piece = await response.next(); piece !== null; piece = await response.next()) pieces.push(piece);
   response.close();
-  return new Uint8Array(Buffer.concat(all));
+  return new Uint8Array(Buffer.concat(pieces));
 }
 
 function openLongRange(request: RangeRequest) {
@@ -89,17 +93,20 @@ describe('a long range', () => {
     ['it is unbuffered and read twice', 0, {}],
     ['it is partly buffered', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
-  ] as const)('encodes to the same bytes as with the single-step encoder if %s', async (_, maxBufferedBytes, overrides) => {
-    const request = { ...READ, ...overrides };
-    const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
-    await store.propose({ type: 'deleteRange', ...ALL });
-    const bytes = await readAll(response);
-    expect(bytes).toHaveLength(response.length);
-    expect(openViews).toBe(0);
-    const expected = store.machine.query({ ...request, revision: HEADER.revision });
-    if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('expected a range response');
-    expect(Buffer.compare(bytes, rangeResponseBytes(expected.response, HEADER))).toBe(0);
-  });
+  ] as const)(
+    'encodes to the same bytes as with the single-step encoder if %s',
+    async (_, maxBufferedBytes, overrides) => {
+      const request = { ...READ, ...overrides };
+      const response = await LongRangeResponse.create(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
+      await store.propose({ type: 'deleteRange', ...ALL });
+      const bytes = await readAll(response);
+      expect(bytes).toHaveLength(response.length);
+      expect(openViews).toBe(0);
+      const expected = store.machine.query({ ...request, revision: HEADER.revision });
+      if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('expected a range response');
+      expect(Buffer.compare(bytes, encodeRangeResponse(expected.response, HEADER))).toBe(0);
+    },
+  );
 
   test('does not block other requests while it is read', async () => {
     const order: string[] = [];
@@ -136,7 +143,7 @@ describe('a long range', () => {
   });
 
   test('has the same content over the JSON gateway as over gRPC', async () => {
-    const request = { key: 'AA==', range_end: 'AA==', limit: KEYS - 1 };
+    const request = { key: 'AA==', range_end: 'AA==', limit: KEY_COUNT - 1 };
     const response = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/range`, {
       method: 'POST',
       body: JSON.stringify(request),
@@ -147,12 +154,12 @@ describe('a long range', () => {
       more: boolean;
       count: string;
     };
-    expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
-    const names = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
+    expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEY_COUNT}`]);
+    const values = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
     const expected = rpc.RangeResponse.decode(
-      await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEYS - 1) }),
+      await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEY_COUNT - 1) }),
     );
-    expect(names).toEqual(expected.kvs.map(({ value }) => text(value)));
+    expect(values).toEqual(expected.kvs.map(({ value }) => text(value)));
   });
 });
 
@@ -167,9 +174,10 @@ test('a large response to a transaction or a deletion is complete', async () => 
   ];
   const { responses } = rpc.TxnResponse.decode(await call('Txn', rpc.TxnRequest, { success }));
   const [range, nested, deleted] = responses.map(({ response }) => response);
-  if (range?.$case !== 'responseRange' || deleted?.$case !== 'responseDeleteRange') throw new Error('unexpected response order');
-  expect(range.value.kvs).toHaveLength(KEYS);
-  expect(range.value.count).toBe(BigInt(KEYS));
+  if (range?.$case !== 'responseRange' || deleted?.$case !== 'responseDeleteRange')
+    throw new Error('unexpected response order');
+  expect(range.value.kvs).toHaveLength(KEY_COUNT);
+  expect(range.value.count).toBe(BigInt(KEY_COUNT));
   expect(deleted.value.prevKvs).toEqual(range.value.kvs);
   expect(nested).toMatchObject({ value: { responses: [{ response: range }] } });
 });

@@ -16,7 +16,7 @@ import { maintenanceMethods } from './maintenance.ts';
 const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
 const LARGE = 'x'.repeat(1024 * 1024);
 
-async function storeAfter(...requests: readonly KvRequest[]): Promise<MemoryStore> {
+async function createStoreWith(...requests: readonly KvRequest[]): Promise<MemoryStore> {
   const store = new MemoryStore();
   for (const request of requests) await store.propose(request);
   return store;
@@ -37,9 +37,9 @@ async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse
 describe('hashes', () => {
   it('are equal for the same data at a common revision, and differ for different data', async () => {
     const [base, ahead, other] = await Promise.all([
-      storeAfter(put('a', LARGE), put('b', '1')),
-      storeAfter(put('a', LARGE), put('b', '1'), put('a', '2')),
-      storeAfter(put('a', LARGE), put('b', '2')),
+      createStoreWith(put('a', LARGE), put('b', '1')),
+      createStoreWith(put('a', LARGE), put('b', '1'), put('a', '2')),
+      createStoreWith(put('a', LARGE), put('b', '2')),
     ]);
     const { hash, compactRevision, header } = await hashKv(base);
     expect([compactRevision, header?.revision]).toEqual([-1n, 3n]);
@@ -47,15 +47,15 @@ describe('hashes', () => {
     expect((await hashKv(ahead)).hash).not.toBe(hash);
     expect((await hashKv(other)).hash).not.toBe(hash);
     const hashAll = async (store: MemoryStore) => HashResponse.decode(await call(store, 'Hash')).hash;
-    expect(await hashAll(base)).toBe(await hashAll(await storeAfter(put('a', LARGE), put('b', '1'))));
+    expect(await hashAll(base)).toBe(await hashAll(await createStoreWith(put('a', LARGE), put('b', '1'))));
     expect(await hashAll(base)).not.toBe(await hashAll(other));
     expect(base.snapshotsOpen).toBe(0);
   });
 
   it('are equal at the compacted revision, and rejected for earlier and future revisions', async () => {
     const compact: KvRequest = { type: 'compact', revision: 3 };
-    const store = await storeAfter(put('a', '1'), put('a', '2'), compact);
-    const ahead = await storeAfter(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
+    const store = await createStoreWith(put('a', '1'), put('a', '2'), compact);
+    const ahead = await createStoreWith(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
     const { hash, compactRevision } = await hashKv(store, 3n);
     expect(compactRevision).toBe(3n);
     expect(await hashKv(ahead, 3n)).toMatchObject({ hash, compactRevision });
@@ -66,7 +66,7 @@ describe('hashes', () => {
   });
 
   it('are computed one at a time, in small steps that yield to the event loop', async () => {
-    const store = await storeAfter(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE)));
+    const store = await createStoreWith(...Array.from({ length: 4 }, (_, i) => put(`${i}`, LARGE)));
     const methods = new Map(maintenanceMethods(store));
     const method = methods.get('/etcdserverpb.Maintenance/Hash');
     if (method?.type !== 'unary') throw new Error('expected a unary method');
@@ -103,7 +103,7 @@ describe('a backup over gRPC', () => {
   let stream: DuplexHandler;
 
   beforeEach(async () => {
-    store = await storeAfter(put('a', LARGE));
+    store = await createStoreWith(put('a', LARGE));
     [received, endReasons, isSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
     if (method?.type !== 'duplex') throw new Error('expected a streaming method');
@@ -127,8 +127,8 @@ describe('a backup over gRPC', () => {
   it('reports zero remaining bytes only in its last chunk', async () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => endReasons).toEqual(['ok']);
-    const remaining = received.map(({ remainingBytes }) => remainingBytes > 0n);
-    expect(remaining).toEqual([...remaining.slice(1).map(() => true), false]);
+    const hasRemainingBytes = received.map(({ remainingBytes }) => remainingBytes > 0n);
+    expect(hasRemainingBytes).toEqual([...hasRemainingBytes.slice(1).map(() => true), false]);
     expect(received.length).toBeGreaterThan(4);
     expect(received.reduce((sum, { blob }) => sum + blob.length, 0) % 512).toBe(32);
     expect(store.snapshotsOpen).toBe(0);

@@ -73,17 +73,17 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
   const versions = store.versions();
   try {
     const { revision, compacted } = versions;
-    const upTo = request.revision > 0n ? clamp(request.revision) : revision;
-    if (upTo > revision) throw etcdError('futureRevision');
+    const hashRevision = request.revision > 0n ? clamp(request.revision) : revision;
+    if (hashRevision > revision) throw etcdError('futureRevision');
     // After a compaction, operators compare the members at the compacted revision, as etcd allows since 3.5.
-    if (request.revision > 0n && upTo < compacted) throw etcdError('compacted');
-    const hasher = new VersionsHash(versions, upTo);
+    if (request.revision > 0n && hashRevision < compacted) throw etcdError('compacted');
+    const hasher = new VersionsHash(versions, hashRevision);
     while (hasher.read(STEP_BYTES)) await yieldUnlessCancelled(signal);
     return {
       header: responseHeader(store, revision),
       hash: hasher.value,
       compactRevision: BigInt(compacted),
-      hashRevision: BigInt(upTo),
+      hashRevision: BigInt(hashRevision),
     };
   } finally {
     versions.current.close();

@@ -2,7 +2,7 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { MessageFns, ResponseHeader } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { FOR_ROOT } from '@polder/core/kv';
+import { ROOT_PROBE } from '@polder/core/kv';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
@@ -17,8 +17,8 @@ import type { HeaderFields } from './response-bytes.ts';
  */
 export function unary<Request, Response>(
   path: string,
-  requests: MessageFns<Request>,
-  responses: MessageFns<Response>,
+  requestCodec: MessageFns<Request>,
+  responseCodec: MessageFns<Response>,
   handle: (request: Request, signal: AbortSignal, timeoutMs: number | null) => Promise<Response>,
   listField?: keyof Response,
 ): [string, GrpcMethod] {
@@ -26,10 +26,10 @@ export function unary<Request, Response>(
     type: 'unary',
     handle: async (message, signal, timeoutMs) => {
       try {
-        const response = await handle(decode(requests, message), signal, timeoutMs);
+        const response = await handle(decode(requestCodec, message), signal, timeoutMs);
         return listField === undefined
-          ? responses.encode(response).finish()
-          : await encodeListResponse(responses, response, listField, signal);
+          ? responseCodec.encode(response).finish()
+          : await encodeListResponse(responseCodec, response, listField, signal);
       } catch (error) {
         throw storeError(error, signal);
       }
@@ -40,22 +40,22 @@ export function unary<Request, Response>(
 
 /** Encodes a response that ends with a list, in steps if the list is long. */
 function encodeListResponse<Response>(
-  responses: MessageFns<Response>,
+  codec: MessageFns<Response>,
   response: Response,
   listField: keyof Response,
   signal: AbortSignal,
 ): Uint8Array | Promise<LongResponse> {
   const items = response[listField] as readonly unknown[];
-  if (!isLong(items)) return responses.encode(response).finish();
-  const empty = responses.decode(new Uint8Array(0));
-  const start = responses.encode({ ...response, [listField]: [] }).finish();
-  const encode = (slice: readonly unknown[]) => responses.encode({ ...empty, [listField]: slice }).finish();
-  return EncodedResponse.fromList(start, items, encode, signal);
+  if (!isLong(items)) return codec.encode(response).finish();
+  const empty = codec.decode(new Uint8Array(0));
+  const leadingFields = codec.encode({ ...response, [listField]: [] }).finish();
+  const encode = (slice: readonly unknown[]) => codec.encode({ ...empty, [listField]: slice }).finish();
+  return EncodedResponse.fromList(leadingFields, items, encode, signal);
 }
 
 /** Restricts a method to root. Other users get the same error whether or not their request is valid. */
 export function restrictToRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
-  const check = (): void => checkPermission(store, FOR_ROOT);
+  const check = (): void => checkPermission(store, ROOT_PROBE);
   if (method.type === 'unary') {
     const handle: typeof method.handle = (...args) => {
       check();
@@ -70,9 +70,9 @@ export function restrictToRoot(store: Store, [path, method]: [string, GrpcMethod
   return [path, { type: 'duplex', open }];
 }
 
-export function decode<Message>(messages: MessageFns<Message>, bytes: Uint8Array): Message {
+export function decode<Message>(codec: MessageFns<Message>, bytes: Uint8Array): Message {
   try {
-    return messages.decode(new BinaryReader(bytes, decodeString));
+    return codec.decode(new BinaryReader(bytes, decodeString));
   } catch (cause) {
     // grpc-go, and therefore etcd, responds with INTERNAL here.
     const reason = cause instanceof Error ? cause.message : 'malformed';

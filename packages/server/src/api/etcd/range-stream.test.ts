@@ -8,9 +8,9 @@ import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 
-const KEYS = 4_000;
+const KEY_COUNT = 4_000;
 const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
-const keyAt = (at: number): Uint8Array => utf8(`k${String(at).padStart(5, '0')}`);
+const keyAt = (index: number): Uint8Array => utf8(`k${String(index).padStart(5, '0')}`);
 const encode = (fields: Partial<rpc.RangeRequest>): Uint8Array =>
   rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...fields }).finish();
 
@@ -18,16 +18,18 @@ let store: MemoryStore;
 let listener: ClientListener;
 let client: GrpcClient;
 
-async function filledStore(): Promise<MemoryStore> {
+async function createFilledStore(): Promise<MemoryStore> {
   const filled = new MemoryStore();
-  for (let at = 0; at < KEYS; at++) await filled.propose({ type: 'put', key: keyAt(at), value: utf8(`v${at}`) });
+  for (let index = 0; index < KEY_COUNT; index++)
+    await filled.propose({ type: 'put', key: keyAt(index), value: utf8(`v${index}`) });
   return filled;
 }
 
 beforeAll(async () => {
-  store = await filledStore();
-  for (let at = 0; at < KEYS; at += 7) await store.propose({ type: 'deleteRange', key: keyAt(at) });
-  for (let at = 0; at < KEYS; at += 5) await store.propose({ type: 'put', key: keyAt(at), value: utf8('new') });
+  store = await createFilledStore();
+  for (let index = 0; index < KEY_COUNT; index += 7) await store.propose({ type: 'deleteRange', key: keyAt(index) });
+  for (let index = 0; index < KEY_COUNT; index += 5)
+    await store.propose({ type: 'put', key: keyAt(index), value: utf8('new') });
   await store.propose({ type: 'compact', revision: 500 });
   const onBug = (error: unknown): never => {
     throw error;
@@ -67,9 +69,13 @@ function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
   assert(method.type === 'duplex', 'RangeStream is a stream');
   const view = sourceStore.machine.versions.view();
   vi.spyOn(sourceStore.machine.versions, 'view').mockReturnValueOnce(view);
-  const seen = { chunks: [] as rpc.RangeResponse[], end: null as unknown, closeView: vi.spyOn(view.current, 'close') };
+  const seen = {
+    chunks: [] as rpc.RangeResponse[],
+    endReason: null as unknown,
+    closeView: vi.spyOn(view.current, 'close'),
+  };
   const finish = (end: unknown): void => {
-    seen.end ??= end;
+    seen.endReason ??= end;
     handler.onClose?.();
   };
   const send = (start: Uint8Array, rest = new Uint8Array(0) as Uint8Array): boolean => {
@@ -82,12 +88,12 @@ function openSlowStream(sourceStore: MemoryStore, stallMs?: number) {
 }
 
 test('the merged chunks equal the response of Range, and errors match too', async () => {
-  const key = fc.oneof(fc.nat(KEYS + 10).map(keyAt), fc.constantFrom(ALL.key, utf8('')));
+  const key = fc.oneof(fc.nat(KEY_COUNT + 10).map(keyAt), fc.constantFrom(ALL.key, utf8('')));
   const numberUpTo = (max: number) => fc.oneof(fc.constant(0), fc.integer({ min: -1, max })).map(BigInt);
   const requests = fc.record({
     key,
     rangeEnd: key,
-    limit: numberUpTo(KEYS),
+    limit: numberUpTo(KEY_COUNT),
     revision: numberUpTo(store.machine.revision() + 500),
     sortOrder: fc.constantFrom(rpc.RangeRequest_SortOrder.NONE, rpc.RangeRequest_SortOrder.ASCEND),
     serializable: fc.boolean(),
@@ -102,13 +108,13 @@ test('the merged chunks equal the response of Range, and errors match too', asyn
     expect(merged).toBe(expected);
   };
   await expectSameAsRange(ALL);
-  await expectSameAsRange({ ...ALL, limit: 3_200n, revision: BigInt(KEYS) });
+  await expectSameAsRange({ ...ALL, limit: 3_200n, revision: BigInt(KEY_COUNT) });
   await fc.assert(fc.asyncProperty(requests, expectSameAsRange), { numRuns: 200 });
 });
 
 test('a chunk of large values stays below the message limit of gRPC clients', async () => {
   const value = new Uint8Array(1_500_000);
-  for (let at = 0; at < 5; at++) await store.propose({ type: 'put', key: utf8(`large${at}`), value });
+  for (let index = 0; index < 5; index++) await store.propose({ type: 'put', key: utf8(`large${index}`), value });
   const chunks = await readStream(encode({ key: utf8('large'), rangeEnd: utf8('largf') }));
   expect(chunks.map(({ kvs }) => kvs.length).filter((pairs) => pairs > 0)).toEqual([1, 1, 1, 1, 1]);
   expect(merge(chunks).count).toBe(5n);
@@ -124,16 +130,16 @@ test.each([
 });
 
 test('waits for a slow client, and keeps its revision through deletions and a compaction', async () => {
-  const changingStore = await filledStore();
+  const changingStore = await createFilledStore();
   const { handler, seen } = openSlowStream(changingStore);
   await expect.poll(() => seen.chunks.length).toBe(1);
   await changingStore.propose({ type: 'deleteRange', ...ALL });
-  await changingStore.propose({ type: 'compact', revision: KEYS + 2 });
+  await changingStore.propose({ type: 'compact', revision: KEY_COUNT + 2 });
   await changingStore.read({ type: 'range', ...ALL });
   expect(seen.chunks).toHaveLength(1);
-  await expect.poll(() => handler.onDrain?.() ?? seen.end).toBe('ok');
+  await expect.poll(() => handler.onDrain?.() ?? seen.endReason).toBe('ok');
   const { header, kvs, count } = merge(seen.chunks);
-  expect([header?.revision, kvs.length, count]).toEqual([BigInt(KEYS + 1), KEYS, BigInt(KEYS)]);
+  expect([header?.revision, kvs.length, count]).toEqual([BigInt(KEY_COUNT + 1), KEY_COUNT, BigInt(KEY_COUNT)]);
   expect(seen.closeView).toHaveBeenCalledOnce();
 });
 
@@ -144,7 +150,7 @@ test('releases the store’s view when the client disconnects or stops reading',
   await expect.poll(() => disconnected.seen.closeView).toHaveBeenCalledOnce();
   const stalled = openSlowStream(store, 1);
   await expect.poll(() => stalled.seen.closeView).toHaveBeenCalledOnce();
-  expect(stalled.seen.end).toMatchObject({ code: GrpcCode.deadlineExceeded });
+  expect(stalled.seen.endReason).toMatchObject({ code: GrpcCode.deadlineExceeded });
 });
 
 test('metrics label each stream with its type from the proto files', async () => {

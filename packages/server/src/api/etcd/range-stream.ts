@@ -9,13 +9,13 @@ import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/c
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
-import { type GrpcMethod, STALL_MS } from '../grpc/server.ts';
+import { type GrpcMethod, STALL_TIMEOUT_MS } from '../grpc/server.ts';
 import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
 import { etcdError, storeError } from './errors.ts';
 import { rangeFromWire } from './from-wire.ts';
 import { checkSendingTime } from './long-range.ts';
 import { decode, headerFields } from './method.ts';
-import { pairsBytes, prefixBytes, rangeResponseBytes } from './response-bytes.ts';
+import { encodeFieldPrefix, encodeKeyValues, encodeRangeResponse } from './response-bytes.ts';
 
 /**
  * Maximum bytes of keys and values per chunk. A chunk with a single key may be larger. Clients accept 4 MiB by default.
@@ -24,7 +24,7 @@ const CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
 const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];
 
-export function rangeStreamMethod(store: Store, stallMs = STALL_MS): [string, GrpcMethod] {
+export function rangeStreamMethod(store: Store, stallMs = STALL_TIMEOUT_MS): [string, GrpcMethod] {
   const method = serverStream(async (message, responses) => {
     try {
       await streamRange(store, rangeFromWire(decode(WireRange, message)), responses);
@@ -41,11 +41,15 @@ async function streamRange(store: Store, request: RangeRequest, responses: Respo
     serializable: request.serializable === true,
     signal: responses.signal,
   });
-  const rest = result.type === 'long' ? await sendAllButLast(result, responses) : unwrapResponse(result, 'range');
-  const chunks = splitIntoChunks(rest.kvs);
+  const finalResponse =
+    result.type === 'long' ? await sendAllButLast(result, responses) : unwrapResponse(result, 'range');
+  const chunks = splitIntoChunks(finalResponse.kvs);
   const kvs = chunks.pop() ?? [];
   await sendChunks(chunks, responses);
-  await send(rangeResponseBytes({ ...rest, kvs }, headerFields(store, rest.header.revision)), responses);
+  await send(
+    encodeRangeResponse({ ...finalResponse, kvs }, headerFields(store, finalResponse.header.revision)),
+    responses,
+  );
 }
 
 /** Rejects the same requests as etcd, with the same messages. A sorted range would have to fit in memory. */
@@ -95,9 +99,9 @@ function splitIntoChunks(pairs: readonly KeyValue[]): KeyValue[][] {
 }
 
 async function sendChunks(chunks: readonly KeyValue[][], responses: ResponseStream): Promise<void> {
-  for (const pairs of chunks) await send(pairsBytes(KVS_FIELD, pairs), responses);
+  for (const pairs of chunks) await send(encodeKeyValues(KVS_FIELD, pairs), responses);
 }
 
 function send(rangeResponse: Uint8Array, responses: ResponseStream): Promise<void> {
-  return responses.send(prefixBytes(RANGE_RESPONSE_FIELD, rangeResponse.length), rangeResponse);
+  return responses.send(encodeFieldPrefix(RANGE_RESPONSE_FIELD, rangeResponse.length), rangeResponse);
 }

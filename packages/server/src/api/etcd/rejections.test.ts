@@ -1,6 +1,6 @@
 import { AlarmRequest, StatusRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
-import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
+import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
@@ -91,7 +91,7 @@ test('lease, member and maintenance requests get the same responses as in etcd',
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  const facts = await askEtcd((address) => {
+  const facts = await withEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
     return collectOperationFacts(hostname, Number(port));
   });
@@ -104,13 +104,13 @@ test('with authentication on, status and alarms need a login, but health probes 
   try {
     await enableAuth(anonymous);
     const ann = await anonymous.loginAs('ann');
-    for (const [path, requests] of [
+    for (const [path, codec] of [
       ['Maintenance/Status', StatusRequest],
       ['Maintenance/Alarm', AlarmRequest],
     ] as const) {
       const rejection = { code: 3, message: 'etcdserver: user name is empty' };
-      await expect(anonymous.call<object>(path, requests), path).rejects.toMatchObject(rejection);
-      expect((await ann.call<object>(path, requests)).length, path).toBeGreaterThan(0);
+      await expect(anonymous.call<object>(path, codec), path).rejects.toMatchObject(rejection);
+      expect((await ann.call<object>(path, codec)).length, path).toBeGreaterThan(0);
     }
     const responses = ['/health', '/livez', '/readyz', '/metrics', '/version', '/polder/status'].map((path) =>
       anonymous.http(path),

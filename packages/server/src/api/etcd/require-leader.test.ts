@@ -33,17 +33,17 @@ beforeEach(() => {
 });
 
 test('a hasleader call is served during an election, but not when cut off or before the first leader', () => {
-  const served = Uint8Array.of(1);
-  const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => served }]);
+  const payload = Uint8Array.of(1);
+  const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => payload }]);
   if (method.type !== 'unary') throw new Error('expected a unary method');
   const { signal } = new AbortController();
-  expect(method.handle(served, signal, null, REQUIRE_LEADER)).toBe(served);
+  expect(method.handle(payload, signal, null, REQUIRE_LEADER)).toBe(payload);
   status.isCutOff = true;
-  expect(() => method.handle(served, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
+  expect(() => method.handle(payload, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
   status = { ...status, leaderChanges: 0, isCutOff: false };
-  expect(() => method.handle(served, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
-  expect(method.handle(served, signal, null, {})).toBe(served);
-  expect(method.handle(served, signal, null)).toBe(served);
+  expect(() => method.handle(payload, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
+  expect(method.handle(payload, signal, null, {})).toBe(payload);
+  expect(method.handle(payload, signal, null)).toBe(payload);
 });
 
 test.each(['isCutOff', 'isDiskStalled'] as const)(

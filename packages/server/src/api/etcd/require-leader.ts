@@ -39,13 +39,13 @@ export class RequireLeaderGuard {
     if (method.type === 'unary') {
       // A call in flight continues, because failing it would leave its outcome unknown.
       const handle: typeof method.handle = (message, signal, timeoutMs, metadata = {}) => {
-        this.#check(metadata);
+        this.#checkLeaderRequirement(metadata);
         return method.handle(message, signal, timeoutMs, metadata);
       };
       return [path, { type: 'unary', handle }];
     }
     const open: typeof method.open = (client) => {
-      const requiresLeader = this.#check(client.metadata);
+      const requiresLeader = this.#checkLeaderRequirement(client.metadata);
       if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
       // Watches that do not require a leader are not rejected here. The next poll ends them, and that delay throttles
       // clients that reconnect without backoff.
@@ -63,14 +63,14 @@ export class RequireLeaderGuard {
   }
 
   /** Returns whether the client requires a leader. Throws if it does and there is none. */
-  #check({ hasleader }: IncomingHttpHeaders): boolean {
+  #checkLeaderRequirement({ hasleader }: IncomingHttpHeaders): boolean {
     if (hasleader !== 'true') return false;
-    if (!this.#isInCluster) throw noLeaderError();
+    if (!this.#hasOrIsElectingLeader) throw noLeaderError();
     return true;
   }
 
   /** False if the member is partitioned, or has not seen a leader since it started. */
-  get #isInCluster(): boolean {
+  get #hasOrIsElectingLeader(): boolean {
     const { isCutOff, leaderChanges } = this.#status();
     return !isCutOff && leaderChanges > 0;
   }
@@ -97,12 +97,12 @@ export class RequireLeaderGuard {
   }
 
   #poll(): void {
-    if (this.#isInCluster && !this.#isStalled) return;
-    const endsWatches = this.#isStalled && this.#status().peersReachable.length > 0;
+    if (this.#hasOrIsElectingLeader && !this.#isStalled) return;
+    const shouldEndWatches = this.#isStalled && this.#status().peersReachable.length > 0;
     for (const [client, requiresLeader] of this.#clients) {
       if (requiresLeader) client.fail(noLeaderError());
       // etcd's Go client resumes a watch after UNAVAILABLE, unless the message is "etcdserver: no leader".
-      else if (endsWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED));
+      else if (shouldEndWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED));
     }
   }
 }

@@ -5,12 +5,12 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ETCD_VERSION } from './errors.ts';
 import {
-  backupStartBytes,
-  eventsBytes,
+  encodePutResponse,
+  encodeRangeResponse,
+  encodeSnapshotResponsePrefix,
+  encodeWatchEvents,
+  encodeWatchResponsePrefix,
   type HeaderFields,
-  putResponseBytes,
-  rangeResponseBytes,
-  watchStartBytes,
 } from './response-bytes.ts';
 import { keyValueToWire as pairToWire, putToWire, rangeToWire } from './to-wire.ts';
 
@@ -36,7 +36,7 @@ it('a put response has the same bytes as the generated encoder produces', () => 
     fc.property(header, fc.option(keyValue), (fields, prevKv) => {
       const response = { type: 'put', header: { revision: fields.revision }, prevKv } as const;
       const expected = PutResponse.encode(putToWire(response, wireHeader(fields))).finish();
-      expect([...putResponseBytes(response, fields)]).toEqual([...expected]);
+      expect([...encodePutResponse(response, fields)]).toEqual([...expected]);
     }),
   );
 });
@@ -46,12 +46,12 @@ it('a range response has the same bytes as the generated encoder produces', () =
     fc.property(header, fc.array(keyValue, { maxLength: 5 }), fc.boolean(), number, (fields, kvs, more, count) => {
       const response = { type: 'range', header: { revision: fields.revision }, kvs, more, count } as const;
       const expected = RangeResponse.encode(rangeToWire(response, wireHeader(fields))).finish();
-      expect([...rangeResponseBytes(response, fields)]).toEqual([...expected]);
+      expect([...encodeRangeResponse(response, fields)]).toEqual([...expected]);
     }),
   );
 });
 
-const noPair: KeyValue = {
+const emptyPair: KeyValue = {
   key: new Uint8Array(0),
   createRevision: 0,
   modRevision: 0,
@@ -75,13 +75,13 @@ it('events have the same bytes as the generated encoder produces', () => {
         fragment,
         events: events.map((each) => ({
           type: each.type === 'put' ? EventType.PUT : EventType.DELETE,
-          kv: pairToWire(each.type === 'put' ? each.kv : { ...noPair, key: each.key, modRevision: each.revision }),
+          kv: pairToWire(each.type === 'put' ? each.kv : { ...emptyPair, key: each.key, modRevision: each.revision }),
           prevKv: each.previous === null ? undefined : pairToWire(each.previous),
         })),
       };
       const expected = WatchResponse.encode(response).finish();
-      const start = watchStartBytes(fields, response.watchId, fragment);
-      expect([...start, ...eventsBytes(events)]).toEqual([...expected]);
+      const start = encodeWatchResponsePrefix(fields, response.watchId, fragment);
+      expect([...start, ...encodeWatchEvents(events)]).toEqual([...expected]);
     }),
   );
 });
@@ -89,7 +89,7 @@ it('events have the same bytes as the generated encoder produces', () => {
 it('the generated code decodes a backup chunk', () => {
   fc.assert(
     fc.property(number, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
-      const bytes = Uint8Array.from([...backupStartBytes(remaining, blob.length), ...blob]);
+      const bytes = Uint8Array.from([...encodeSnapshotResponsePrefix(remaining, blob.length), ...blob]);
       const expected = { header: undefined, remainingBytes: BigInt(remaining), blob, version: ETCD_VERSION };
       expect(SnapshotResponse.decode(bytes)).toEqual(expected);
     }),

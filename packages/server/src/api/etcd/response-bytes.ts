@@ -17,32 +17,32 @@ export interface HeaderFields {
 const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 /** The constant fields of a delete event's `KeyValue`. Only the key and revision vary. */
-const DELETED = { createRevision: 0, version: 0, value: EMPTY, lease: NO_LEASE };
+const DELETE_EVENT_FIELDS = { createRevision: 0, version: 0, value: EMPTY, lease: NO_LEASE };
 /** A write buffer that all encoders in this file reuse. */
 const writer = new ByteWriter(4 * 1024);
 
-export function putResponseBytes(response: PutResponse, header: HeaderFields): Uint8Array {
+export function encodePutResponse(response: PutResponse, header: HeaderFields): Uint8Array {
   writer.clear();
   writeHeader(header);
   if (response.prevKv !== null) writeKeyValue(2, response.prevKv);
   return writer.finish();
 }
 
-export function rangeResponseBytes(response: RangeResponse, header: HeaderFields): Uint8Array {
+export function encodeRangeResponse(response: RangeResponse, header: HeaderFields): Uint8Array {
   writer.clear();
   writeHeader(header);
   for (const pair of response.kvs) writeKeyValue(2, pair);
-  writeRangeEnd(response);
+  writeRangeTrailer(response);
   return writer.finish();
 }
 
 /** Encodes the `events` field of a `WatchResponse`. */
-export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
+export function encodeWatchEvents(events: readonly WatchEvent[]): Uint8Array {
   writer.clear();
   for (const event of events) {
     const { key, revision: modRevision, previous } = event;
     const isPut = event.type === 'put';
-    const kv = isPut ? event.kv : { ...DELETED, key, modRevision };
+    const kv = isPut ? event.kv : { ...DELETE_EVENT_FIELDS, key, modRevision };
     writeTag(11, (isPut ? 0 : 2) + fieldSize(kv) + (previous === null ? 0 : fieldSize(previous)));
     writeNumber(1, isPut ? 0 : 1);
     writeKeyValue(2, kv);
@@ -52,7 +52,7 @@ export function eventsBytes(events: readonly WatchEvent[]): Uint8Array {
 }
 
 /** Returns the fields of a `WatchResponse` before its events. */
-export function watchStartBytes(header: HeaderFields, watchId: bigint, isFragment: boolean): Uint8Array {
+export function encodeWatchResponsePrefix(header: HeaderFields, watchId: bigint, isFragment: boolean): Uint8Array {
   writer.clear();
   writeHeader(header);
   writer.raw(encodeBigIntField(2, BigInt.asUintN(64, watchId)));
@@ -61,7 +61,7 @@ export function watchStartBytes(header: HeaderFields, watchId: bigint, isFragmen
 }
 
 /** Returns the fields of a `SnapshotResponse` that precede its blob. */
-export function backupStartBytes(remainingBytes: number, blobBytes: number): Uint8Array {
+export function encodeSnapshotResponsePrefix(remainingBytes: number, blobBytes: number): Uint8Array {
   writer.clear();
   writeNumber(2, remainingBytes);
   // The version that can restore the file. Fields may come in any order.
@@ -72,13 +72,13 @@ export function backupStartBytes(remainingBytes: number, blobBytes: number): Uin
 
 // ── parts of a response ─────────────────────────────────────────────────────────────────────────────────────────
 
-export function headerBytes(header: HeaderFields): Uint8Array {
+export function encodeResponseHeader(header: HeaderFields): Uint8Array {
   writer.clear();
   writeHeader(header);
   return writer.finish();
 }
 
-export function pairsBytes(field: number, pairs: readonly KeyValue[]): Uint8Array {
+export function encodeKeyValues(field: number, pairs: readonly KeyValue[]): Uint8Array {
   writer.clear();
   for (const pair of pairs) writeKeyValue(field, pair);
   return writer.finish();
@@ -89,26 +89,26 @@ export function pairsSize(pairs: readonly KeyValue[]): number {
   return pairs.reduce((size, pair) => size + fieldSize(pair), 0);
 }
 
-export function rangeEndBytes(response: Pick<RangeResponse, 'more' | 'count'>): Uint8Array {
+export function encodeRangeTrailer(response: Pick<RangeResponse, 'more' | 'count'>): Uint8Array {
   writer.clear();
-  writeRangeEnd(response);
+  writeRangeTrailer(response);
   return writer.finish();
 }
 
 /** Returns the tag and length prefix of a length-delimited field. */
-export function prefixBytes(field: number, length: number): Uint8Array {
+export function encodeFieldPrefix(field: number, length: number): Uint8Array {
   writer.clear();
   writeTag(field, length);
   return writer.finish();
 }
 
-export function numberBytes(field: number, value: number): Uint8Array {
+export function encodeNumberField(field: number, value: number): Uint8Array {
   writer.clear();
   writeNumber(field, value);
   return writer.finish();
 }
 
-function writeRangeEnd({ more, count }: Pick<RangeResponse, 'more' | 'count'>): void {
+function writeRangeTrailer({ more, count }: Pick<RangeResponse, 'more' | 'count'>): void {
   writeNumber(3, more ? 1 : 0);
   writeNumber(4, count);
 }

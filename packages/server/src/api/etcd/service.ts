@@ -23,7 +23,7 @@ import {
   HealthCheckResponse_ServingStatus as Serving,
 } from '@polder/client/generated/grpc/health/v1/health';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { FOR_USERS, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
+import { AUTHENTICATED_PROBE, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { LeaseOperations, MembershipOperations, StartedRead, Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
@@ -39,7 +39,7 @@ import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
 import { decode, findMemberId, headerFields, responseHeader, restrictToRoot, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
-import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
+import { encodePutResponse, encodeRangeResponse } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';
 
 const SERVICES = new Set([
@@ -63,11 +63,11 @@ export function etcdMethods(
   const header = (revision: number): ResponseHeader => responseHeader(store, revision);
   return [
     kvMethod(store, 'Range', RangeRequest, rangeFromWire, 'range', (response) =>
-      rangeResponseBytes(response, headerFields(store, response.header.revision)),
+      encodeRangeResponse(response, headerFields(store, response.header.revision)),
     ),
     rangeStreamMethod(store),
     kvMethod(store, 'Put', PutRequest, putFromWire, 'put', (response) =>
-      putResponseBytes(response, headerFields(store, response.header.revision)),
+      encodePutResponse(response, headerFields(store, response.header.revision)),
     ),
     kvMethod(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (response, signal) =>
       hasManyPairs(response)
@@ -102,7 +102,7 @@ type ResponseBytes = Uint8Array | Promise<LongResponse>;
 function kvMethod<Wire, Type extends KvResponse['type']>(
   store: Store,
   name: string,
-  requests: MessageFns<Wire>,
+  requestCodec: MessageFns<Wire>,
   fromWire: (wire: Wire) => KvRequest,
   type: Type,
   encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => ResponseBytes,
@@ -116,7 +116,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
       throw storeError(error, signal);
     };
     try {
-      const request = fromWire(decode(requests, message));
+      const request = fromWire(decode(requestCodec, message));
       const readOnly = isReadOnly(request);
       if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge');
       const outcome: StartedRead | Promise<StartedRead> = readOnly
@@ -138,7 +138,7 @@ function compactFromWire(wire: CompactionRequest): KvRequest {
 }
 
 function status(store: Store): StatusResponse {
-  checkPermission(store, FOR_USERS);
+  checkPermission(store, AUTHENTICATED_PROBE);
   const current = store.status();
   return {
     header: responseHeader(store, current.revision),

@@ -18,9 +18,11 @@ test('a periodic progress notification never overtakes unsent events', async () 
   stream.sendProgress();
   while (!responses.some(({ events }) => events.length > 0)) await nextTick();
   stream.close();
-  const early = responses.slice(
+  const responsesBeforeEvents = responses.slice(
     1,
     responses.findIndex(({ events }) => events.length > 0),
   );
-  expect(early.map(({ header }) => header?.revision ?? 0n).filter((revision) => revision >= 2n)).toEqual([]);
+  expect(
+    responsesBeforeEvents.map(({ header }) => header?.revision ?? 0n).filter((revision) => revision >= 2n),
+  ).toEqual([]);
 });

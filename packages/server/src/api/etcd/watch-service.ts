@@ -8,7 +8,7 @@ import { WatchStream } from './watch-stream.ts';
 export const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 
 /** Default interval of progress notifications, as in etcd. */
-export const PROGRESS_MS = 10 * 60_000;
+export const PROGRESS_INTERVAL_MS = 10 * 60_000;
 
 export class WatchService {
   readonly #streams = new Set<WatchStream>();
@@ -17,7 +17,7 @@ export class WatchService {
   readonly #progressMs: number;
 
   /** `progressMs` is the interval of progress notifications, for clients that request them. Default: 10 minutes. */
-  constructor(progressMs = PROGRESS_MS) {
+  constructor(progressMs = PROGRESS_INTERVAL_MS) {
     this.#progressMs = progressMs;
   }
 
@@ -30,7 +30,7 @@ export class WatchService {
   write(out: Exposition): void {
     const streams = [...this.#streams];
     const watches = streams.reduce((sum, { size }) => sum + size, 0);
-    const lagging = streams.reduce((sum, stream) => sum + stream.lagging, 0);
+    const lagging = streams.reduce((sum, stream) => sum + stream.laggingCount, 0);
     out.gauge('etcd_debugging_mvcc_watch_stream_total', 'Open watch streams.', streams.length);
     out.gauge('etcd_debugging_mvcc_watcher_total', 'Open watches.', watches);
     out.gauge('etcd_debugging_mvcc_slow_watcher_total', 'Watches with unsent events.', lagging);
@@ -51,7 +51,7 @@ export class WatchService {
       onClose: () => {
         stream.close();
         this.#streams.delete(stream);
-        this.#stopTimer();
+        this.#stopTimerIfIdle();
       },
     };
   }
@@ -60,7 +60,7 @@ export class WatchService {
     for (const stream of this.#streams) stream.sendProgress();
   }
 
-  #stopTimer(): void {
+  #stopTimerIfIdle(): void {
     if (this.#streams.size > 0 || this.#progressTimer === null) return;
     clearInterval(this.#progressTimer);
     this.#progressTimer = null;

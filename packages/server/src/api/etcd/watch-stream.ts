@@ -16,8 +16,8 @@ import {
   sizeOfEvent,
   upperBound,
   type Watch,
+  type WatchBatch,
   type WatchEvent,
-  type WatchNews,
   type WatchOptions,
 } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
@@ -25,7 +25,7 @@ import { UniqueQueue } from '../../store/unique-queue.ts';
 import type { DuplexClient } from '../grpc/server.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerFields, responseHeader } from './method.ts';
-import { eventsBytes, watchStartBytes } from './response-bytes.ts';
+import { encodeWatchEvents, encodeWatchResponsePrefix } from './response-bytes.ts';
 
 /**
  * Responses above this size are fragmented if the client opts in. The limit equals etcd's `--max-request-bytes` plus
@@ -78,7 +78,7 @@ export class WatchStream {
     return this.#watches.size;
   }
 
-  get lagging(): number {
+  get laggingCount(): number {
     return [...this.#watches.values()].filter(({ watch }) => !watch.waits).length;
   }
 
@@ -148,8 +148,8 @@ export class WatchStream {
     }
     const from = key.length === 0 ? FIRST_KEY : key;
     const authorizationRequest: OwnRequest = { type: 'range', key: from, rangeEnd };
-    const refusal = this.#store.refusal(authorizationRequest);
-    if (refusal !== null) throw new PolderError('Refused', formatCancelReason(refusal));
+    const authErrorCode = this.#store.refusal(authorizationRequest);
+    if (authErrorCode !== null) throw new PolderError('Refused', formatCancelReason(authErrorCode));
     const to = upperBound(from, rangeEnd);
     if (to !== null && compareBytes(from, to) >= 0) throw new PolderError('EmptyRange', 'mvcc: watcher range is empty');
     const options: WatchOptions = {
@@ -239,12 +239,15 @@ export class WatchStream {
   #readAndSend(entry: StreamWatch): void {
     if (this.#store.watches.isStopped) return this.#client.fail(serverStoppedError());
     // Recheck the permission before each batch, because it may have been revoked.
-    const refusal = this.#store.refusal(entry.authorizationRequest);
-    if (refusal !== null) {
+    const authErrorCode = this.#store.refusal(entry.authorizationRequest);
+    if (authErrorCode !== null) {
       const { told } = entry.watch;
       entry.watch.close();
       this.#remove(entry);
-      return this.#respond({ watchId: entry.id, canceled: true, cancelReason: formatCancelReason(refusal) }, told);
+      return this.#respond(
+        { watchId: entry.id, canceled: true, cancelReason: formatCancelReason(authErrorCode) },
+        told,
+      );
     }
     if (entry.hasNegativeStart) {
       entry.watch.close();
@@ -256,19 +259,19 @@ export class WatchStream {
     if (batch.more) this.#catchingUp.add(entry);
   }
 
-  #cancelCompacted(entry: StreamWatch, compacted: number): void {
+  #cancelCompacted(entry: StreamWatch, compactRevision: number): void {
     this.#remove(entry);
     // As in etcd, -1 if nothing was ever compacted. 0 would mean that the watch was cancelled for another reason.
-    this.#respond({ watchId: entry.id, canceled: true, compactRevision: BigInt(compacted || -1) }, 0);
+    this.#respond({ watchId: entry.id, canceled: true, compactRevision: BigInt(compactRevision || -1) }, 0);
   }
 
-  #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchNews, { type: 'events' }>): void {
+  #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchBatch, { type: 'events' }>): void {
     entry.isQuiet = false;
     this.#onEvents(events.length);
     const parts = entry.wantsFragments ? splitIntoFragments(events) : [events];
-    parts.forEach((part, at) => {
+    parts.forEach((part, index) => {
       const header = headerFields(this.#store, through);
-      this.#send(watchStartBytes(header, entry.id, at < parts.length - 1), encodeCached(part));
+      this.#send(encodeWatchResponsePrefix(header, entry.id, index < parts.length - 1), encodeCached(part));
     });
   }
 
@@ -322,7 +325,7 @@ const encodedEvents = new WeakMap<readonly WatchEvent[], Uint8Array>();
 function encodeCached(events: readonly WatchEvent[]): Uint8Array {
   const cached = encodedEvents.get(events);
   if (cached !== undefined) return cached;
-  const bytes = eventsBytes(events);
+  const bytes = encodeWatchEvents(events);
   encodedEvents.set(events, bytes);
   return bytes;
 }

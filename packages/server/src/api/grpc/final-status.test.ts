@@ -11,7 +11,7 @@ import type { LeaseOperations, MembershipOperations } from '../../store/store.ts
 import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { finalStatus, STORE_DAMAGED, serverTimeoutMs, TIMED_OUT } from './final-status.ts';
-import { STALL_MS } from './server.ts';
+import { STALL_TIMEOUT_MS } from './server.ts';
 
 const key = utf8('k');
 const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
@@ -88,7 +88,7 @@ async function post(path: string, body: object, headers: Record<string, string> 
 
 async function fill(keys: number, valueBytes: number): Promise<void> {
   const value = new Uint8Array(valueBytes);
-  for (let at = 0; at < keys; at++) await store.propose({ type: 'put', key: utf8(`k${at}`), value });
+  for (let index = 0; index < keys; index++) await store.propose({ type: 'put', key: utf8(`k${index}`), value });
 }
 
 function throwCorruptStore(): never {
@@ -128,7 +128,7 @@ describe('a write that may still take effect', () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     const stream = send('/etcdserverpb.KV/DeleteRange', encode(rpc.DeleteRangeRequest, { ...ALL, prevKv: true }));
     await new Promise((resolve) => stream.once('response', resolve));
-    vi.advanceTimersByTime(STALL_MS);
+    vi.advanceTimersByTime(STALL_TIMEOUT_MS);
     vi.useRealTimers();
     await new Promise((resolve) => stream.resume().once('close', resolve));
     expect(stream.rstCode).toBe(constants.NGHTTP2_INTERNAL_ERROR);

@@ -7,7 +7,7 @@
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';
-import { timerMs } from '../../host/calls.ts';
+import { clampTimerMs } from '../../host/calls.ts';
 
 /**
  * Matches etcd's services. The registers service is excluded, because its clients read the outcome from the status
@@ -51,7 +51,7 @@ function isEtcdWrite(path: string): boolean {
 
 /** Returns the server-side timeout for a call with the given client timeout. */
 export function serverTimeoutMs(path: string, timeoutMs: number): number {
-  return isEtcdWrite(path) ? timerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
+  return isEtcdWrite(path) ? clampTimerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
 }
 
 /** Maps an error to the status that ends the call. Returns null if the error is a server bug. */

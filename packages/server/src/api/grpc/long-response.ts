@@ -5,7 +5,7 @@ export interface LongResponse {
   /** Whether each piece consists of whole fields, and so is a valid message on its own. */
   readonly hasWholeFields: boolean;
   /** Bytes that are buffered until the client reads them. */
-  readonly heldBytes: number;
+  readonly bufferedBytes: number;
   /** Resolves with the next piece, or null at the end. */
   next(): Promise<Uint8Array | null>;
   /** Releases the response's resources. It must always be called, even after the last piece, and is idempotent. */

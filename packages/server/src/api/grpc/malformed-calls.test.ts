@@ -10,8 +10,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 
-const NONE = new Uint8Array(0);
-const PUT = frameMessage(PutRequest.encode({ ...PutRequest.decode(NONE), key: utf8('a') }).finish());
+const EMPTY = new Uint8Array(0);
+const PUT = frameMessage(PutRequest.encode({ ...PutRequest.decode(EMPTY), key: utf8('a') }).finish());
 const EMPTY_OPERATION = TxnRequest.encode({ compare: [], success: [{ request: undefined }], failure: [] }).finish();
 
 let store: MemoryStore;
@@ -41,7 +41,7 @@ async function call(body: Uint8Array, headers: OutgoingHttpHeaders = {}): Promis
 }
 
 test.each<[string, Uint8Array, OutgoingHttpHeaders, number]>([
-  ['no message', NONE, {}, GrpcCode.internal],
+  ['no message', EMPTY, {}, GrpcCode.internal],
   ['two messages', Buffer.concat([PUT, PUT]), {}, GrpcCode.internal],
   ['a truncated second message', Buffer.concat([PUT, PUT.subarray(0, 6)]), {}, GrpcCode.internal],
   ['a malformed timeout', PUT, { 'grpc-timeout': '5s' }, GrpcCode.internal],

@@ -68,6 +68,6 @@ function fileResponse(name: string | undefined, query: string): ServerReflection
   return { $case: 'fileDescriptorResponse', value: { fileDescriptorProto } };
 }
 
-function notFound(what: string): ServerReflectionResponse['messageResponse'] {
-  return { $case: 'errorResponse', value: { errorCode: GrpcCode.notFound, errorMessage: `not found: ${what}` } };
+function notFound(name: string): ServerReflectionResponse['messageResponse'] {
+  return { $case: 'errorResponse', value: { errorCode: GrpcCode.notFound, errorMessage: `not found: ${name}` } };
 }

@@ -12,13 +12,18 @@ import { type GrpcMeter, type GrpcMethods, serveGrpcCall } from './server.ts';
 
 const DEADLINE_MS = 200;
 const METER: GrpcMeter = {
-  forMethod: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
+  forMethod: () => ({
+    startedCalls: 0,
+    onReceived: () => undefined,
+    onSent: () => undefined,
+    onEnded: () => undefined,
+  }),
 };
 
 test('many calls expiring together on one connection do not starve another client', async () => {
   const COUNT = 50;
   let abortedCount = 0;
-  let abortedBeforeAnswer = COUNT;
+  let abortedBeforeOtherClient = COUNT;
   const methods: GrpcMethods = new Map([
     [
       '/test/Wait',
@@ -40,7 +45,7 @@ test('many calls expiring together on one connection do not starve another clien
       {
         type: 'unary',
         handle: (message) => {
-          abortedBeforeAnswer = abortedCount;
+          abortedBeforeOtherClient = abortedCount;
           return message;
         },
       },
@@ -66,7 +71,7 @@ test('many calls expiring together on one connection do not starve another clien
     );
   }
   await other.next(FrameType.headers, 1);
-  expect(abortedBeforeAnswer).toBeLessThan(COUNT / 2);
+  expect(abortedBeforeOtherClient).toBeLessThan(COUNT / 2);
   for (const { socket } of [client, other]) socket.destroy();
   server.close();
 });

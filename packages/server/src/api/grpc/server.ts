@@ -74,7 +74,7 @@ export interface GrpcMeter {
 }
 
 export interface CallMeter {
-  started: number;
+  startedCalls: number;
   onReceived(bytes: number): void;
   onSent(bytes: number): void;
   onEnded(code: number, seconds: number): void;
@@ -140,7 +140,7 @@ class Call implements StreamReader {
       isGzipped ? (message) => unzip(message, maxMessageBytes) : undefined,
     );
     this.#meter = meter;
-    meter.started++;
+    meter.startedCalls++;
     this.#onBug = onBug;
   }
 
@@ -239,16 +239,16 @@ class Call implements StreamReader {
     stream.respond(RESPONSE_HEADERS);
     let handler: DuplexHandler;
     // The server reads only while the client keeps up with its responses, and the handler has not paused the stream.
-    const readConditions = { client: true, handler: true };
+    const readConditions = { isClientKeepingUp: true, isHandlerReading: true };
     const updateReading = (): void =>
-      readConditions.client && readConditions.handler ? stream.resume() : stream.pause();
+      readConditions.isClientKeepingUp && readConditions.isHandlerReading ? stream.resume() : stream.pause();
     const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
       if (this.#isSettled) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
       const canWrite = stream.write(frameMessage(message, rest));
       // Backpressure: a client that does not read its responses cannot send more requests on this stream.
       if (!canWrite) {
-        readConditions.client = false;
+        readConditions.isClientKeepingUp = false;
         updateReading();
       }
       return canWrite;
@@ -260,7 +260,7 @@ class Call implements StreamReader {
     };
     try {
       const setReading = (shouldRead: boolean): void => {
-        readConditions.handler = shouldRead;
+        readConditions.isHandlerReading = shouldRead;
         updateReading();
       };
       handler = open({ metadata: stream.headers, send, setReading, fail: (error) => this.fail(error), end });
@@ -269,7 +269,7 @@ class Call implements StreamReader {
       return;
     }
     this.#onDrained = () => {
-      readConditions.client = true;
+      readConditions.isClientKeepingUp = true;
       updateReading();
       handler.onDrain?.();
     };
@@ -315,7 +315,7 @@ class Call implements StreamReader {
       this.#meter.onSent(response.length);
       this.#stream.respond(RESPONSE_HEADERS);
       this.#stream.write(encodeMessagePrefix(response));
-      backlog.onResponse(entry, response.heldBytes);
+      backlog.onResponse(entry, response.bufferedBytes);
       for (let piece = await response.next(); piece !== null && !this.#isSettled; piece = await response.next()) {
         if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
         // Do not reset with CANCEL: clients map it to the status CANCELLED, after which etcd's Go client retries a
@@ -340,7 +340,7 @@ class Call implements StreamReader {
         this.#onStreamClosed = onClosed;
         resolve(hasDrained);
       };
-      const timer = setTimeout(() => settle(false), STALL_MS);
+      const timer = setTimeout(() => settle(false), STALL_TIMEOUT_MS);
       this.#onDrained = () => settle(true);
       this.#onStreamClosed = () => {
         settle(true);
@@ -402,7 +402,7 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
 }
 
 /** A long response pins pages of the store, so it is aborted if its client reads nothing for this long. */
-export const STALL_MS = 60_000;
+export const STALL_TIMEOUT_MS = 60_000;
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;
 const RESPONSE_HEADERS = encodeHeaders(RESPONSE);

@@ -61,12 +61,12 @@ describe("npm's etcd3", () => {
   test('watches a prefix from the current revision, and a key from an old revision', async () => {
     const watcher = await client.watch().prefix('job/').withPreviousKV().create();
     const received: string[] = [];
-    const record = (what: string, key: Buffer, before: Buffer | undefined): void =>
-      void received.push(`${what} ${key} ${before ?? ''}`);
-    watcher.on('put', ({ key }, before) => record('put', key, before?.value));
+    const record = (eventType: string, key: Buffer, previousValue: Buffer | undefined): void =>
+      void received.push(`${eventType} ${key} ${previousValue ?? ''}`);
+    watcher.on('put', ({ key }, previous) => record('put', key, previous?.value));
     const deleted = new Promise<void>((resolve) => {
-      watcher.on('delete', ({ key }, before) => {
-        record('delete', key, before?.value);
+      watcher.on('delete', ({ key }, previous) => {
+        record('delete', key, previous?.value);
         resolve();
       });
     });

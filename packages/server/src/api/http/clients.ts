@@ -11,7 +11,7 @@ import type { GrpcMethod, GrpcMethods } from '../grpc/server.ts';
 export interface Client extends Services {
   readonly methods: GrpcMethods;
   /** The error with which this client's requests are rejected, or null if it can be served. */
-  readonly refusal: GrpcError | null;
+  readonly rejection: GrpcError | null;
 }
 
 /** Maximum cached clients. They are cheap to recreate, so the cache is simply cleared when it is full. */
@@ -31,7 +31,7 @@ export class Clients {
     this.#createClient = (clientServices) => ({
       ...clientServices,
       methods: createMethods(clientServices),
-      refusal: null,
+      rejection: null,
     });
     this.anonymous = this.#createClient(access?.servicesFor(NOBODY) ?? services);
   }
@@ -63,14 +63,15 @@ export class Clients {
    */
   #rejectedClient(error: unknown): Client {
     const mappedError = isCorruptStore(error) ? STORE_DAMAGED : error;
-    const refusal = mappedError instanceof GrpcError ? mappedError : new GrpcError(GrpcCode.internal, 'internal error');
-    return { ...this.anonymous, methods: this.rejectingMethods(refusal), refusal };
+    const rejection =
+      mappedError instanceof GrpcError ? mappedError : new GrpcError(GrpcCode.internal, 'internal error');
+    return { ...this.anonymous, methods: this.rejectingMethods(rejection), rejection };
   }
 
   /** Returns methods that reject all calls except those in `allowed`. */
-  rejectingMethods(refusal: GrpcError, allowed: readonly string[] = []): GrpcMethods {
+  rejectingMethods(rejection: GrpcError, allowed: readonly string[] = []): GrpcMethods {
     const reject = (): never => {
-      throw refusal;
+      throw rejection;
     };
     const methods = [...this.anonymous.methods].map(([path, method]): [string, GrpcMethod] => {
       if (allowed.includes(path)) return [path, method];

@@ -43,7 +43,7 @@ export class ConnectionLimit {
   }
 
   /** The error for a gRPC client beyond the limit. UNAVAILABLE makes clients try another member. */
-  get refusal(): GrpcError {
+  get limitError(): GrpcError {
     return new GrpcError(GrpcCode.unavailable, this.#limitMessage);
   }
 
@@ -53,14 +53,14 @@ export class ConnectionLimit {
 
   add(socket: Socket): void {
     this.sockets.add(socket);
-    const name = connectionKey(socket);
+    const key = connectionKey(socket);
     socket.once('close', () => {
       this.sockets.delete(socket);
-      this.#spareConnections.delete(name);
+      this.#spareConnections.delete(key);
       if (this.sockets.size < this.#maxConnections * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
     });
     if (this.sockets.size <= this.#maxConnections) return;
-    this.#spareConnections.set(name, socket);
+    this.#spareConnections.set(key, socket);
     // A spare connection closes after its first response, so the oldest is the least useful.
     const [oldest] = this.#spareConnections.values();
     if (this.#spareConnections.size > this.#maxSpareConnections) oldest?.destroy();
@@ -77,9 +77,9 @@ export class ConnectionLimit {
    */
   admit(socket: Socket): void {
     if (this.#spareConnections.size === 0) return;
-    const name = connectionKey(socket);
-    if (this.sockets.size - this.#spareConnections.size < this.#maxConnections) this.#spareConnections.delete(name);
-    if (this.#spareConnections.has(name)) this.#rejectedCount++;
+    const key = connectionKey(socket);
+    if (this.sockets.size - this.#spareConnections.size < this.#maxConnections) this.#spareConnections.delete(key);
+    if (this.#spareConnections.has(key)) this.#rejectedCount++;
   }
 
   isOverLimit(socket: Socket): boolean {

@@ -176,8 +176,8 @@ test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading ev
 });
 
 test('a port at its connection limit logs a warning, serves health checks, and rejects other clients', async () => {
-  const all = await Promise.all(Array.from({ length: MAX_CONNECTIONS }, () => openSession()));
-  const watch = request(all[0] as ClientHttp2Session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
+  const admittedSessions = await Promise.all(Array.from({ length: MAX_CONNECTIONS }, () => openSession()));
+  const watch = request(admittedSessions[0] as ClientHttp2Session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
   await once(watch, 'data');
   expect(warnings).toEqual([]);
   for (let i = 0; i < 3; i++) {
@@ -198,7 +198,7 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect([other.status, await other.text()]).toEqual([503, expect.stringContaining('has reached its maximum')]);
   expect(await fetchMetrics()).toMatch(/polder_client_connections_refused_total [1-9]/);
   expect(watch.closed).toBe(false);
-  all[1]?.destroy();
+  admittedSessions[1]?.destroy();
   while (!(await fetchMetrics()).includes(`polder_client_connections ${MAX_CONNECTIONS}\n`));
   expect(await callStatus(await openSession(), '127.0.0.1')).toBe('0');
 });
@@ -221,7 +221,7 @@ test('beyond the limit, idle connections do not block health checks', async () =
 async function fetchMetrics(): Promise<string> {
   for (;;) {
     const response = fetch(`http://127.0.0.1:${listener.port}/metrics`);
-    const page = await response.then((answer) => answer.text()).catch(() => null);
+    const page = await response.then((received) => received.text()).catch(() => null);
     if (page !== null) return page;
   }
 }

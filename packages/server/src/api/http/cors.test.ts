@@ -5,7 +5,7 @@ import { freePort } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
 
-const ALLOWED = { 'access-control-allow-headers': 'accept, content-type, authorization' };
+const ALLOW_HEADERS = { 'access-control-allow-headers': 'accept, content-type, authorization' };
 let member: Member | undefined;
 
 afterEach(async () => member?.close());
@@ -29,7 +29,7 @@ test('an allowed origin passes the preflight, and may send requests and read res
   for (const method of ['OPTIONS', 'POST']) {
     const [status, origin, headers] = await requestFrom(cors, 'https://a.example', method);
     expect([status, origin]).toEqual([200, 'https://a.example']);
-    expect(Object.fromEntries(headers)).toMatchObject(ALLOWED);
+    expect(Object.fromEntries(headers)).toMatchObject(ALLOW_HEADERS);
     expect((await requestFrom(cors, 'http://b.example:8080', method))[0]).toBe(200);
     expect((await requestFrom(cors, 'http://a.example', method)).slice(0, 2)).toEqual([403, null]);
     expect((await requestFrom(['*'], 'http://c.example', method)).slice(0, 2)).toEqual([200, '*']);

@@ -138,9 +138,9 @@ class Http2Response extends Writable implements HttpResponse {
 
   #send(bytes: Uint8Array, done: () => void): void {
     this.#stallTimer.refresh();
-    for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
-      if (this.#stream.write(bytes.subarray(at, at + CHUNK_BYTES))) continue;
-      this.#resumeWriting = () => this.#send(bytes.subarray(at + CHUNK_BYTES), done);
+    for (let offset = 0; offset < bytes.length; offset += CHUNK_BYTES) {
+      if (this.#stream.write(bytes.subarray(offset, offset + CHUNK_BYTES))) continue;
+      this.#resumeWriting = () => this.#send(bytes.subarray(offset + CHUNK_BYTES), done);
       return;
     }
     done();

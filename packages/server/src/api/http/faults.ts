@@ -19,8 +19,8 @@ export function parseLinkRules(json: string, peers: readonly string[]): LinkRule
 }
 
 function parseRule(value: unknown, position: number, peers: readonly string[]): LinkRule {
-  const reject = (what: string): never => {
-    throw new PolderError('InvalidLinks', `rule ${position}: ${what}`);
+  const reject = (reason: string): never => {
+    throw new PolderError('InvalidLinks', `rule ${position}: ${reason}`);
   };
   if (typeof value !== 'object' || value === null) return reject('must be an object');
   const { peer, direction, mode, delayMs, dropRate, lie } = value as Record<string, unknown>;

@@ -1,6 +1,6 @@
 /** Serves the liveness, readiness, health and status endpoints. */
 import { PolderError } from '@polder/core';
-import { FOR_USERS } from '@polder/core/kv';
+import { AUTHENTICATED_PROBE } from '@polder/core/kv';
 import { DISK_STALLED, REPAIRING } from '../../host/not-serving.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { RegistersClient } from '../../registers/registers-client.ts';
@@ -37,10 +37,10 @@ export async function serveHealth(
   context: HealthContext,
 ): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
-  const corrupt = query.getAll('exclude').includes('CORRUPT') ? null : await whyCorrupt(context);
-  const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : whyNoSpaceAlarm(context));
-  const check = query.get('serializable') === 'true' ? whyUnreadable : whyUnready;
-  const reason = whyRepairing(context) ?? (await whyStalled(context)) ?? (await check(context)) ?? alarm;
+  const corruptionReason = query.getAll('exclude').includes('CORRUPT') ? null : await checkCorruption(context);
+  const alarm = corruptionReason ?? (query.getAll('exclude').includes('NOSPACE') ? null : checkNoSpaceAlarm(context));
+  const check = query.get('serializable') === 'true' ? checkSerializableRead : checkLinearizableRead;
+  const reason = checkRepair(context) ?? (await checkDiskStall(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
   else context.health.failures++;
   if (reason === null) sendJson(response, 200, { health: 'true', reason: describeMinorProblems(context) });
@@ -58,12 +58,12 @@ type Check = (context: HealthContext) => Promise<string | null>;
 /** The probes and their checks, with etcd's names. `disk` is specific to Polder. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   // A member that has no quorum or is repairing its store counts as alive, because a restart would not help.
-  livez: { serializable_read: whyNotLive, disk: whyStalled },
+  livez: { serializable_read: checkLiveness, disk: checkDiskStall },
   readyz: {
-    serializable_read: whyNotServing,
-    linearizable_read: whyUnready,
-    data_corruption: whyCorrupt,
-    disk: whyStalled,
+    serializable_read: checkServing,
+    linearizable_read: checkLinearizableRead,
+    data_corruption: checkCorruption,
+    disk: checkDiskStall,
   },
 };
 
@@ -102,35 +102,35 @@ export async function serveProbe(
 function describeMinorProblems(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
   const registers = failure === null ? [] : [`its registers have failed: ${failure}`];
-  return [...registers, whyNoSpaceAlarm(context) ?? []].flat().join('; ');
+  return [...registers, checkNoSpaceAlarm(context) ?? []].flat().join('; ');
 }
 
-async function whyCorrupt({ store }: HealthContext): Promise<string | null> {
+async function checkCorruption({ store }: HealthContext): Promise<string | null> {
   const { reason } = store.alarms.corruption;
   return reason === null ? null : `ALARM CORRUPT: ${reason}`;
 }
 
-function whyNoSpaceAlarm({ store }: HealthContext): string | null {
+function checkNoSpaceAlarm({ store }: HealthContext): string | null {
   const { whyNoSpace } = store.status();
   return whyNoSpace === null ? null : `ALARM NOSPACE: ${whyNoSpace}`;
 }
 
 /** A write that waits for free space does not count as a stall here, because a restart would fail on the full disk. */
-async function whyStalled({ store }: HealthContext): Promise<string | null> {
+async function checkDiskStall({ store }: HealthContext): Promise<string | null> {
   const { isDiskStalled, isDiskFull } = store.status();
   return isDiskStalled && !isDiskFull ? DISK_STALLED : null;
 }
 
-function whyRepairing({ store }: HealthContext): string | null {
+function checkRepair({ store }: HealthContext): string | null {
   return store.status().isRepairing ? REPAIRING : null;
 }
 
-async function whyNotLive(context: HealthContext): Promise<string | null> {
-  return whyRepairing(context) === null ? whyUnreadable(context) : null;
+async function checkLiveness(context: HealthContext): Promise<string | null> {
+  return checkRepair(context) === null ? checkSerializableRead(context) : null;
 }
 
 /** Returns why a serializable read fails, or null if it succeeds. */
-async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
+async function checkSerializableRead({ store }: HealthContext): Promise<string | null> {
   try {
     await store.read({ type: 'range', key: new Uint8Array([0]), countOnly: true }, { serializable: true });
     return null;
@@ -143,13 +143,14 @@ async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
 }
 
 /** Returns why the member does not serve clients (it is repairing, catching up or unreadable), or null if it does. */
-async function whyNotServing(context: HealthContext): Promise<string | null> {
+async function checkServing(context: HealthContext): Promise<string | null> {
   return (
-    whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHING_UP : whyUnreadable(context))
+    checkRepair(context) ??
+    (context.store.status().catchUp === 'underWay' ? CATCHING_UP : checkSerializableRead(context))
   );
 }
 
-async function whyUnready({ store }: HealthContext): Promise<string | null> {
+async function checkLinearizableRead({ store }: HealthContext): Promise<string | null> {
   const { leader, commitIndex, isRepairing } = store.status();
   if (isRepairing) return REPAIRING;
   if (leader === 0) {
@@ -180,7 +181,7 @@ function describeDisconnected(store: Store): string {
 export function buildStatus({ store, faults, registers }: HealthContext): Record<string, unknown> {
   const status = store.status();
   // As in etcd's MemberList, unauthenticated clients do not learn the members' addresses.
-  const showsAddresses = store.refusal(FOR_USERS) === null;
+  const maySeeAddresses = store.refusal(AUTHENTICATED_PROBE) === null;
   const findName = (number: number): string | null =>
     store.members().find((each) => each.number === number)?.name ?? null;
   return {
@@ -208,7 +209,7 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
       id: number,
       name,
       isLearner,
-      ...(showsAddresses ? { peerUrl: peerUrls[0], clientUrl: clientUrls[0] } : {}),
+      ...(maySeeAddresses ? { peerUrl: peerUrls[0], clientUrl: clientUrls[0] } : {}),
     })),
     configuration: status.configuration,
   };

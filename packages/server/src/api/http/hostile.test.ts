@@ -142,10 +142,10 @@ describe('a compressed request', () => {
       framed[0] = 1;
       stream.end(framed);
       stream.resume();
-      const all: IncomingHttpHeaders = {};
-      for (const event of ['response', 'trailers']) stream.on(event, (headers) => Object.assign(all, headers));
+      const received: IncomingHttpHeaders = {};
+      for (const event of ['response', 'trailers']) stream.on(event, (headers) => Object.assign(received, headers));
       await once(stream, 'close');
-      return [all['grpc-status'], all['grpc-accept-encoding']];
+      return [received['grpc-status'], received['grpc-accept-encoding']];
     } finally {
       session.destroy();
     }
@@ -174,8 +174,9 @@ describe('a frame', () => {
     for (let size = 1; size <= stream.length; size++) {
       const reader = new FrameReader(100);
       const messages: string[] = [];
-      for (let at = 0; at < stream.length; at += size) {
-        for (const each of reader.push(stream.subarray(at, at + size))) messages.push(new TextDecoder().decode(each));
+      for (let offset = 0; offset < stream.length; offset += size) {
+        for (const each of reader.push(stream.subarray(offset, offset + size)))
+          messages.push(new TextDecoder().decode(each));
       }
       reader.end();
       expect(messages).toEqual(['one', '', 'three']);
@@ -288,11 +289,11 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
   test('gets the responses in order, and others are served in between', async () => {
     const COUNT = 50;
     let handled = 0;
-    let handledBefore = COUNT;
+    let handledBeforeOtherClient = COUNT;
     await listener.close();
     const busyWait = (): void => {
       // Send the other client's request before the first pipelined response.
-      if (handled++ === 0) quick.write(buildRequest('/version'));
+      if (handled++ === 0) otherClient.write(buildRequest('/version'));
       for (const endMs = performance.now() + 5; performance.now() < endMs; );
     };
     const onBug = (error: unknown): void => void bugs.push(error);
@@ -304,21 +305,21 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
       onBug,
       metrics: [busyWait],
     });
-    const [slow, quick] = [connect(listener.port, '127.0.0.1'), connect(listener.port, '127.0.0.1')];
-    await once(quick, 'connect');
-    quick.once('data', () => {
-      handledBefore = handled;
+    const [pipeliningClient, otherClient] = [connect(listener.port, '127.0.0.1'), connect(listener.port, '127.0.0.1')];
+    await once(otherClient, 'connect');
+    otherClient.once('data', () => {
+      handledBeforeOtherClient = handled;
     });
     let responses = '';
-    slow.on('data', (chunk: Buffer) => {
+    pipeliningClient.on('data', (chunk: Buffer) => {
       responses += chunk.toString();
     });
-    slow.write(buildRequest('/metrics').repeat(COUNT) + buildRequest('/version'));
+    pipeliningClient.write(buildRequest('/metrics').repeat(COUNT) + buildRequest('/version'));
     await expect.poll(() => responses).toContain('"etcdserver"');
     expect(handled).toBe(COUNT);
     expect(responses.match(/HTTP\/1.1 200 OK/g)).toHaveLength(COUNT + 1);
-    expect(handledBefore).toBeLessThan(COUNT / 2);
-    for (const socket of [slow, quick]) socket.destroy();
+    expect(handledBeforeOtherClient).toBeLessThan(COUNT / 2);
+    for (const socket of [pipeliningClient, otherClient]) socket.destroy();
   });
 
   test('gets 429 after the first thousand', async () => {

@@ -103,7 +103,7 @@ test('a member without a leader names the voters that it is not connected to', a
   await store.propose({ type: 'put', key: new Uint8Array([1]), value: new Uint8Array() });
   const [self] = store.members();
   if (self === undefined) throw new Error('expected one member');
-  const others = ['b', 'c', 'd'].map((name, at) => ({ ...self, name, number: at + 2, isLearner: name === 'd' }));
+  const others = ['b', 'c', 'd'].map((name, index) => ({ ...self, name, number: index + 2, isLearner: name === 'd' }));
   vi.spyOn(store, 'members').mockReturnValue([self, ...others]);
   store.failure = 'NoLeader';
   const health = await fetch(url('/health'));

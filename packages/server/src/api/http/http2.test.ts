@@ -90,9 +90,9 @@ async function sendOverHttp1({ method, path, headers = {}, body }: TestRequest):
 }
 
 async function readText(chunks: AsyncIterable<Uint8Array>): Promise<string> {
-  const all: Uint8Array[] = [];
-  for await (const chunk of chunks) all.push(chunk);
-  return Buffer.concat(all).toString();
+  const parts: Uint8Array[] = [];
+  for await (const chunk of chunks) parts.push(chunk);
+  return Buffer.concat(parts).toString();
 }
 
 const post = (path: string, body: unknown, headers = {}): TestRequest => ({
@@ -135,7 +135,7 @@ const REQUESTS: readonly TestRequest[] = [
 test('every path behaves the same over HTTP/2 and HTTP/1.1, including limits and rejections', async () => {
   await stop();
   const origins = new Set(['https://friend.example']);
-  await start({ pages: { origins, hosts: new Set(['127.0.0.1']) } });
+  await start({ corsRules: { origins, hosts: new Set(['127.0.0.1']) } });
   await store.propose({ type: 'put', key: utf8('key'), value: utf8('value') });
   for (let i = 0; i < 300; i++) {
     await store.propose({ type: 'put', key: utf8(`many ${i}`), value: new Uint8Array(10_000) });

@@ -34,7 +34,7 @@ import { type Serve, tlsAcceptor } from './tls-acceptor.ts';
 
 /** Idle time before TCP keep-alive probes start. They are needed because HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
-const STALL_MS = 60_000;
+const STALL_TIMEOUT_MS = 60_000;
 const CLOSE_GRACE_MS = 1000;
 const SWEEP_MS = 20;
 const HEALTH_CHECK = '/grpc.health.v1.Health/Check';
@@ -59,7 +59,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   /** If null, the port does not use TLS. */
   readonly certificates?: Certificates | null;
   /** CORS rules: the web origins that may send requests. Default: none. */
-  readonly pages?: CorsRules;
+  readonly corsRules?: CorsRules;
   /** How often idle watches report their progress. Default: 10 minutes. */
   readonly watchProgressMs?: number | undefined;
   /** Addresses that serve only health and metrics, without TLS. */
@@ -98,12 +98,14 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     ...(options.metrics ?? []),
   ];
   const context = { ...options, metrics, health: { successes: 0, failures: 0 }, meter: grpc };
-  const { onFull = () => undefined, stallMs = STALL_MS } = options;
-  const corsRules = normalizeHosts(options.pages ?? NO_CORS);
+  const { onFull = () => undefined, stallMs = STALL_TIMEOUT_MS } = options;
+  const corsRules = normalizeHosts(options.corsRules ?? NO_CORS);
   const limit = new ConnectionLimit(onFull, options.maxConnections);
   access?.setOverloadListener(onFull);
-  const respond = (request: HttpRequest, response: HttpResponse, client = clients.anonymous, pages = corsRules) =>
-    void serveHttp(request, response, { ...context, ...client, pages, maxMessageBytes: currentMessageLimit(store) });
+  const respond = (request: HttpRequest, response: HttpResponse, client = clients.anonymous, rules = corsRules) => {
+    const maxMessageBytes = currentMessageLimit(store);
+    void serveHttp(request, response, { ...context, ...client, corsRules: rules, maxMessageBytes });
+  };
   const onRequest = (request: HttpRequest, response: HttpResponse): void => {
     if (limit.rejectIfOverLimit(request, response)) return;
     if (OPEN_PATHS.includes(requestPath(request))) respond(request, response);
@@ -114,7 +116,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   };
   const http = createHttp1Server(onRequest, stallMs);
   // Beyond the limit, only health checks are served. Other calls get UNAVAILABLE, so that clients fail over.
-  const overLimitMethods = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
+  const overLimitMethods = clients.rejectingMethods(limit.limitError, [HEALTH_CHECK]);
   const http2 = new Http2Connections((stream) => {
     if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallMs));
     if (limit.isOverLimit(stream.connection.socket)) {

@@ -96,12 +96,12 @@ function writeOrDelete(
   options: object,
   registers: RegistersClient,
 ): Promise<RegisterWritten> {
-  const keepsSiblings = fields['context'] !== undefined;
+  const usesSiblings = fields['context'] !== undefined;
   if (path.endsWith('/delete')) {
-    return keepsSiblings ? registers.deleteSiblings(key, options) : registers.delete(key, options);
+    return usesSiblings ? registers.deleteSiblings(key, options) : registers.delete(key, options);
   }
   const value = parseValue(fields);
-  return keepsSiblings ? registers.writeSibling(key, value, options) : registers.write(key, value, options);
+  return usesSiblings ? registers.writeSibling(key, value, options) : registers.write(key, value, options);
 }
 
 function parse(json: string): Fields {

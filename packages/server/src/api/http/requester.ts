@@ -14,14 +14,17 @@ import { findMethod } from './gateway/paths.ts';
 const certificateNames = new WeakMap<ServerConnection, string | null>();
 
 /** The setting that decides whether a client certificate's common name is a user name. */
-type CertificateUsers = Pick<Certificates, 'nameUsers'> | null | undefined;
+type CertificateAuthSetting = Pick<Certificates, 'nameUsers'> | null | undefined;
 
-export function grpcRequester({ connection, headers }: ServerStream, users: CertificateUsers): Requester {
+export function grpcRequester(
+  { connection, headers }: ServerStream,
+  certificateAuth: CertificateAuthSetting,
+): Requester {
   return {
     headers,
     path: String(headers[':path']),
     address: connection.socket.remoteAddress ?? '',
-    certificateName: users?.nameUsers === true ? cachedCommonName(connection) : null,
+    certificateName: certificateAuth?.nameUsers === true ? cachedCommonName(connection) : null,
   };
 }
 
@@ -30,7 +33,7 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
  * presents one certificate for all its clients. A certificate is used only if the request's `PROOF_HEADER` proves that
  * the client itself made the TLS connection.
  */
-export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
+export function httpRequester(request: HttpRequest, certificateAuth: CertificateAuthSetting): Requester {
   const { headers, socket } = request;
   const path = requestPath(request);
   return {
@@ -38,7 +41,9 @@ export function httpRequester(request: HttpRequest, users: CertificateUsers): Re
     path: findMethod(path) ?? path,
     address: socket.remoteAddress ?? '',
     certificateName:
-      users?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket) ? readCommonName(socket) : null,
+      certificateAuth?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket)
+        ? readCommonName(socket)
+        : null,
   };
 }
 

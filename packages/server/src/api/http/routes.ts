@@ -22,9 +22,9 @@ const HOST_NOT_ALLOWED =
 export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];
   /** The error with which this client's requests are rejected, or null if it can be served. */
-  readonly refusal: GrpcError | null;
+  readonly rejection: GrpcError | null;
   /** CORS rules: the web origins that may send requests. Default: none. */
-  readonly pages?: CorsRules;
+  readonly corsRules?: CorsRules;
   /** Membership changes, or null if the membership is fixed. */
   readonly membership: MembershipOperations | null;
 }
@@ -32,14 +32,14 @@ export interface RouteContext extends GatewayContext, HealthContext {
 /** Serves a plain HTTP request on the client port. Its promise never rejects. */
 export async function serveHttp(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   try {
-    const { pages = NO_CORS } = context;
-    if (!isHostAllowed(request, pages)) {
+    const { corsRules = NO_CORS } = context;
+    if (!isHostAllowed(request, corsRules)) {
       request.resume();
       return send(response, 421, 'text/plain', HOST_NOT_ALLOWED);
     }
-    const refusal = checkOrigin(request, pages);
-    if (refusal !== null) return rejectOrigin(request, response, refusal);
-    if (handleCors(request, response, pages)) return void request.resume();
+    const originError = checkOrigin(request, corsRules);
+    if (originError !== null) return rejectOrigin(request, response, originError);
+    if (handleCors(request, response, corsRules)) return void request.resume();
     await route(request, response, context);
   } catch (thrown) {
     // The client disconnected before its request was complete, so no response can be sent.
@@ -105,9 +105,9 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
     send(response, 405, 'text/plain', `use ${methods[0]}\n`);
     return;
   }
-  if (context.refusal !== null) {
+  if (context.rejection !== null) {
     request.resume();
-    throw context.refusal;
+    throw context.rejection;
   }
   if (PROBE_PATHS.includes(path)) return serveProbe(path, request, response, context);
   if (REGISTERS_PATHS.has(path)) return serveRegisters(path, request, response, context);
@@ -154,11 +154,11 @@ const KNOWN_PATHS = new Set([
  * truncation.
  */
 async function serveSnapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {
-  const refusal = checkDnsRebinding(
+  const rebindingError = checkDnsRebinding(
     request,
     store.members().flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls]),
   );
-  if (refusal !== null) throw refusal;
+  if (rebindingError !== null) throw rebindingError;
   const backup = new Backup(store.snapshot());
   try {
     const { appliedIndex } = store.status();

@@ -9,7 +9,7 @@ const HANDSHAKE_RECORD = 0x16;
 const SNIFF_TIMEOUT_MS = 10_000;
 
 /** Peeks at the first bytes of a connection, and calls `onProtocol` with the connection paused. */
-export function sniff(socket: Socket, handOver: (protocol: SniffedProtocol) => void): void {
+export function sniff(socket: Socket, onProtocol: (protocol: SniffedProtocol) => void): void {
   let received: Buffer<ArrayBufferLike> = Buffer.alloc(0);
   const timer = setTimeout(() => socket.destroy(), SNIFF_TIMEOUT_MS);
   const cancelTimeout = (): void => clearTimeout(timer);
@@ -23,7 +23,7 @@ export function sniff(socket: Socket, handOver: (protocol: SniffedProtocol) => v
     socket.off('data', onData);
     socket.pause();
     socket.unshift(received);
-    handOver(protocol);
+    onProtocol(protocol);
   };
   socket.on('data', onData);
 }

@@ -157,7 +157,7 @@ test('a client explains certificate problems: expired, from another CA, or for a
   const port = await listen(await authority.issue('old', { expired: true }));
   await expect(callStatus(port, { ca })).rejects.toThrow(`127.0.0.1:${port}: its certificate has expired`);
   expect(warnings).toEqual([expect.stringMatching(/old\.crt has expired/)]);
-  await expect(callStatus(await listen(server), {})).rejects.toThrow('of a CA that is not trusted here');
+  await expect(callStatus(await listen(server), {})).rejects.toThrow('from a CA that is not trusted here');
   const otherHostPort = await listen(await authority.issue('elsewhere', { hosts: ['example.org'] }));
   await expect(callStatus(otherHostPort, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
 });
@@ -180,8 +180,8 @@ test('replaced certificates are used for new connections; broken ones are ignore
   writeFileSync(files.certFile, 'half a certif');
   for (let n = 0; n < 2; n++)
     expect(await callStatus(port, { ca: readPem(untrustedAuthority.caFile) })).toBeGreaterThan(0);
-  const broken = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
-  expect(broken, 'the warning is logged only once').toHaveLength(1);
+  const brokenFileWarnings = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
+  expect(brokenFileWarnings, 'the warning is logged only once').toHaveLength(1);
 });
 
 test('a client that stops sending or reading does not prevent the port from closing', async () => {

@@ -1,7 +1,7 @@
 import { connect, constants } from 'node:http2';
 import { frameMessage } from '@polder/client/grpc/frame';
 import { utf8 } from '@polder/core';
-import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
+import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_FACTS } from '../../testing/etcd-facts.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
@@ -46,7 +46,7 @@ test('all responses match those of etcd 3.4.23', async () => {
 });
 
 test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
-  expect(await askEtcd(collectWatchFacts)).toEqual(ETCD_FACTS);
+  expect(await withEtcd(collectWatchFacts)).toEqual(ETCD_FACTS);
 });
 
 test('a watch from the compacted revision reports a deletion at that revision', async () => {

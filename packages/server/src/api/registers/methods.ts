@@ -53,18 +53,18 @@ export function registersMethods(registers: RegistersClient | null, store: Store
     }),
     method('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {
       const options = toOptions(terms, call, { tag, context });
-      const keepsSiblings = context !== undefined;
+      const usesSiblings = context !== undefined;
       return writeResultToWire(
-        await (keepsSiblings
+        await (usesSiblings
           ? requireRegisters().writeSibling(key, value, options)
           : requireRegisters().write(key, value, options)),
       );
     }),
     method('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
       const options = toOptions(terms, call, { tag, context });
-      const keepsSiblings = context !== undefined;
+      const usesSiblings = context !== undefined;
       return writeResultToWire(
-        await (keepsSiblings
+        await (usesSiblings
           ? requireRegisters().deleteSiblings(key, options)
           : requireRegisters().delete(key, options)),
       );
@@ -84,11 +84,11 @@ export function registersMethods(registers: RegistersClient | null, store: Store
 
 function method<Request, Response>(
   name: string,
-  requests: MessageFns<Request>,
-  responses: MessageFns<Response>,
+  requestCodec: MessageFns<Request>,
+  responseCodec: MessageFns<Response>,
   perform: (request: Request, call: Call) => Promise<Response>,
 ): [string, GrpcMethod] {
-  return unary(`${PATH}/${name}`, requests, responses, (request, signal, timeoutMs) =>
+  return unary(`${PATH}/${name}`, requestCodec, responseCodec, (request, signal, timeoutMs) =>
     withGrpcErrors(() => perform(request, { signal, timeoutMs })),
   );
 }

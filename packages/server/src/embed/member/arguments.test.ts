@@ -12,7 +12,7 @@ import {
 const untyped = (value?: unknown) => value as never;
 
 class Counter {
-  apply = (add: number) => add;
+  apply = (amount: number) => amount;
   snapshot = () => 1;
   restore = () => {};
   view = () => 1;

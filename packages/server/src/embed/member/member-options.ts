@@ -4,52 +4,52 @@ import { parseOrigin } from '../../api/http/cors.ts';
 import {
   ANYTHING,
   BYTE_COUNT,
+  createValidator,
+  type FieldValidators,
   FLAG,
-  type Kind,
-  type KindsOf,
-  kind,
   listOf,
   oneOf,
   TEXT,
+  type Validator,
 } from '../../base/arguments.ts';
 import { LISTEN_URLS, parseListenUrl } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
 import type { MemberOptions } from './member.ts';
 
 /** Validators for the options that are specific to a member with a store. */
-export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions & Placement)>> = {
+export const MEMBER_OPTIONS: FieldValidators<Omit<MemberOptions, keyof (EmbeddedOptions & Placement)>> = {
   breakable: FLAG,
   storage: oneOf('lmdb', 'memory'),
   quotaBytes: BYTE_COUNT,
   maxTxnOps: positiveInteger('a number of operations'),
   maxConnections: positiveInteger('a number of connections'),
   cors: listOf(
-    kind(
+    createValidator(
       (value) => typeof value === 'string' && parseOrigin(value) !== null,
       'an origin like https://console.example, or *',
     ),
   ),
   listenClientUrls: LISTEN_URLS,
   listenMetricsUrls: listOf(
-    kind(
+    createValidator(
       (value) => typeof value === 'string' && parseListenUrl(value)?.scheme === 'http',
       'a URL like http://0.0.0.0:2381, without TLS',
     ),
   ),
-  watchProgressNotifyInterval: kind(
+  watchProgressNotifyInterval: createValidator(
     (value) => typeof value === 'string' && parseDuration(value) >= 100,
     'a duration such as 1m, at least 100ms',
   ),
   // Validated by `readAuthToken`.
   authToken: TEXT,
   authTokenTtl: positiveInteger('a number of seconds'),
-  maxConcurrentStreams: kind(
+  maxConcurrentStreams: createValidator(
     (value) => Number.isSafeInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
     'a number of calls',
   ),
   hostWhitelist: listOf(TEXT),
   maxWatches: positiveInteger('a number of watches'),
-  maxRequestBytes: kind(
+  maxRequestBytes: createValidator(
     (value) => BYTE_COUNT(value, '') === null && Number(value) <= HIGHEST_LIMITS.requestBytes,
     `a number of bytes up to ${HIGHEST_LIMITS.requestBytes}`,
   ),
@@ -60,6 +60,6 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
   registers: ANYTHING,
 };
 
-function positiveInteger(description: string): Kind {
-  return kind((value) => Number.isSafeInteger(value) && Number(value) > 0, description);
+function positiveInteger(description: string): Validator {
+  return createValidator((value) => Number.isSafeInteger(value) && Number(value) > 0, description);
 }

@@ -220,20 +220,20 @@ describe('a member whose listen address differs from its advertised one, as behi
     const members = await loopbackMembers(2);
     const advertisedPorts = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
     // Forwards each advertised port to the corresponding listen port.
-    const forwarders = advertisedPorts.map((port, at) =>
+    const forwarders = advertisedPorts.map((port, index) =>
       createServer((socket) => {
-        const target = dial(listenPorts[at] ?? 0, '127.0.0.1');
+        const target = dial(listenPorts[index] ?? 0, '127.0.0.1');
         pipeline(socket, target, () => undefined);
         pipeline(target, socket, () => undefined);
       }).listen(port, '127.0.0.1'),
     );
     const started = await Promise.all(
-      members.map(({ name }, at) =>
+      members.map(({ name }, index) =>
         startMember({
           name,
           members,
-          listenPeerUrls: [`http://0.0.0.0:${listenPorts[2 * at]}`],
-          listenClientUrls: [`http://0.0.0.0:${listenPorts[2 * at + 1]}`],
+          listenPeerUrls: [`http://0.0.0.0:${listenPorts[2 * index]}`],
+          listenClientUrls: [`http://0.0.0.0:${listenPorts[2 * index + 1]}`],
         }),
       ),
     );

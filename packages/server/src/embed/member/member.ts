@@ -24,7 +24,7 @@ import { Host } from '../../host/host.ts';
 import type { Hosted, StorageLocation } from '../../host/hosted.ts';
 import { createLinkFaults } from '../../host/links.ts';
 import { hostAndPort } from '../../host/membership/cluster-members.ts';
-import { startReplacing } from '../../host/membership/self-replacement.ts';
+import { startWithReplacement } from '../../host/membership/self-replacement.ts';
 import {
   clientHost,
   type EmbeddedOptions,
@@ -176,7 +176,7 @@ export class Member extends StoreClient {
  * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
  */
 export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
-  return startReplacing(options, (current) => startOnce(current, environment));
+  return startWithReplacement(options, (current) => startOnce(current, environment));
 }
 
 async function startOnce(options: MemberOptions, environment: MemberEnvironment): Promise<Member> {
@@ -194,20 +194,20 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     raiseFailedStartAlarm,
   );
   const leases = new LeaseKeeper(host, lessor);
-  let service: RegistersService | null = null;
+  let registersService: RegistersService | null = null;
   const alarms: AlarmBoard = new AlarmBoard(host, {
     lacksRoom: () => space.shortageReason !== null,
     isDamaged: () => isDamaged(host),
   });
   const integrity = new IntegrityMonitor(host, alarms.corruption);
   const space: SpaceMonitor = createSpaceMonitor(host, options, environment, {
-    registersBytes: () => service?.sizeBytes ?? 0,
-    isAlarmed: () => alarms.isRaised,
+    registersBytes: () => registersService?.sizeBytes ?? 0,
+    isAlarmed: () => alarms.isNoSpaceRaised,
   });
   try {
     await space.check();
-    service = await startRegisters(host, space, options, environment);
-    const registers = new RegistersClient(service, (id) => host.addressesOf(id), host.options.self.id);
+    registersService = await startRegisters(host, space, options, environment);
+    const registers = new RegistersClient(registersService, (id) => host.addressesOf(id), host.options.self.id);
     const watches = new MemberWatches(host.machine, host.notifications, {
       max: options.maxWatches,
       onFull: (message) => logger.warn(message),
@@ -223,7 +223,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       webTokens,
       metrics: [
         (out) => writeLeaseMetrics(host.machine.leaseCount(), lessor.counts, out),
-        (out) => service?.write(out),
+        (out) => registersService?.write(out),
         (out) => writeCertificateMetrics(certificates, out),
         (out) => writeMachineMetrics(host.machine, out),
         (out) => integrity.write(out),
@@ -234,7 +234,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       listenClientUrls: options.listenClientUrls,
       healthUrls: options.listenMetricsUrls ?? [],
       watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
-      pages: toCorsRules(options),
+      corsRules: toCorsRules(options),
     });
     await finishStart(host, clientUrl, environment.signal);
     return new Member(host, store, leases, registers, clientUrl);
@@ -281,12 +281,12 @@ async function startRegisters(
   { registers = {} }: MemberOptions,
   { fileSystem }: MemberEnvironment,
 ): Promise<RegistersService> {
-  const first = findInitialMembers(host);
+  const initialMembers = findInitialMembers(host);
   const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
   const service = await RegistersService.start(host, {
     ...registers,
     ...fileSystemOption,
-    first,
+    first: initialMembers,
     isFull: () => space.isFull,
   });
   host.changes.guardWith((next) => service.whyRemovalMustWait(next));
@@ -313,16 +313,16 @@ function createSpaceMonitor(
     quotaBytes,
     storeIsFull: () => host.status().storeIsFull,
     isAlarmed,
-    onFull: (why) =>
-      why === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${why}`),
+    onFull: (reason) =>
+      reason === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${reason}`),
     isRepairing: () => host.status().isRepairing,
     onRepairShort: () =>
       logger.warn(
         { directory: dataDirectory },
         `the repair needs disk space of about twice the data size, and waits until that is available; free some space, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
       ),
-    onDisk: (isShort) => {
-      if (!isShort) return logger.info('the disk has free space again');
+    onDisk: (isLowOnSpace) => {
+      if (!isLowOnSpace) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
       // Transfer leadership: another member may have space, and a leader cannot avoid writing the entries that it
       // accepts.
@@ -368,7 +368,7 @@ interface ClientPortConfig {
   readonly listenClientUrls: readonly string[] | undefined;
   readonly healthUrls: readonly string[];
   readonly watchProgressMs: number | undefined;
-  readonly pages: CorsRules;
+  readonly corsRules: CorsRules;
 }
 
 async function listen(
@@ -383,7 +383,7 @@ async function listen(
     listenClientUrls,
     healthUrls,
     watchProgressMs,
-    pages,
+    corsRules,
     ...storeServices
   }: ClientPortConfig,
 ): Promise<string | null> {
@@ -405,7 +405,7 @@ async function listen(
   };
   const faults =
     breakable && host.tcp !== null
-      ? createLinkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie))
+      ? createLinkFaults(host.clusterMembers, self, host.tcp, (fault) => host.corrupt(fault))
       : null;
   const services: MemberServices = { ...storeServices, membership: host.changes, faults };
   const listener = await startClientListener({
@@ -417,7 +417,7 @@ async function listen(
     healthUrls,
     watchProgressMs,
     maxConcurrentStreams,
-    pages,
+    corsRules,
     usage: () => host.usage(),
     metrics: [
       (out) => host.telemetry.write(out),

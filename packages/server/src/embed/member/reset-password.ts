@@ -4,14 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
 import { type AuthAnswer, type AuthCommand, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
 import { Passwords } from '../../api/auth/passwords.ts';
-import { checkArgument, type Kind, objectWith, SIGNAL, TEXT } from '../../base/arguments.ts';
+import { checkArgument, objectWith, SIGNAL, TEXT, type Validator } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
 
 const RETRY_MS = 100;
 /** Validates a password. Unlike other validators, it keeps the value out of its error message. */
-const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
+const PASSWORD: Validator = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
  * Sets a user's password and grants the root role, creating the user if necessary. `member` runs in this process, so it

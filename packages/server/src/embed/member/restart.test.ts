@@ -113,12 +113,12 @@ describe.each([
     await c.put('other', '');
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
 
-    const alone = await startC();
-    const client = await connect(alone);
-    expect(text((await alone.get('job', { local: true }))?.value ?? utf8(''))).toBe('two');
+    const isolated = await startC();
+    const client = await connect(isolated);
+    expect(text((await isolated.get('job', { local: true }))?.value ?? utf8(''))).toBe('two');
     expect(await client.get('job', { serializable: true })).toEqual(['two']);
     expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'alone', leader: null });
-    await expect(alone.get('job', { timeoutMs: 100 })).rejects.toThrow();
+    await expect(isolated.get('job', { timeoutMs: 100 })).rejects.toThrow();
   });
 
   it('delivers no old changes to a watch that was opened before a leader was found', async () => {
@@ -129,10 +129,10 @@ describe.each([
     await a?.put('job', 'missed');
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
 
-    const alone = await start({ name: 'c', members, network, ...variant });
-    const watcher = alone.watch('job');
+    const isolated = await start({ name: 'c', members, network, ...variant });
+    const watcher = isolated.watch('job');
     const first = watcher.next();
-    const written = alone.put('job', 'new');
+    const written = isolated.put('job', 'new');
     await Promise.all(['a', 'b'].map((name) => start({ name, members, network, ...variant })));
     await written;
     const { value: event } = await first;
@@ -187,13 +187,13 @@ class List {
 }
 
 describe.each([1, 3])('a program that restarts all %i members', (count) => {
-  const members = ['a', 'b', 'c'].slice(0, count).map((name, at) => ({ name, id: at + 1 }));
+  const members = ['a', 'b', 'c'].slice(0, count).map((name, index) => ({ name, id: index + 1 }));
 
   it('sees all keys immediately, and its watches get only later changes', async () => {
     const startAll = () => Promise.all(members.map(({ name }) => start({ name, members, network })));
-    const before = await startAll();
-    for (const member of before) await member.put('job', member.name);
-    const revision = Math.max(...before.map((member) => member.status().revision));
+    const originalMembers = await startAll();
+    for (const member of originalMembers) await member.put('job', member.name);
+    const revision = Math.max(...originalMembers.map((member) => member.status().revision));
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
     for (const member of await startAll()) {
       expect(member.status().revision).toBeGreaterThanOrEqual(revision);
@@ -207,11 +207,11 @@ describe.each([1, 3])('a program that restarts all %i members', (count) => {
   it('sees the whole state of its state machine immediately', async () => {
     const startAll = async (): Promise<Replicated<string, number, readonly string[]>[]> => {
       const machine = { stateMachine: () => new List(), network, timing: FAST_TIMING, members };
-      const all = await Promise.all(
+      const replicas = await Promise.all(
         members.map(({ name }) => startReplicated({ ...machine, name, dataDirectory: join(directory, name) })),
       );
-      running.push(...all);
-      return all;
+      running.push(...replicas);
+      return replicas;
     };
     for (const member of await startAll()) await member.propose(member.name);
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));

@@ -6,8 +6,8 @@ import {
   type AcceptedDuplicates,
   overtakenError,
   retryUntilSettled,
-  Sequence,
   type SessionOptions,
+  SessionSequencer,
   type SessionToken,
   sequenceReusedError,
 } from '../../host/session.ts';
@@ -35,13 +35,13 @@ export async function openSession(propose: Propose, options: CallOptions): Promi
 export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #propose: Propose;
   readonly #codec: CommandCodec<Command, Result>;
-  readonly #sequence: Sequence;
+  readonly #sequence: SessionSequencer;
 
   /** `isNew` is true for a new session, and false for one that is resumed from a token. */
   constructor(propose: Propose, codec: CommandCodec<Command, Result>, token: SessionToken, isNew: boolean) {
     this.#propose = propose;
     this.#codec = codec;
-    this.#sequence = new Sequence(token, isNew);
+    this.#sequence = new SessionSequencer(token, isNew);
   }
 
   get #id(): number {
@@ -61,10 +61,10 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because the caller may mutate it while it is queued behind earlier commands.
     const bytes = unwrapPlain(this.#codec.encode(command));
-    return this.#sequence.run(async (sequence, attemptOptions, accepted) => {
-      const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
-      const { value } = await this.#propose(once, attemptOptions);
-      if ('repeats' in value && !isAcceptedDuplicate(value.repeats, accepted)) throw sequenceReusedError();
+    return this.#sequence.run(async (sequence, attemptOptions, acceptedDuplicates) => {
+      const envelope: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
+      const { value } = await this.#propose(envelope, attemptOptions);
+      if ('repeats' in value && !isAcceptedDuplicate(value.repeats, acceptedDuplicates)) throw sequenceReusedError();
       return this.#codec.decode(unwrapResult(value));
     }, options);
   }
@@ -89,8 +89,15 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 }
 
-function isAcceptedDuplicate(proposer: 'this process' | 'another' | undefined, accepted: AcceptedDuplicates): boolean {
-  return proposer === undefined || accepted === 'any' || (accepted === 'own' && proposer === 'this process');
+function isAcceptedDuplicate(
+  proposer: 'this process' | 'another' | undefined,
+  acceptedDuplicates: AcceptedDuplicates,
+): boolean {
+  return (
+    proposer === undefined ||
+    acceptedDuplicates === 'any' ||
+    (acceptedDuplicates === 'own' && proposer === 'this process')
+  );
 }
 
 function unwrapResult(applied: Applied): Uint8Array {

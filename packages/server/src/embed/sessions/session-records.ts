@@ -21,12 +21,12 @@ interface SessionRecord {
   /** The cached result, or null if it was too large. */
   readonly result: Uint8Array | null;
   /** The process that proposed the command, or null if the snapshot did not record it. */
-  readonly by: Origin | null;
+  readonly proposer: Origin | null;
   /**
    * Whether the proposer is part of the replicated state, and so the same on all members. This is true for
    * commands executed after the cluster agreed on a state-machine version.
    */
-  readonly isByState: boolean;
+  readonly isProposerReplicated: boolean;
 }
 
 export type DedupVerdict =
@@ -48,7 +48,7 @@ export class SessionRecords {
   #cachedBytes = 0;
 
   open(id: number): void {
-    this.#records.set(id, { sequence: 0, checksum: 0, result: null, by: null, isByState: false });
+    this.#records.set(id, { sequence: 0, checksum: 0, result: null, proposer: null, isProposerReplicated: false });
     const [oldest] = this.#records.keys();
     if (this.#records.size > MAX_SESSIONS && oldest !== undefined) this.end(oldest);
   }
@@ -59,10 +59,10 @@ export class SessionRecords {
   }
 
   /** Returns whether any process but the given one has executed a command after `afterSequence`. */
-  isResumedByOther(id: number, afterSequence: number, by: Origin): boolean {
+  isResumedByOther(id: number, afterSequence: number, proposer: Origin): boolean {
     const record = this.#records.get(id);
     if (record === undefined || record.sequence <= afterSequence) return false;
-    return record.isByState && !isSameProcess(record.by, by);
+    return record.isProposerReplicated && !isSameProcess(record.proposer, proposer);
   }
 
   classify(id: number, sequence: number, checksum: number): DedupVerdict {
@@ -71,12 +71,12 @@ export class SessionRecords {
     if (sequence > record.sequence) return { type: 'new' };
     if (sequence < record.sequence) return { type: 'overtaken' };
     if (checksum !== record.checksum) return { type: 'misused' };
-    return { type: 'repeat', result: record.result, by: record.by };
+    return { type: 'repeat', result: record.result, by: record.proposer };
   }
 
   record(
     id: number,
-    command: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isProposerReplicated'>,
+    command: Pick<SessionRecord, 'sequence' | 'checksum' | 'proposer' | 'isProposerReplicated'>,
     result: Uint8Array,
   ): void {
     this.end(id);
@@ -97,13 +97,13 @@ export class SessionRecords {
    */
   save(writer: ByteWriter, withProposers: boolean): void {
     writer.varint(this.#records.size);
-    for (const [id, { sequence, checksum, result, by, isByState }] of this.#records) {
+    for (const [id, { sequence, checksum, result, proposer, isProposerReplicated }] of this.#records) {
       writer.varint(id);
       writer.varint(sequence);
       writer.u32(checksum);
       writer.bool(result !== null);
       if (result !== null) writer.bytes(result);
-      if (withProposers) saveProposer(writer, isByState ? by : null);
+      if (withProposers) saveProposer(writer, isProposerReplicated ? proposer : null);
     }
   }
 
@@ -114,22 +114,22 @@ export class SessionRecords {
       const id = reader.varint();
       const [sequence, checksum] = [reader.varint(), reader.u32()];
       const result = reader.bool() ? reader.bytes() : null;
-      const by = withProposers && reader.bool() ? { member: reader.varint(), boot: reader.varint() } : null;
-      records.set(id, { sequence, checksum, result, by, isByState: by !== null });
+      const proposer = withProposers && reader.bool() ? { member: reader.varint(), boot: reader.varint() } : null;
+      records.set(id, { sequence, checksum, result, proposer, isProposerReplicated: proposer !== null });
     }
     this.#records = records;
     this.#cachedBytes = [...records.values()].reduce((sum, { result }) => sum + (result?.length ?? 0), 0);
   }
 }
 
-function saveProposer(writer: ByteWriter, by: Origin | null): void {
-  writer.bool(by !== null);
-  if (by === null) return;
-  writer.varint(by.member);
-  writer.varint(by.boot);
+function saveProposer(writer: ByteWriter, proposer: Origin | null): void {
+  writer.bool(proposer !== null);
+  if (proposer === null) return;
+  writer.varint(proposer.member);
+  writer.varint(proposer.boot);
 }
 
 /** Returns whether both origins are the same process. If no origin was recorded, they count as the same. */
-export function isSameProcess(first: Origin | null, by: Origin): boolean {
-  return first === null || (first.member === by.member && first.boot === by.boot);
+export function isSameProcess(recorded: Origin | null, current: Origin): boolean {
+  return recorded === null || (recorded.member === current.member && recorded.boot === current.boot);
 }

@@ -104,7 +104,7 @@ export async function createDataDirectory(
   path: string,
   owner: Owner,
   computeChecksum: () => Promise<number>,
-  fill: (directory: string, term: number) => Promise<string>,
+  writeState: (directory: string, term: number) => Promise<string>,
 ): Promise<void> {
   const isNew = !existsSync(path);
   // Ignore lost+found, which ext4 creates on each new disk.
@@ -115,7 +115,7 @@ export async function createDataDirectory(
   const term = firstTerm(await computeChecksum());
   const disk = await FileDisk.open(path, owner);
   try {
-    const file = await fill(disk.directory, term);
+    const file = await writeState(disk.directory, term);
     await syncDirectory(disk.directory);
     const completions = new Completions();
     disk.onComplete((token, result) => completions.deliver(token, result));
@@ -134,7 +134,7 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
   const pieces: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
   const stage = new StateStage<ExecutionRecord>({
-    readHead: (reader) => newExecution().read(reader),
+    readHeader: (reader) => newExecution().read(reader),
     newState: () => ({ write: (bytes) => pieces.push(bytes.slice()), end: () => null }),
     install: ({ version }) => {
       const writer = new ByteWriter();
@@ -168,22 +168,22 @@ async function restoreOnDisk(
   term: number,
 ): Promise<void> {
   await mkdir(directory);
-  const copy = new CopyReceiver();
-  const restored = machine.restore(directory, copy);
-  restored.catch(() => copy.abort());
-  const decoder = new SnapshotDecoder(copy);
+  const receiver = new CopyReceiver();
+  const restored = machine.restore(directory, receiver);
+  restored.catch(() => receiver.abort());
+  const decoder = new SnapshotDecoder(receiver);
   for await (const piece of readBackup(file)) {
     decoder.write(piece);
     // List `restored` first: after it fails both promises are settled, and the race must report the failure.
-    await Promise.race([restored, copy.whenDrained()]);
+    await Promise.race([restored, receiver.whenDrained()]);
   }
   decoder.end();
-  copy.end();
+  receiver.end();
   await restored;
   try {
     const reader = new ByteReader(machine.open(directory) ?? new Uint8Array(0));
     reader.varint();
-    machine.commit(firstRecord(term, newExecution().read(reader).version));
+    machine.commit(encodeInitialRecord(term, newExecution().read(reader).version));
     await machine.sync?.();
   } finally {
     machine.close();
@@ -191,7 +191,7 @@ async function restoreOnDisk(
 }
 
 /** Returns the commit record for a restored state. The record says that all entries up to `FIRST_INDEX` are applied. */
-export function firstRecord(term: number, version?: number): Uint8Array {
+export function encodeInitialRecord(term: number, version?: number): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(term);
   newExecution(version).save(writer);

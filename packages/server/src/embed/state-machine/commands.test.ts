@@ -54,12 +54,12 @@ describe('a command', () => {
 
 test('a state with a custom codec is restored from a snapshot', async () => {
   const dataDirectory = temporaryDirectory();
-  let applied = 0;
+  let applyCount = 0;
   const stateMachine = () => {
     let sum = 0n;
     return {
       apply: (amount: number) => {
-        applied++;
+        applyCount++;
         sum += BigInt(amount);
       },
       snapshot: () => sum,
@@ -79,7 +79,7 @@ test('a state with a custom codec is restored from a snapshot', async () => {
   await first.close();
   const second = await startReplicated({ dataDirectory, stateMachine, codecs: { state } });
   onTestFinished(() => second.close());
-  expect([await second.read((sum) => sum), applied]).toEqual([2n ** 53n + 1n, 3]);
+  expect([await second.read((sum) => sum), applyCount]).toEqual([2n ** 53n + 1n, 3]);
 });
 
 describe('a session resumed from an old token', () => {

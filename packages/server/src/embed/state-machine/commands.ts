@@ -14,13 +14,16 @@ export interface CommandRules<Command> {
   /** The user's own check, which throws for invalid commands. */
   readonly check: ((command: Command) => void) | undefined;
   /** Whether the state machine's `apply` declares a command parameter. If it does not, the command may be undefined. */
-  readonly isRead: boolean;
+  readonly isCommandRequired: boolean;
 }
 
 /** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
-export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
+export function encodeCommand<Command>(
+  command: Command,
+  { codec, check, isCommandRequired }: CommandRules<Command>,
+): Uint8Array {
   const envelope =
-    codec === undefined ? encodePlain(encodeJsonCommand(command, isRead)) : encodeAndVerify(command, codec);
+    codec === undefined ? encodePlain(encodeJsonCommand(command, isCommandRequired)) : encodeAndVerify(command, codec);
   const { length } = unwrapPlain(envelope);
   if (length > MAX_COMMAND_BYTES) {
     const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;
@@ -59,8 +62,8 @@ function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>):
   }
 }
 
-function encodeJsonCommand(command: unknown, isRead: boolean): Uint8Array {
-  if (command === undefined && !isRead) return new Uint8Array(0);
+function encodeJsonCommand(command: unknown, isCommandRequired: boolean): Uint8Array {
+  if (command === undefined && !isCommandRequired) return new Uint8Array(0);
   let json: string;
   try {
     json = JSON.stringify(command);
@@ -81,8 +84,8 @@ function findJsonLoss(value: unknown, name: string): string | null {
   if (typeof value === 'number') return Number.isFinite(value) ? null : `${name} is ${value}`;
   if (typeof value !== 'object') return `${name} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
   if (Array.isArray(value)) {
-    for (let at = 0; at < value.length; at++) {
-      const loss = findJsonLoss(value[at], `${name}[${at}]`);
+    for (let index = 0; index < value.length; index++) {
+      const loss = findJsonLoss(value[index], `${name}[${index}]`);
       if (loss !== null) return loss;
     }
     return null;
@@ -97,8 +100,8 @@ function findJsonLoss(value: unknown, name: string): string | null {
 }
 
 function invalidCommandError(reason: string, cause?: unknown): OperationError {
-  const what = 'The command cannot be serialized, so nothing was changed';
-  const message = `${what}: ${reason}. Use other values, or set codecs.command.`;
+  const summary = 'The command cannot be serialized, so nothing was changed';
+  const message = `${summary}: ${reason}. Use other values, or set codecs.command.`;
   return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
 }
 

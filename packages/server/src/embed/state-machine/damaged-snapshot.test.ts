@@ -8,8 +8,8 @@ import { startReplicated } from '../../index.ts';
 
 class Counter {
   count = 0;
-  apply(add: number): number {
-    this.count += add;
+  apply(amount: number): number {
+    this.count += amount;
     return this.count;
   }
   view(): number {

@@ -8,7 +8,7 @@ import { equalBytes, PolderError, text } from '@polder/core';
 import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
 import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
-export interface Encoding<Command, Result, State> {
+export interface MachineCodecs<Command, Result, State> {
   readonly command: ValueCodec<Command>;
   readonly result: ValueCodec<Result>;
   readonly state: StateCodec<State>;
@@ -18,15 +18,15 @@ export interface Encoding<Command, Result, State> {
 export function applyTwice<Command, Result, State, View>(
   machine: ReplicatedStateMachine<Command, Result, State, View>,
   create: () => ReplicatedStateMachine<Command, Result, State, View>,
-  codecs: Encoding<Command, Result, State>,
+  codecs: MachineCodecs<Command, Result, State>,
   bytes: Uint8Array,
   context: ApplyContext,
 ): Result {
   const shadow = create();
   const encodeState = (each: typeof machine): Uint8Array =>
-    concatBytes(encodeAll(codecs.state.encoding(each.snapshot(context))));
+    concatBytes(encodeAll(codecs.state.startEncoding(each.snapshot(context))));
   const before = encodeState(machine);
-  const decoding = codecs.state.decoding();
+  const decoding = codecs.state.startDecoding();
   decoding.write(before);
   shadow.restore(decoding.end());
   assertSameBytes('the restored snapshot differs', before, encodeState(shadow), context);
@@ -37,8 +37,8 @@ export function applyTwice<Command, Result, State, View>(
   return result;
 }
 
-function assertSameBytes(what: string, one: Uint8Array, other: Uint8Array, { index }: ApplyContext): void {
-  if (equalBytes(one, other)) return;
+function assertSameBytes(problem: string, expected: Uint8Array, actual: Uint8Array, { index }: ApplyContext): void {
+  if (equalBytes(expected, actual)) return;
   const show = (bytes: Uint8Array): string => {
     try {
       return text(bytes.subarray(0, 200));
@@ -46,7 +46,7 @@ function assertSameBytes(what: string, one: Uint8Array, other: Uint8Array, { ind
       return `${bytes.length} bytes`;
     }
   };
-  throw notDeterministicError(index, `${what} when it is applied twice: ${show(one)} and ${show(other)}`);
+  throw notDeterministicError(index, `${problem} when it is applied twice: ${show(expected)} and ${show(actual)}`);
 }
 
 /** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
@@ -71,6 +71,6 @@ function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
   }
 }
 
-function notDeterministicError(index: number, what: string): PolderError {
-  return new PolderError('NotDeterministic', `the state machine is not deterministic: at entry ${index}, ${what}`);
+function notDeterministicError(index: number, problem: string): PolderError {
+  return new PolderError('NotDeterministic', `the state machine is not deterministic: at entry ${index}, ${problem}`);
 }

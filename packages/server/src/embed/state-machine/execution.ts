@@ -136,7 +136,7 @@ export class Execution<Result> {
       case 'new': {
         const result = this.#run(command, context, this.#encode);
         const { member, boot } = proposer;
-        const record = { sequence, checksum, by: { member, boot }, isByState: this.#tracksProposers };
+        const record = { sequence, checksum, proposer: { member, boot }, isProposerReplicated: this.#tracksProposers };
         this.#sessions.record(session, record, result);
         return { type: 'result', result };
       }
@@ -210,8 +210,11 @@ export class Execution<Result> {
   }
 }
 
-function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'repeat' }>, proposer: Origin): Applied {
-  const repeats = isSameProcess(first, proposer) ? 'this process' : 'another';
+function duplicateResult(
+  { result, by: originalProposer }: Extract<DedupVerdict, { type: 'repeat' }>,
+  proposer: Origin,
+): Applied {
+  const repeats = isSameProcess(originalProposer, proposer) ? 'this process' : 'another';
   return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
 }
 

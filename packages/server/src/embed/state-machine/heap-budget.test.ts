@@ -9,7 +9,7 @@ it('commands are rejected while the state fills the memory of the process', () =
   heap = heapStats(3_600e6);
   // Nothing is rejected before a major collection, because the used size still includes garbage.
   budget.check();
-  budget.onCollected();
+  budget.onMajorGc();
   expect(() => budget.check()).toThrow(expect.objectContaining({ code: 'NoSpace', outcome: 'notApplied' }));
   heap = heapStats(3_000e6);
   budget.check();
@@ -19,7 +19,7 @@ it('commands are accepted if the heap was already full of other data at startup'
   let heap = heapStats(3_000e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);
-  budget.onCollected();
+  budget.onMajorGc();
   budget.check();
 });
 

@@ -14,8 +14,8 @@ const MIB = 2 ** 20;
 const MAX_YOUNG_BYTES = 192 * MIB;
 const YOUNG_FRACTION = 0.1;
 /** Flags that set the size of the old generation, and of a semi-space (a third of the young generation). */
-const OLD_FLAG = /^--max[-_]old[-_]space[-_]size=(\d+)$/;
-const YOUNG_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
+const OLD_SPACE_FLAG = /^--max[-_]old[-_]space[-_]size=(\d+)$/;
+const SEMI_SPACE_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
 /** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
 const MAX_HEAP_FRACTION = 0.8;
 /**
@@ -33,10 +33,11 @@ export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly st
       .flatMap((each) => flag.exec(each)?.[1] ?? [])
       .map((megabytes) => Number(megabytes) * MIB)
       .at(-1);
-  const old = flagBytes(OLD_FLAG);
-  if (old !== undefined && old > 0) return Math.min(old, limit);
-  const young = 3 * (flagBytes(YOUNG_FLAG) ?? Math.min(MAX_YOUNG_BYTES, limit * YOUNG_FRACTION) / 3);
-  return limit - Math.min(young, limit / 2);
+  const oldGenerationBytes = flagBytes(OLD_SPACE_FLAG);
+  if (oldGenerationBytes !== undefined && oldGenerationBytes > 0) return Math.min(oldGenerationBytes, limit);
+  const youngGenerationBytes =
+    3 * (flagBytes(SEMI_SPACE_FLAG) ?? Math.min(MAX_YOUNG_BYTES, limit * YOUNG_FRACTION) / 3);
+  return limit - Math.min(youngGenerationBytes, limit / 2);
 }
 
 const FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
@@ -51,7 +52,7 @@ export class HeapBudget {
   readonly #baselineBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
     const kinds = list.getEntries().map((entry) => (entry as { detail?: { kind?: number } }).detail?.kind);
-    if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onCollected();
+    if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onMajorGc();
   });
   /** Whether the memory was nearly full after the last garbage collection. */
   #isFull = false;
@@ -70,7 +71,7 @@ export class HeapBudget {
     this.#observer.disconnect();
   }
 
-  onCollected(): void {
+  onMajorGc(): void {
     this.#isFull = this.#isFullNow();
   }
 
@@ -79,14 +80,14 @@ export class HeapBudget {
     // Measure again, because memory may have been freed since the last collection.
     if (!this.#isFull || !this.#isFullNow()) return;
     const limit = Math.round(usableBytes(this.#heap()) / MIB);
-    const what = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
+    const problem = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
     const remedy = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
-    throw new OperationError('NoSpace', 'notApplied', `${what}. ${remedy}`);
+    throw new OperationError('NoSpace', 'notApplied', `${problem}. ${remedy}`);
   }
 
   #isFullNow(): boolean {
     const heap = this.#heap();
-    const added = { ...heap, used_heap_size: heap.used_heap_size - this.#baselineBytes };
-    return isHeapAbove(MAX_HEAP_FRACTION, heap) && isHeapAbove(MIN_GROWTH_FRACTION, added);
+    const growth = { ...heap, used_heap_size: heap.used_heap_size - this.#baselineBytes };
+    return isHeapAbove(MAX_HEAP_FRACTION, heap) && isHeapAbove(MIN_GROWTH_FRACTION, growth);
   }
 }

@@ -8,25 +8,28 @@ const MEGABYTE = 'x'.repeat(1_000_000);
 it('a state whose JSON exceeds the maximum string length survives a restart', async () => {
   const dataDirectory = temporaryDirectory();
   const stateMachine = () => {
-    let texts: string[] = [];
+    let strings: string[] = [];
     return {
-      apply: (add: number) => {
-        for (let count = 0; count < add; count++) texts.push(MEGABYTE);
+      apply: (megabytes: number) => {
+        for (let count = 0; count < megabytes; count++) strings.push(MEGABYTE);
       },
-      snapshot: () => texts,
+      snapshot: () => strings,
       restore: (state: string[]) => {
-        texts = state;
+        strings = state;
       },
-      view: () => texts,
+      view: () => strings,
     };
   };
   const start = () => startReplicated({ stateMachine, dataDirectory }, { sizes: { snapshotEntries: 2 } });
-  const before = await start();
-  await before.propose(540);
-  await before.propose(0);
+  const original = await start();
+  await original.propose(540);
+  await original.propose(0);
   await expect.poll(() => readdirSync(dataDirectory).some((name) => /^snapshot-\d+$/.test(name))).toBe(true);
-  await before.close();
-  const after = await start();
-  expect(await after.read((texts) => [texts.length, texts.every((each) => each === MEGABYTE)])).toEqual([540, true]);
-  await after.close();
+  await original.close();
+  const restarted = await start();
+  expect(await restarted.read((strings) => [strings.length, strings.every((each) => each === MEGABYTE)])).toEqual([
+    540,
+    true,
+  ]);
+  await restarted.close();
 });

@@ -20,7 +20,7 @@ export function checkedFactory<Machine extends object>(
     const missing = methods.find((method) => typeof machine?.[method] !== 'function');
     if (missing === undefined) return machine;
     throw invalidOptionsError(
-      `must return an object with the method ${missing}, but its result is ${argumentChecks.shown(machine)}`,
+      `must return an object with the method ${missing}, but its result is ${argumentChecks.describeArgument(machine)}`,
     );
   };
 }

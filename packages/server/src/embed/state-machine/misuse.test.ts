@@ -18,7 +18,7 @@ const asyncMachine = machine(async (command: { readonly add: number }) => comman
 const dateMachine = machine((command: { readonly at: Date }) => command.at.getTime(), 0, 0);
 const mapMachine = machine((command: string) => command, new Map<string, number>(), 0);
 const bytesMachine = machine((command: Uint8Array) => command.length, 0, 0);
-const dates: ValueCodec<{ readonly at: Date }> = {
+const dateCodec: ValueCodec<{ readonly at: Date }> = {
   encode: ({ at }) => new Uint8Array(Float64Array.of(at.getTime()).buffer),
   decode: (bytes) => ({ at: new Date(new Float64Array(bytes.slice().buffer)[0] ?? 0) }),
 };
@@ -48,7 +48,7 @@ export async function misuse(): Promise<void> {
   // @ts-expect-error: JSON has no bytes
   await startReplicated({ stateMachine: bytesMachine });
   // Dates are allowed with a custom codec.
-  await startReplicated({ stateMachine: dateMachine, codecs: { command: dates } });
+  await startReplicated({ stateMachine: dateMachine, codecs: { command: dateCodec } });
   // @ts-expect-error: apply must be synchronous even with a result codec
   await startReplicated({ stateMachine: asyncMachine, codecs: { result: jsonCodec<Promise<number>>() } });
   // @ts-expect-error: `members` requires `name`

@@ -9,7 +9,7 @@ import { type Replicated, startReplicated } from './replicated.ts';
 type SumMember = Replicated<number, number, number>;
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
-const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 let directory = '';
 let network: LocalNetwork;
 let running: SumMember[] = [];
@@ -17,8 +17,8 @@ let running: SumMember[] = [];
 async function start(name: string, overrides = {}): Promise<SumMember> {
   let total = 0;
   const stateMachine = () => ({
-    apply: (add: number) => {
-      total += add;
+    apply: (amount: number) => {
+      total += amount;
       return total;
     },
     snapshot: () => total,
@@ -56,9 +56,9 @@ afterEach(async () => {
 });
 
 it('a survivor recovers alone with its whole log, and the cluster can grow again', async () => {
-  const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
-  for (let add = 1; add <= 100; add++) await all[0]?.propose(add);
-  await stop(...all);
+  const oldCluster = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
+  for (let amount = 1; amount <= 100; amount++) await oldCluster[0]?.propose(amount);
+  await stop(...oldCluster);
   const survivor = await start('a', { recover: true });
   expect(survivor.readLocal((total) => total)).toBe(5_050);
   expect(survivor.membership.list().map(({ name }) => name)).toEqual(['a']);
@@ -73,18 +73,18 @@ it('a survivor recovers alone with its whole log, and the cluster can grow again
 });
 
 it('a new cluster starts from a backup, and knows nothing of the old members', async () => {
-  const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
-  for (let add = 1; add <= 10; add++) await all[add % 3]?.propose(add);
+  const oldCluster = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
+  for (let amount = 1; amount <= 10; amount++) await oldCluster[amount % 3]?.propose(amount);
   const file = join(directory, 'backup');
-  await Promise.all(all.map((member) => member.backup(file)));
-  await all[0]?.propose(1_000);
-  await stop(...all);
+  await Promise.all(oldCluster.map((member) => member.backup(file)));
+  await oldCluster[0]?.propose(1_000);
+  await stop(...oldCluster);
   network = new LocalNetwork();
-  const restored = ['x', 'y', 'z'].map((name, at) => ({ name, id: at + 1 }));
+  const newMembers = ['x', 'y', 'z'].map((name, index) => ({ name, id: index + 1 }));
   await Promise.all(
-    restored.map(({ name }) => restoreReplicated({ file, dataDirectory: join(directory, name), name })),
+    newMembers.map(({ name }) => restoreReplicated({ file, dataDirectory: join(directory, name), name })),
   );
-  const [x, y, z] = await Promise.all(restored.map(({ name }) => start(name, { members: restored })));
+  const [x, y, z] = await Promise.all(newMembers.map(({ name }) => start(name, { members: newMembers })));
   expect(await y?.propose(5)).toBe(60);
   expect(await Promise.all([x, z].map((member) => member?.read((total) => total)))).toEqual([60, 60]);
   expect(x?.membership.list().map(({ name }) => name)).toEqual(['x', 'y', 'z']);

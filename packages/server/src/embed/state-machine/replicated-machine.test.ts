@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, encodeRaise } from '@polder/core';
+import { ByteReader, ByteWriter, encodeVersionUpgrade } from '@polder/core';
 import { expect, it } from 'vitest';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';
@@ -41,7 +41,7 @@ function counter() {
     const restore = (state: number): void => {
       total = state;
     };
-    return { apply: (add: number) => (total += add), snapshot: () => total, restore, view: () => total };
+    return { apply: (amount: number) => (total += amount), snapshot: () => total, restore, view: () => total };
   };
   const codecs = { command: jsonCodec<number>(), result: jsonCodec<number>(), state: stateCodec<number>(undefined) };
   return new ReplicatedMachine({ create, codecs, verifyDeterminism: false });
@@ -49,7 +49,7 @@ function counter() {
 
 it('a snapshot records which process executed the last command of a session', () => {
   const harness = new Harness();
-  harness.apply(1, encodeRaise(0));
+  harness.apply(1, encodeVersionUpgrade(0));
   const session = harness.open();
   harness.add(1, session, 1);
   harness.restart();
@@ -59,7 +59,7 @@ it('a snapshot records which process executed the last command of a session', ()
 
 it('a session that another process has resumed is not ended by its previous owner', () => {
   const harness = new Harness();
-  harness.apply(1, encodeRaise(0));
+  harness.apply(1, encodeVersionUpgrade(0));
   const session = harness.open();
   harness.add(1, session, 1);
   harness.add(2, session, 2);

@@ -16,7 +16,7 @@ import {
 import { deepClone } from '../../base/deep-clone.ts';
 import { bufferThenDecode, singleChunkEncoding } from './codec/codec.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
-import { applyTwice, type Encoding } from './determinism.ts';
+import { applyTwice, type MachineCodecs } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
 import { type Applied, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
 import { isHeapAbove } from './heap-budget.ts';
@@ -44,7 +44,7 @@ export function runQuery<View>(view: () => View, query: Query<View>): QueryResul
 
 export interface ReplicatedMachineOptions<Command, Result, State, View> {
   readonly create: () => ReplicatedStateMachine<Command, Result, State, View>;
-  readonly codecs: Encoding<Command, Result, State>;
+  readonly codecs: MachineCodecs<Command, Result, State>;
   readonly verifyDeterminism: boolean;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number;
@@ -119,12 +119,12 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /** Calls `onState` with the state once the entry at `index` is applied. */
-  stateAfter(index: number, onState: StateRequest['onState']): void {
+  requestStateAfter(index: number, onState: StateRequest['onState']): void {
     this.#stateRequest = { index, onState };
   }
 
   apply(entry: Entry): Applied | null {
-    this.#snapshot?.copy();
+    this.#snapshot?.finishCopying();
     const applied = this.#execution.apply(entry);
     if (this.#stateRequest?.index === entry.index) this.#stateRequest.onState(() => this.#encodeForComparison());
     return applied;
@@ -150,7 +150,7 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   openSnapshot(): SnapshotSource {
     // Finish copying for the previous snapshot before starting the next.
-    this.#snapshot?.copy();
+    this.#snapshot?.finishCopying();
     const writer = new ByteWriter(1024);
     this.#execution.save(writer);
     this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#startEncoding());
@@ -176,14 +176,19 @@ export class ReplicatedMachine<Command, Result, State, View>
       try {
         return run();
       } catch (cause) {
-        const what = `the state machine failed to take a snapshot after entry ${index}`;
-        throw stateMachineError('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
+        const description = `the state machine failed to take a snapshot after entry ${index}`;
+        throw stateMachineError(
+          'SnapshotFailed',
+          description,
+          cause,
+          'Nothing is lost. Fix the state machine and restart.',
+        );
       }
     };
     const encoding = attempt(() => {
       const state = this.#machine.snapshot({ version: this.#execution.version });
       if (isThenable(state)) throw new TypeError('snapshot returned a promise: it must not be asynchronous');
-      return this.#options.codecs.state.encoding(state);
+      return this.#options.codecs.state.startEncoding(state);
     });
     let sizeBytes = 0;
     const next = (): Uint8Array | null => {
@@ -202,10 +207,12 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   stageSnapshot(): SnapshotStage {
     return new StateStage<ExecutionRecord>({
-      readHead: (reader) => this.#execution.read(reader),
+      readHeader: (reader) => this.#execution.read(reader),
       newState: () => {
         const { state } = this.#options.codecs;
-        return isHeapAbove(SECOND_COPY_HEAP_LIMIT) ? bufferThenDecode(() => state.decoding()) : state.decoding();
+        return isHeapAbove(SECOND_COPY_HEAP_LIMIT)
+          ? bufferThenDecode(() => state.startDecoding())
+          : state.startDecoding();
       },
       install: (head, state, stateBytes) => this.#install(head, state as () => State, stateBytes),
     });
@@ -243,10 +250,10 @@ export class ReplicatedMachine<Command, Result, State, View>
       machine.restore(state());
       return machine;
     } catch (cause) {
-      const what = `the state machine failed to restore the snapshot of entry ${index}`;
+      const description = `the state machine failed to restore the snapshot of entry ${index}`;
       throw stateMachineError(
         'RestoreFailed',
-        what,
+        description,
         cause,
         'Nothing is lost. Restart with a state machine that can read it.',
       );

@@ -56,8 +56,8 @@ class BankMachine implements ReplicatedStateMachine<Deposit, number, Balances, R
 afterEach(closeMembers);
 
 function start(options: Partial<BankOptions> = {}, sizes: MemberEnvironment['sizes'] = {}): Promise<Bank> {
-  const all = { stateMachine: () => new BankMachine(), timing: FAST_TIMING, ...options } as BankOptions;
-  return track(startReplicated(all, { sizes }));
+  const fullOptions = { stateMachine: () => new BankMachine(), timing: FAST_TIMING, ...options } as BankOptions;
+  return track(startReplicated(fullOptions, { sizes }));
 }
 
 function startBanks(sizes: MemberEnvironment['sizes'] = {}): Promise<Cluster<Bank>> {
@@ -118,9 +118,9 @@ describe('a replicated state machine', () => {
   });
 
   it('keeps commands intact even if their codec reuses one buffer', async () => {
-    const memory = new Uint8Array(100);
+    const sharedBuffer = new Uint8Array(100);
     const command = {
-      encode: (value: number) => memory.fill(value),
+      encode: (value: number) => sharedBuffer.fill(value),
       decode: (bytes: Uint8Array) => (bytes.every((byte) => byte === bytes[0]) ? (bytes[0] ?? 0) : -1),
     };
     const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
@@ -133,12 +133,12 @@ describe('a replicated state machine', () => {
 
   it('serves local reads immediately, and linearizable reads only with a quorum', async () => {
     const { network, leader, followers } = await startBanks();
-    const [one, two] = followers;
-    network.cut(two.name);
+    const [connected, partitioned] = followers;
+    network.cut(partitioned.name);
     await leader.propose({ account: 'x', amount: 1 });
-    expect(two.readLocal(balanceQuery('x'))).toBe(0);
-    await expect(two.read(balanceQuery('x'), { timeoutMs: 20 })).rejects.toMatchObject({ code: 'Timeout' });
-    expect(await one.read(balanceQuery('x'))).toBe(1);
+    expect(partitioned.readLocal(balanceQuery('x'))).toBe(0);
+    await expect(partitioned.read(balanceQuery('x'), { timeoutMs: 20 })).rejects.toMatchObject({ code: 'Timeout' });
+    expect(await connected.read(balanceQuery('x'))).toBe(1);
   });
 
   it('returns the index and term of each result, which increase across a leader change', () =>
@@ -177,21 +177,21 @@ describe('a replicated state machine', () => {
 
   it('sends a snapshot, including the sessions, to a member that was cut off', async () => {
     const { network, leader, followers } = await startBanks({ snapshotEntries: 200, trailingEntries: 10 });
-    const [one, two] = followers;
-    network.cut(two.name);
-    const session = await one.session();
+    const [connected, partitioned] = followers;
+    network.cut(partitioned.name);
+    const session = await connected.session();
     const { token } = session;
     expect(await session.propose({ account: 'x', amount: 7 })).toBe(7);
-    const applied = on(two.events, 'applied');
+    const applied = on(partitioned.events, 'applied');
     for (let round = 0; round < 10; round++) {
       await Promise.all(Array.from({ length: 300 }, () => leader.propose({ account: 'y', amount: 1 })));
     }
-    const before = two.status().appliedIndex;
-    network.heal(two.name);
+    const before = partitioned.status().appliedIndex;
+    network.heal(partitioned.name);
     for await (const [{ index }] of applied) if (index > before + 1_000) break;
-    expect(await two.read(balanceQuery('y'))).toBe(3_000);
-    expect(await (await two.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
-    expect(await two.read(balanceQuery('x'))).toBe(7);
+    expect(await partitioned.read(balanceQuery('y'))).toBe(3_000);
+    expect(await (await partitioned.session(token)).propose({ account: 'x', amount: 7 })).toBe(7);
+    expect(await partitioned.read(balanceQuery('x'))).toBe(7);
   });
 
   it('stops its member if a command throws, and names the entry', async () => {
@@ -290,8 +290,10 @@ describe('a session of a replicated state machine', () => {
       const session = await leader.session();
       await session.propose({ account: 'x', amount: 1 });
       network.cut(leader.name);
-      const lost = session.propose({ account: 'x', amount: 1 }, { timeoutMs: 10 }).catch((failure: unknown) => failure);
-      expect(await lost).toMatchObject({ outcome: 'unknown' });
+      const timedOutProposal = session
+        .propose({ account: 'x', amount: 1 }, { timeoutMs: 10 })
+        .catch((failure: unknown) => failure);
+      expect(await timedOutProposal).toMatchObject({ outcome: 'unknown' });
       const resumedSession = await followers[0].session(session.token);
       expect(await resumedSession.propose({ account: 'x', amount: 1 }, options)).toBe(2);
       network.heal(leader.name);
@@ -310,8 +312,8 @@ describe('a session of a replicated state machine', () => {
     await session.propose({ account: 'x', amount: 1 });
     await session.close();
     await session.close();
-    const late = await followers[0].session(token);
-    await expect(late.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ code: 'SessionEnded' });
+    const staleSession = await followers[0].session(token);
+    await expect(staleSession.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ code: 'SessionEnded' });
     expect(await leader.read(balanceQuery('x'))).toBe(1);
   });
 
@@ -355,7 +357,7 @@ describe('verifyDeterminism', () => {
   }
 
   /** Creates a state machine class whose `apply` records the result of `sideEffect`, which may be nondeterministic. */
-  function recorder(sideEffect: () => unknown, snapshots = true) {
+  function recorder(sideEffect: () => unknown, shouldSnapshotState = true) {
     return class implements ReplicatedStateMachine<RecordedCommand, string, readonly string[], readonly string[]> {
       #seen: string[] = [];
 
@@ -365,7 +367,7 @@ describe('verifyDeterminism', () => {
       }
 
       snapshot(): readonly string[] {
-        return snapshots ? this.#seen : [];
+        return shouldSnapshotState ? this.#seen : [];
       }
 
       restore(seen: readonly string[]): void {
@@ -410,9 +412,9 @@ describe('verifyDeterminism', () => {
     class Forgetful extends recorder(() => '') {
       #count = 0;
 
-      override apply(seen: RecordedCommand): string {
+      override apply(command: RecordedCommand): string {
         this.#count++;
-        return `${this.#count}${super.apply(seen)}`;
+        return `${this.#count}${super.apply(command)}`;
       }
     }
     expect(await runAndReport(Forgetful)).toMatch(/the result differs/);

@@ -5,11 +5,11 @@ import {
   BYTE_COUNT,
   COUNT,
   checkArgument,
+  createValidator,
+  type FieldValidators,
   FLAG,
   FUNCTION,
   fields,
-  type KindsOf,
-  kind,
   listOf,
   orNull,
   PROPOSAL_FIELDS,
@@ -129,11 +129,11 @@ export interface Proposed<Result> {
 type OwnOptions = Omit<ReplicatedOptions<never, never, never, never>, keyof (EmbeddedOptions & Placement)>;
 
 /** Validates a codec. Extra fields are allowed, because it may be a class instance. */
-const CODEC = kind((value) => {
+const CODEC = createValidator((value) => {
   const { encode, decode } = (value ?? {}) as Partial<ValueCodec<unknown>>;
   return typeof encode === 'function' && typeof decode === 'function';
 }, 'a codec, an object with the functions encode and decode');
-export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
+export const REPLICATED_OPTIONS: FieldValidators<OwnOptions> = {
   stateMachine: FUNCTION,
   codecs: fields<NonNullable<OwnOptions['codecs']>>({ command: CODEC, result: CODEC, state: CODEC }),
   check: FUNCTION,
@@ -141,11 +141,13 @@ export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
   stateName: TEXT,
   skipEntries: listOf(COUNT),
   snapshots: fields<SnapshotOptions>({ everyEntries: COUNT, everyBytes: BYTE_COUNT, keepEntries: COUNT }),
-  recover: kind(
+  recover: createValidator(
     (value) => typeof value === 'boolean' || typeof value === 'string',
     'true, or a string that names this recovery',
   ),
-  compareStatesMs: orNull(kind((value) => Number.isFinite(value) && Number(value) >= 1, 'a number of milliseconds')),
+  compareStatesMs: orNull(
+    createValidator((value) => Number.isFinite(value) && Number(value) >= 1, 'a number of milliseconds'),
+  ),
   verifyDeterminism: FLAG,
 };
 /** Options of `startMember` that `startReplicated` rejects, because they would have no effect. */
@@ -220,10 +222,13 @@ export class Replicated<Command, Result, View> extends HostedMember {
       throw new OperationError('NeedsRaft', 'notApplied', message);
     }
     this.#host.snapshotSoon();
-    await this.#host.until((now) => (now.snapshotIndex ?? 0) >= appliedIndex && now.isTakingSnapshot === false, {
-      ...options,
-      timeoutMs: options.timeoutMs ?? SNAPSHOT_TIMEOUT_MS,
-    });
+    await this.#host.until(
+      (status) => (status.snapshotIndex ?? 0) >= appliedIndex && status.isTakingSnapshot === false,
+      {
+        ...options,
+        timeoutMs: options.timeoutMs ?? SNAPSHOT_TIMEOUT_MS,
+      },
+    );
   }
 
   /** Returns this member's metrics in Prometheus' text format. */
@@ -282,8 +287,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
     { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
     convert: (applied: WithPosition<Applied>) => Value,
   ): Promise<Value> {
-    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, everyMs: CAPACITY_POLL_MS }, (leftMs) =>
-      this.#host.propose(bytes, { ...options, timeoutMs: leftMs }, convert),
+    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, everyMs: CAPACITY_POLL_MS }, (remainingMs) =>
+      this.#host.propose(bytes, { ...options, timeoutMs: remainingMs }, convert),
     );
   }
 
@@ -317,8 +322,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * an earlier session.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
-    const propose = (envelope: Envelope, each: CallOptions): Promise<WithPosition<Applied>> =>
-      this.#host.propose(encodeEnvelope(envelope), each);
+    const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<Applied>> =>
+      this.#host.propose(encodeEnvelope(envelope), callOptions);
     checkArgument(CALL_OPTIONS, options, 'options');
     if (token === undefined || token === null) {
       return new ReplicatedSession(propose, this.#codec, await openSession(propose, options), true);
@@ -369,7 +374,7 @@ export async function startReplicated<Command, Result, State, View>(
   heapBudget.start();
   host.onClose(async () => heapBudget.close());
   await host.begin();
-  const rules = { codec: customCodecs.command, check, isRead: machine.takesCommand };
+  const rules = { codec: customCodecs.command, check, isCommandRequired: machine.takesCommand };
   return new Replicated(host, {
     encode: (command) => {
       heapBudget.check();

@@ -89,7 +89,10 @@ describe('a command', () => {
       },
     };
     const counter = await start({ codecs: { command } });
-    await expect(counter.propose({ add: 10 })).rejects.toMatchObject({ code: 'InvalidCommand', message: /not a digit/ });
+    await expect(counter.propose({ add: 10 })).rejects.toMatchObject({
+      code: 'InvalidCommand',
+      message: /not a digit/,
+    });
     expect(await counter.propose({ add: 1 })).toBe(1);
   });
 
@@ -133,10 +136,10 @@ describe('a command', () => {
   it('that makes apply throw is skipped only by members that list it in skipEntries', async () => {
     const directory = temporaryDirectory();
     const storageOptions = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
-    const { leader, members: first } = await startCounters(storageOptions);
+    const { leader, members: originalMembers } = await startCounters(storageOptions);
     await leader.propose({ add: 1 });
     await leader.propose({ add: -1 }).catch(() => undefined);
-    const error = (await Promise.all(first.map((each) => each.stopped)))[0];
+    const error = (await Promise.all(originalMembers.map((each) => each.stopped)))[0];
     const index = Number(/skipEntries: \[(\d+)\]/.exec(error?.message ?? '')?.[1]);
 
     const network = new LocalNetwork();
@@ -192,8 +195,8 @@ describe('the previous holder of a session', () => {
     // The first attempt gets no response, and the retry finds that another holder executed the same command.
     const third = await followers[1].session(second.token);
     network.cut(followers[0].name);
-    const lost = second.propose({ add: 5 });
-    const rejected = expect(lost).rejects.toMatchObject({ code: 'SessionMisused' });
+    const unansweredProposal = second.propose({ add: 5 });
+    const rejected = expect(unansweredProposal).rejects.toMatchObject({ code: 'SessionMisused' });
     expect(await third.propose({ add: 5 })).toBe(11);
     network.heal(followers[0].name);
     await rejected;
@@ -245,12 +248,12 @@ describe('members with different code', () => {
         ? { ...rest, snapshot: () => ({ total: snapshot(), calls: 0 }) as never }
         : { ...rest, snapshot };
     };
-    const all = await startCounters((name) => ({
+    const cluster = await startCounters((name) => ({
       stateMachine: machineFactory(name),
       version: name === 'c' ? 1 : 0,
       compareStatesMs: 5,
     }));
-    expect(await runComparisons(all)).toBeNull();
+    expect(await runComparisons(cluster)).toBeNull();
   });
 
   it('`digest` is compared instead of the snapshot, if the state machine has one', async () => {
@@ -259,21 +262,21 @@ describe('members with different code', () => {
       const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
       return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
     };
-    const all = await startCounters((name) => ({ stateMachine: machineFactory(name), compareStatesMs: 5 }));
-    expect(await runComparisons(all)).toBeNull();
+    const cluster = await startCounters((name) => ({ stateMachine: machineFactory(name), compareStatesMs: 5 }));
+    expect(await runComparisons(cluster)).toBeNull();
   });
 
   it('the cluster moves to a newer version only once all members support it', async () => {
-    const all = await startCounters(() => ({ version: 1 }));
+    const upgradedCluster = await startCounters(() => ({ version: 1 }));
     const steps = new Set<number>();
     for (let total = 0; !steps.has(2); ) {
-      const next = await all.followers[0].propose({ add: 1 });
+      const next = await upgradedCluster.followers[0].propose({ add: 1 });
       steps.add(next - total);
       total = next;
     }
     expect([...steps].filter((each) => each !== 1)).toEqual([2]);
-    const mixed = await startCounters((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
-    for (let total = 1; total <= 50; total++) expect(await mixed.leader.propose({ add: 1 })).toBe(total);
+    const mixedCluster = await startCounters((name) => ({ version: name === 'c' ? 0 : 1, compareStatesMs: 20 }));
+    for (let total = 1; total <= 50; total++) expect(await mixedCluster.leader.propose({ add: 1 })).toBe(total);
   });
 });
 
@@ -284,10 +287,10 @@ describe('a user’s event listener', () => {
     counter.events.on('applied', () => {
       throw new Error('a mistake');
     });
-    const rejects = async (): Promise<void> => {
+    const rejectingListener = async (): Promise<void> => {
       throw new Error('another one');
     };
-    counter.events.on('applied', rejects as () => void);
+    counter.events.on('applied', rejectingListener as () => void);
     const emitted = once(counter.events, 'applied');
     await counter.propose({ add: 1 });
     expect(await warned).toMatchObject([{ name: 'PolderListenerWarning' }]);

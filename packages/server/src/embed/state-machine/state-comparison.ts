@@ -42,7 +42,7 @@ interface ComparableMachine {
    * Calls `onState` right after the entry at `index` is applied, or never if it was applied already. The `state`
    * callback starts encoding the current state; its copy phase must finish before `onState` returns.
    */
-  stateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
+  requestStateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
 }
 
 interface Frame {
@@ -69,12 +69,12 @@ export class StateComparison {
   #nextRoundAtMs = 0;
 
   /** If `intervalMs` is undefined, states are compared every 5 s, as long as they are small. */
-  constructor(host: ComparisonHost, machine: ComparableMachine, everyMs: number | undefined) {
+  constructor(host: ComparisonHost, machine: ComparableMachine, intervalMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
-    this.#intervalMs = everyMs ?? DEFAULT_INTERVAL_MS;
-    this.#stopsOnMismatch = everyMs !== undefined || machine.isComparable;
-    this.#maxStateBytes = everyMs === undefined ? MAX_STATE_BYTES : Number.POSITIVE_INFINITY;
+    this.#intervalMs = intervalMs ?? DEFAULT_INTERVAL_MS;
+    this.#stopsOnMismatch = intervalMs !== undefined || machine.isComparable;
+    this.#maxStateBytes = intervalMs === undefined ? MAX_STATE_BYTES : Number.POSITIVE_INFINITY;
     this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
@@ -99,7 +99,7 @@ export class StateComparison {
     this.#index = index;
     this.#digests.clear();
     this.#isReported = false;
-    this.#machine.stateAfter(index, (state) => this.#hashState(index, state));
+    this.#machine.requestStateAfter(index, (state) => this.#hashState(index, state));
   }
 
   #hashState(index: number, state: () => StateEncoding): void {
@@ -118,8 +118,8 @@ export class StateComparison {
   }
 
   /** Encodes the copied state in steps, so that other work continues. */
-  async #finishDigest(index: number, encoding: StateEncoding, hash: Hash, copiedInMs: number): Promise<void> {
-    let costMs = copiedInMs;
+  async #finishDigest(index: number, encoding: StateEncoding, hash: Hash, copyDurationMs: number): Promise<void> {
+    let costMs = copyDurationMs;
     for (let hasMore = true; hasMore; await setImmediate()) {
       const startMs = performance.now();
       const piece = encoding.next();
@@ -146,26 +146,26 @@ export class StateComparison {
   #recordDigest(member: number, digest: number): void {
     this.#digests.set(member, digest);
     const ownDigest = this.#digests.get(this.#host.options.self.id);
-    const others = [...this.#digests].filter(([, each]) => each !== ownDigest);
-    if (ownDigest === undefined || others.length === 0) return;
+    const mismatches = [...this.#digests].filter(([, each]) => each !== ownDigest);
+    if (ownDigest === undefined || mismatches.length === 0) return;
     const { members } = this.#host.clusterMembers;
-    const names = others.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
+    const names = mismatches.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
     if (!this.#stopsOnMismatch) return this.#warn(names);
     const error = divergenceError(this.#index, names);
     if (!this.#isReported) this.#host.reportDivergence({ index: this.#index, members: names, error });
     this.#isReported = true;
-    if (others.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
+    if (mismatches.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
   }
 
   /** Logs a warning instead of stopping, because a custom codec may encode equal states differently. */
   #warn(others: readonly string[]): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    const what = `After entry ${this.#index} the snapshot of this member differs from that of ${others.join(', ')}`;
-    const why = 'With a custom codec, this may be harmless.';
+    const problem = `After entry ${this.#index} the snapshot of this member differs from that of ${others.join(', ')}`;
+    const caveat = 'With a custom codec, this may be harmless.';
     const remedy =
       'To detect divergence reliably, give the state machine a `digest` method that is equal for equal states.';
-    this.#host.options.logger.warn({ code: 'StateDiverged' }, `${what}. ${why} ${remedy}`);
+    this.#host.options.logger.warn({ code: 'StateDiverged' }, `${problem}. ${caveat} ${remedy}`);
   }
 
   #isMajorityDigest(digest: number): boolean {
@@ -181,11 +181,12 @@ export class StateComparison {
 }
 
 function divergenceError(index: number, others: readonly string[]): PolderError {
-  const what = `After entry ${index} the state of this member differs from that of ${others.join(', ')}`;
-  const why = 'their state machines run different code, or are not deterministic (check with verifyDeterminism)';
+  const problem = `After entry ${index} the state of this member differs from that of ${others.join(', ')}`;
+  const explanation =
+    'their state machines run different code, or are not deterministic (check with verifyDeterminism)';
   const remedy =
     'Give all members the same code, and replace those that were in the minority: their directories hold the wrong state';
-  return new PolderError('StateDiverged', `${what}: ${why}. ${remedy}`);
+  return new PolderError('StateDiverged', `${problem}: ${explanation}. ${remedy}`);
 }
 
 function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {

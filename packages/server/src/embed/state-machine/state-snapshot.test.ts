@@ -8,15 +8,15 @@ import { ReplicatedMachine } from './replicated-machine.ts';
 /** Creates a state machine with a list of strings, which its commands mutate in place. */
 function newList() {
   const create = () => {
-    let texts: { text: string }[] = [];
+    let items: { text: string }[] = [];
     const apply = (text: string): void => {
-      for (const each of texts) each.text = text;
-      texts.push({ text });
+      for (const each of items) each.text = text;
+      items.push({ text });
     };
-    const restore = (state: typeof texts): void => {
-      texts = state;
+    const restore = (state: typeof items): void => {
+      items = state;
     };
-    return { apply, snapshot: () => texts, restore, view: () => texts };
+    return { apply, snapshot: () => items, restore, view: () => items };
   };
   const codecs = {
     command: jsonCodec<string>(),
@@ -37,15 +37,15 @@ describe('the snapshot of a state machine', () => {
   it('is installed unchanged, however it is split', () => {
     fc.assert(
       fc.property(fc.array(fc.string()), fc.array(fc.integer({ min: 1, max: 40 })), (texts, sizes) => {
-        const [from, to] = [newList(), newList()];
-        for (const text of texts) from.add(text);
-        const source = from.machine.openSnapshot();
-        const stage = to.machine.stageSnapshot();
+        const [sender, receiver] = [newList(), newList()];
+        for (const text of texts) sender.add(text);
+        const source = sender.machine.openSnapshot();
+        const stage = receiver.machine.stageSnapshot();
         for (const maxBytes of [...sizes, 100_000]) stage.write(source.read(maxBytes));
         expect(stage.whole).toBe(true);
         stage.install();
-        expect(to.texts()).toEqual(from.texts());
-        expect(to.machine.appliedIndex()).toBe(texts.length);
+        expect(receiver.texts()).toEqual(sender.texts());
+        expect(receiver.machine.appliedIndex()).toBe(texts.length);
       }),
     );
   });
@@ -80,21 +80,21 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('is copied over several event-loop ticks, with no command executed in between', async () => {
-    let [turn, applied, isFinished] = [0, 0, false];
+    let [tick, applied, isFinished] = [0, 0, false];
     const countTicks = (): void => {
-      turn++;
+      tick++;
       if (!isFinished) setImmediate(countTicks);
     };
     countTicks();
-    const copied: { readonly turn: number; readonly applied: number }[] = [];
+    const copySamples: { readonly tick: number; readonly applied: number }[] = [];
     const element = {
       toJSON: () => {
-        copied.push({ turn, applied });
+        copySamples.push({ tick, applied });
         return 'a'.repeat(60_000);
       },
     };
     const stateMachine = () => ({
-      apply: (add: number) => (applied += add),
+      apply: (amount: number) => (applied += amount),
       snapshot: () => Array.from({ length: 400 }, () => element) as unknown as string[],
       restore: () => undefined,
       view: () => applied,
@@ -102,13 +102,13 @@ describe('the snapshot of a state machine', () => {
     const member = await startReplicated({ stateMachine }, { sizes: { snapshotEntries: 30 } });
     // Keep further commands pending at all times.
     const propose = async (): Promise<void> => {
-      while (copied.length < 400) await member.propose(1);
+      while (copySamples.length < 400) await member.propose(1);
     };
     await Promise.all(Array.from({ length: 8 }, propose));
     isFinished = true;
     await member.close();
-    const first = copied.slice(0, 400);
-    expect(new Set(first.map((each) => each.turn)).size).toBeGreaterThan(4);
-    expect(new Set(first.map((each) => each.applied)).size).toBe(1);
+    const firstSnapshotSamples = copySamples.slice(0, 400);
+    expect(new Set(firstSnapshotSamples.map((each) => each.tick)).size).toBeGreaterThan(4);
+    expect(new Set(firstSnapshotSamples.map((each) => each.applied)).size).toBe(1);
   });
 });

@@ -14,7 +14,7 @@ const LENGTH_BYTES = 8;
 
 export class StateSnapshot implements SnapshotSource {
   readonly index: number;
-  #head: Uint8Array;
+  #header: Uint8Array;
   /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
   #pieces: Uint8Array[] = [];
@@ -22,9 +22,9 @@ export class StateSnapshot implements SnapshotSource {
   #currentPiece: Uint8Array = EMPTY_BYTES;
   #nextPieceIndex = 0;
 
-  constructor(index: number, head: Uint8Array, encoding: StateEncoding) {
+  constructor(index: number, header: Uint8Array, encoding: StateEncoding) {
     this.index = index;
-    this.#head = head;
+    this.#header = header;
     this.#encoding = encoding;
   }
 
@@ -33,7 +33,7 @@ export class StateSnapshot implements SnapshotSource {
     return this.#encoding?.isCopied !== false;
   }
 
-  copy(): void {
+  finishCopying(): void {
     while (!this.isCopied) this.prepare();
   }
 
@@ -45,19 +45,19 @@ export class StateSnapshot implements SnapshotSource {
       return false;
     }
     this.#encoding = null;
-    this.#currentPiece = this.#start(this.#pieces.reduce((sum, { length }) => sum + length, 0));
+    this.#currentPiece = this.#encodePrefix(this.#pieces.reduce((sum, { length }) => sum + length, 0));
     return true;
   }
 
-  #start(stateBytes: number): Uint8Array {
-    const writer = new ByteWriter(this.#head.length + 16);
-    writer.raw(this.#head);
+  #encodePrefix(stateBytes: number): Uint8Array {
+    const writer = new ByteWriter(this.#header.length + 16);
+    writer.raw(this.#header);
     writer.varint(stateBytes);
-    const start = new Uint8Array(LENGTH_BYTES + writer.length);
-    new DataView(start.buffer).setFloat64(0, writer.length + stateBytes);
-    start.set(writer.finish(), LENGTH_BYTES);
-    this.#head = EMPTY_BYTES;
-    return start;
+    const prefix = new Uint8Array(LENGTH_BYTES + writer.length);
+    new DataView(prefix.buffer).setFloat64(0, writer.length + stateBytes);
+    prefix.set(writer.finish(), LENGTH_BYTES);
+    this.#header = EMPTY_BYTES;
+    return prefix;
   }
 
   read(maxBytes: number): Uint8Array {
@@ -94,7 +94,7 @@ export class StateSnapshot implements SnapshotSource {
   close(): void {
     this.#encoding = null;
     this.#pieces = [];
-    this.#head = EMPTY_BYTES;
+    this.#header = EMPTY_BYTES;
     this.#currentPiece = EMPTY_BYTES;
   }
 }
@@ -102,7 +102,7 @@ export class StateSnapshot implements SnapshotSource {
 /** Callbacks that decode and install the parts of a snapshot. */
 export interface SnapshotParts<Head> {
   /** Reads the header: everything before the state's length. Throws `MalformedBytes` if the bytes end early. */
-  readonly readHead: (reader: ByteReader) => Head;
+  readonly readHeader: (reader: ByteReader) => Head;
   readonly newState: () => StateDecoding<unknown>;
   readonly install: (head: Head, state: () => unknown, stateBytes: number) => void;
 }
@@ -119,7 +119,7 @@ interface IncomingState<Head> {
 export class StateStage<Head> implements SnapshotStage {
   readonly #parts: SnapshotParts<Head>;
   /** The buffered start of the snapshot, until the header is complete. */
-  #start: Uint8Array[] = [];
+  #prefixChunks: Uint8Array[] = [];
   #bufferedBytes = 0;
   /** Number of buffered bytes at which to retry parsing the header. */
   #retryAtBytes = LENGTH_BYTES;
@@ -136,29 +136,30 @@ export class StateStage<Head> implements SnapshotStage {
 
   write(bytes: Uint8Array): void {
     if (this.#state !== null) return this.#decode(this.#state, bytes);
-    this.#start.push(bytes.slice());
+    this.#prefixChunks.push(bytes.slice());
     this.#bufferedBytes += bytes.length;
-    if (this.#bufferedBytes >= this.#retryAtBytes) this.#readStart();
+    if (this.#bufferedBytes >= this.#retryAtBytes) this.#tryReadHeader();
   }
 
-  #readStart(): void {
-    const start = concatBytes(this.#start);
-    const sizeBytes = LENGTH_BYTES + new DataView(start.buffer).getFloat64(0);
-    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw lengthMismatchError();
-    const reader = new ByteReader(start.subarray(LENGTH_BYTES));
+  #tryReadHeader(): void {
+    const prefix = concatBytes(this.#prefixChunks);
+    const sizeBytes = LENGTH_BYTES + new DataView(prefix.buffer).getFloat64(0);
+    if (!Number.isSafeInteger(sizeBytes) || prefix.length > sizeBytes) throw lengthMismatchError();
+    const reader = new ByteReader(prefix.subarray(LENGTH_BYTES));
     try {
-      const head = this.#parts.readHead(reader);
+      const head = this.#parts.readHeader(reader);
       const stateBytes = reader.varint();
-      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatchError();
+      if (prefix.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatchError();
       this.#state = { head, decoding: this.#parts.newState(), sizeBytes: stateBytes, arrivedBytes: 0 };
     } catch (error) {
-      const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
-      if (!mayContinue) throw error;
+      const needsMoreBytes =
+        error instanceof PolderError && error.code === 'MalformedBytes' && prefix.length < sizeBytes;
+      if (!needsMoreBytes) throw error;
       // The header may be long, so retry only when the buffer has doubled.
-      [this.#start, this.#retryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
+      [this.#prefixChunks, this.#retryAtBytes] = [[prefix], Math.min(2 * prefix.length, sizeBytes)];
       return;
     }
-    this.#start = [];
+    this.#prefixChunks = [];
     this.#decode(this.#state, reader.rest());
   }
 
@@ -191,7 +192,7 @@ export class StateStage<Head> implements SnapshotStage {
 
   discard(): void {
     this.#state = null;
-    this.#start = [];
+    this.#prefixChunks = [];
   }
 
   save(): void {

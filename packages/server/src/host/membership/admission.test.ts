@@ -25,9 +25,9 @@ const createGreeting = (state: StateKind, supported: number, clusterId = 0): Uin
     state,
     rules: () => new RulesVersion(supported),
     cluster: () => clusterId,
-    logger: silent,
+    logger: silentLogger,
   }).greeting();
-const silent = { debug: () => {}, info: () => {}, warn: () => {} };
+const silentLogger = { debug: () => {}, info: () => {}, warn: () => {} };
 const channelsTo = (peer: number) => sent.filter(({ to }) => to === peer).map(({ channel }) => channel);
 
 /** Receives a frame from member 2 and sends one to it. Returns whether each got through. */
@@ -47,7 +47,7 @@ beforeEach(() => {
   cluster = 0;
   reachable = [2];
   warnings = [];
-  const logger = { ...silent, warn: (_: object, message: string) => warnings.push(message) };
+  const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
   createAdmission({ state: 'store', rules: () => rules, cluster: () => cluster, logger, nowMs: () => nowMs });
 });
 
@@ -154,9 +154,21 @@ describe('the admission of a peer', () => {
 
   it('silences a new PBFT member while a listed peer has another cluster id or has not greeted', () => {
     const members = [1, 2, 3].map((id) => ({ id }));
-    const logger = { ...silent, warn: (_: object, message: string) => warnings.push(message) };
-    const others = { members, self: { id: 1 }, timing: { electionTimeoutUs: 1_000_000 }, logger, nowMs: () => nowMs };
-    createAdmission({ ...others, state: 'store', rules: () => rules, cluster: () => cluster, consensus: 'pbft' });
+    const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
+    const commonOptions = {
+      members,
+      self: { id: 1 },
+      timing: { electionTimeoutUs: 1_000_000 },
+      logger,
+      nowMs: () => nowMs,
+    };
+    createAdmission({
+      ...commonOptions,
+      state: 'store',
+      rules: () => rules,
+      cluster: () => cluster,
+      consensus: 'pbft',
+    });
     admission.refusal(hello(), createGreeting('store', 1));
     expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 3_000;

@@ -27,7 +27,7 @@ import {
   utf8,
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
-import { describeState, isSameState, type StateKind } from '../../storage/disk/state-kind.ts';
+import { areKindsCompatible, describeState, type StateKind } from '../../storage/disk/state-kind.ts';
 import { ANYONE, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
 import { RateLimitedLogger, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';
@@ -91,9 +91,9 @@ interface Peer {
    * Whether the peer was started with `join`. In the first release, a joining peer knows no members yet and responds to
    * nobody.
    */
-  readonly joins: boolean;
+  readonly isJoining: boolean;
   greeting: Greeting | null;
-  refusal: HandshakeRejection | null;
+  rejection: HandshakeRejection | null;
   rejectedAtMs: number;
   probedAtMs: number;
   probeCount: number;
@@ -160,8 +160,8 @@ export class Admission implements RulesPeers {
         const found = await transport.ask(address, timeoutMs);
         const greeting =
           found.greeting === undefined ? this.#peers.get(found.member)?.greeting : decodeGreeting(found.greeting);
-        const refusal = this.#checkGreeting(found.member, greeting ?? this.#firstReleaseGreeting);
-        if (refusal !== null) throw new PolderError(refusal.code, refusal.message);
+        const rejection = this.#checkGreeting(found.member, greeting ?? this.#firstReleaseGreeting);
+        if (rejection !== null) throw new PolderError(rejection.code, rejection.message);
         return found;
       },
       reachable: () => transport.reachable(),
@@ -247,9 +247,9 @@ export class Admission implements RulesPeers {
   }
 
   /** Encodes this member's greeting. If `requestsReply` is true, the peer responds with its own greeting. */
-  greeting(asks = false, notice?: NamedNotice): Uint8Array {
+  greeting(requestsReply = false, notice?: NamedNotice): Uint8Array {
     const writer = new ByteWriter();
-    writer.bool(asks);
+    writer.bool(requestsReply);
     writer.string(this.#options.state);
     writer.varint(this.#rules.supported);
     const { skips = [] } = this.#options;
@@ -276,18 +276,18 @@ export class Admission implements RulesPeers {
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#ownReplacement?.onNotice(notice);
     if (to === ANYONE) return null;
     if (this.#ownReplacement?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
-    const connectedProcess = this.#peers.get(member)?.greeting?.incarnation ?? greeting?.incarnation;
+    const connectedIncarnation = this.#peers.get(member)?.greeting?.incarnation ?? greeting?.incarnation;
     // A second process must not displace the one that is connected.
-    if (connectedProcess !== greeting?.incarnation && this.#transport?.hears?.(member) === true)
+    if (connectedIncarnation !== greeting?.incarnation && this.#transport?.hears?.(member) === true)
       return secondProcessRejection(member);
-    const refusal =
+    const rejection =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
-    if (refusal === null || greeting !== null) {
+    if (rejection === null || greeting !== null) {
       // Peers that are still connected will be asked to greet again.
       if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
-      this.#peers.set(member, { ...newPeer(joins), greeting, refusal, rejectedAtMs: this.#nowMs() });
+      this.#peers.set(member, { ...newPeer(joins), greeting, rejection, rejectedAtMs: this.#nowMs() });
     }
-    return refusal;
+    return rejection;
   }
 
   /**
@@ -318,7 +318,7 @@ export class Admission implements RulesPeers {
     this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs });
     // Reject a mismatched peer now rather than at its first proposal.
     this.#isAdmitted(from);
-    if (greeting.asks) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
+    if (greeting.requestsReply) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
   }
 
   /**
@@ -329,13 +329,13 @@ export class Admission implements RulesPeers {
     const peer = this.#getPeer(id);
     if (this.#cachedRejection(peer) !== null || this.#mustStaySilent) return false;
     if (peer.greeting === null) {
-      if (peer.joins && this.#rules.agreed === this.#rules.first) return true;
+      if (peer.isJoining && this.#rules.agreed === this.#rules.first) return true;
       if (isInbound || this.#transport?.reachable().includes(id) === true) this.#requestGreeting(id, peer);
       return false;
     }
-    const refusal = this.#checkGreeting(id, peer.greeting);
-    if (refusal !== null) this.#reject(id, peer, refusal);
-    return refusal === null;
+    const rejection = this.#checkGreeting(id, peer.greeting);
+    if (rejection !== null) this.#reject(id, peer, rejection);
+    return rejection === null;
   }
 
   /**
@@ -390,8 +390,8 @@ export class Admission implements RulesPeers {
     peer.probedAtMs = nowMs;
     peer.probeCount++;
     if (peer.probeCount > MAX_PROBES) {
-      const why = `Member ${id} does not say which version of the rules it supports`;
-      const message = `${why}, like versions before the first release. Run the same version of Polder on every member.`;
+      const problem = `Member ${id} does not say which version of the rules it supports`;
+      const message = `${problem}, like versions before the first release. Run the same version of Polder on every member.`;
       return this.#reject(id, peer, { code: 'VersionMismatch', message });
     }
     this.#greet(id);
@@ -416,33 +416,37 @@ export class Admission implements RulesPeers {
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
     if (supportedVersion < agreed) {
-      const known = supportedVersion < 0 ? 'the rules of the first release' : `rules up to version ${supportedVersion}`;
-      const why = `Member ${id} supports only ${known}, but the cluster has agreed on version ${agreed}`;
-      return { code: 'VersionMismatch', message: `${why}. Start it with the version of Polder that the others run.` };
+      const supportedRules =
+        supportedVersion < 0 ? 'the rules of the first release' : `rules up to version ${supportedVersion}`;
+      const problem = `Member ${id} supports only ${supportedRules}, but the cluster has agreed on version ${agreed}`;
+      return {
+        code: 'VersionMismatch',
+        message: `${problem}. Start it with the version of Polder that the others run.`,
+      };
     }
-    const { skips: own = [] } = this.#options;
-    const mismatch = [...own, ...skips].find((index) => own.includes(index) !== skips.includes(index));
+    const { skips: ownSkips = [] } = this.#options;
+    const mismatch = [...ownSkips, ...skips].find((index) => ownSkips.includes(index) !== skips.includes(index));
     if (mismatch !== undefined) {
-      const why = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
-      return { code: 'VersionMismatch', message: `${why}. Start all members with the same skipEntries.` };
+      const problem = `Member ${id} and this member disagree on skipping entry ${mismatch}, so their states would differ`;
+      return { code: 'VersionMismatch', message: `${problem}. Start all members with the same skipEntries.` };
     }
-    if (state === null || isSameState(state, this.#options.state)) return null;
+    if (state === null || areKindsCompatible(state, this.#options.state)) return null;
     const what = `Member ${id} replicates ${describeState(state)}, but this cluster replicates ${describeState(this.#options.state)}`;
     return { code: 'WrongCluster', message: `${what}. Give it its own cluster name and data directory.` };
   }
 
-  #reject(id: number, peer: Peer, refusal: HandshakeRejection): void {
-    peer.refusal = refusal;
+  #reject(id: number, peer: Peer, rejection: HandshakeRejection): void {
+    peer.rejection = rejection;
     peer.rejectedAtMs = this.#nowMs();
     peer.probeCount = 0;
-    this.#warnings.warn({ code: refusal.code, peer: id }, `peer rejected: ${refusal.message}`);
+    this.#warnings.warn({ code: rejection.code, peer: id }, `peer rejected: ${rejection.message}`);
     this.#transport?.hangUp?.(id);
   }
 
   #cachedRejection(peer: Peer | undefined): HandshakeRejection | null {
-    if (peer === undefined || peer.refusal === null) return null;
-    if (this.#nowMs() >= peer.rejectedAtMs + REJECTION_TTL_MS) peer.refusal = null;
-    return peer.refusal;
+    if (peer === undefined || peer.rejection === null) return null;
+    if (this.#nowMs() >= peer.rejectedAtMs + REJECTION_TTL_MS) peer.rejection = null;
+    return peer.rejection;
   }
 
   #getPeer(id: number): Peer {
@@ -460,15 +464,15 @@ function beingReplacedRejection(name = 'That member'): HandshakeRejection {
 }
 
 function notAddedMessage(peer: number): string {
-  const why = `Member ${peer} belongs to a cluster that does not include this new member, so this member will not bootstrap a second cluster`;
-  const how = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
-  return `${why}. ${how}. Or start this member without member ${peer} in its list.`;
+  const problem = `Member ${peer} belongs to a cluster that does not include this new member, so this member will not bootstrap a second cluster`;
+  const remedy = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
+  return `${problem}. ${remedy}. Or start this member without member ${peer} in its list.`;
 }
 
 function secondProcessRejection(member: number): HandshakeRejection {
-  const why = `Another process is already connected as member ${member}. Either this one has a copy of its data directory`;
-  const how = 'or both were given the same number. Together they would break the cluster, so stop one of them';
-  return { code: 'DirectoryMismatch', message: `${why}, ${how}.` };
+  const firstPart = `Another process is already connected as member ${member}. Either this one has a copy of its data directory`;
+  const secondPart = 'or both were given the same number. Together they would break the cluster, so stop one of them';
+  return { code: 'DirectoryMismatch', message: `${firstPart}, ${secondPart}.` };
 }
 
 /** Returns the cluster id that a member with this status puts in its greetings. */
@@ -476,22 +480,29 @@ export function greetingClusterId({ phase, cluster = 0 }: Pick<DriverStatus, 'ph
   return phase === 'opening' ? CLUSTER_ID_UNREAD : cluster;
 }
 
-function newPeer(joins: boolean): Peer {
-  return { joins, greeting: null, refusal: null, rejectedAtMs: 0, probedAtMs: Number.NEGATIVE_INFINITY, probeCount: 0 };
+function newPeer(isJoining: boolean): Peer {
+  return {
+    isJoining,
+    greeting: null,
+    rejection: null,
+    rejectedAtMs: 0,
+    probedAtMs: Number.NEGATIVE_INFINITY,
+    probeCount: 0,
+  };
 }
 
 /** Returns undefined if the frame is not a greeting. Later versions may add fields at the end. */
-function decodeGreeting(frame: Uint8Array): (Greeting & { readonly asks: boolean }) | undefined {
+function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply: boolean }) | undefined {
   try {
     const reader = new ByteReader(frame);
-    const [asks, state, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
+    const [requestsReply, state, supportedVersion] = [reader.bool(), reader.string(), reader.varint()];
     const count = reader.remaining === 0 ? 0 : Math.min(reader.varint(), reader.remaining);
     const skips = Array.from({ length: count }, () => reader.varint());
     const [cluster, incarnation] = reader.remaining === 0 ? [] : [reader.varint(), reader.varint()];
-    if (reader.remaining === 0) return { asks, state, supportedVersion, skips, cluster, incarnation };
+    if (reader.remaining === 0) return { requestsReply, state, supportedVersion, skips, cluster, incarnation };
     const appliesFor = reader.varint();
     const notice = reader.bool() ? { name: reader.string(), ...replacementNoticeCodec.decode(reader) } : undefined;
-    return { asks, state, supportedVersion, skips, cluster, incarnation, appliesFor, notice };
+    return { requestsReply, state, supportedVersion, skips, cluster, incarnation, appliesFor, notice };
   } catch (error) {
     if (error instanceof PolderError) return undefined;
     throw error;

@@ -57,8 +57,8 @@ it('with a fixed membership, client addresses come from the options', () => {
   const listedMembers = [1, 2].map((id) => {
     return { id, name: `m${id}`, peerHost: 'h', peerPort: id, clientHost: 'new', clientPort: id };
   });
-  const before = listedMembers.map((member) => ({ ...member, clientHost: 'old' }));
-  const members = before.map(({ id, ...context }) => {
+  const staleMembers = listedMembers.map((member) => ({ ...member, clientHost: 'old' }));
+  const members = staleMembers.map(({ id, ...context }) => {
     const rest = { directory: id, votes: true, voted: false, leaves: false };
     return { id, context: encodeMemberContext(context), ...rest };
   });
@@ -82,8 +82,8 @@ it('with a fixed membership, client addresses come from the options', () => {
 });
 
 it('a waiting member prints a command that is safely quoted for the shell, whatever its name', () => {
-  const listedMembers = ['old', "new'; echo $(id)"].map((name, at) => {
-    return { id: at + 1, name, peerHost: 'h', peerPort: at + 1, clientHost: 'c', clientPort: at + 1 };
+  const listedMembers = ['old', "new'; echo $(id)"].map((name, index) => {
+    return { id: index + 1, name, peerHost: 'h', peerPort: index + 1, clientHost: 'c', clientPort: index + 1 };
   });
   const schemes = { clients: 'http', peers: 'http' } as const;
   const members = new ClusterMembers({

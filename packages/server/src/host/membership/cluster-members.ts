@@ -82,13 +82,13 @@ export class ClusterMembers {
    * Whether this member joins an existing cluster. If so, the log that it replays may contain a predecessor with the
    * same name and address.
    */
-  #isAdded: boolean;
+  #isJoiner: boolean;
   /** Instructions for adding this member. Set once the member discovers that the cluster already exists without it. */
   #advice: string | null = null;
 
   constructor(options: ClusterMembersOptions) {
     this.#options = options;
-    this.#isAdded = options.joins ?? false;
+    this.#isJoiner = options.joins ?? false;
   }
 
   get isFixed(): boolean {
@@ -167,25 +167,26 @@ export class ClusterMembers {
 
   #formatAdvice(reporter: number, number: number): string {
     const { listedMembers, member } = this.#options;
-    const cluster = listedMembers.find(({ id }) => id === reporter);
-    const [name, reporterName] = [this.nameOf(member), cluster?.name ?? 'another member of its list'];
-    const why = `${name} will not bootstrap a cluster, because ${reporterName} already belongs to one. It waits to be added.`;
-    const otherwise =
+    const reportingMember = listedMembers.find(({ id }) => id === reporter);
+    const [name, reporterName] = [this.nameOf(member), reportingMember?.name ?? 'another member of its list'];
+    const problem = `${name} will not bootstrap a cluster, because ${reporterName} already belongs to one. It waits to be added.`;
+    const alternative =
       'To bootstrap a new cluster instead, start all its members with a different cluster name and empty data directories.';
     if (number > member) {
-      const how = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
-      return `${why} ${how} ${otherwise}`;
+      const remedy = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
+      return `${problem} ${remedy} ${alternative}`;
     }
     // Member ids are assigned in ascending order.
-    const added = listedMembers.filter(({ id }) => id >= (number || member) && id <= member);
-    const how = listedMembers.some(({ clientPort }) => clientPort !== 0)
-      ? added.map((each) => this.#formatAddCommand(each, cluster)).join(' && ')
-      : added.map((each) => formatAddCalls(each, cluster?.name ?? 'member')).join(' ');
-    return `${why} Run: ${how} (${otherwise})`;
+    const membersToAdd = listedMembers.filter(({ id }) => id >= (number || member) && id <= member);
+    const commands = listedMembers.some(({ clientPort }) => clientPort !== 0)
+      ? membersToAdd.map((each) => this.#formatAddCommand(each, reportingMember)).join(' && ')
+      : membersToAdd.map((each) => formatAddCalls(each, reportingMember?.name ?? 'member')).join(' ');
+    return `${problem} Run: ${commands} (${alternative})`;
   }
 
-  #formatAddCommand({ name, peerHost, peerPort }: NumberedMember, cluster: NumberedMember | undefined): string {
-    const endpoint = cluster === undefined ? 'HOST:PORT' : hostAndPort(cluster.clientHost, cluster.clientPort);
+  #formatAddCommand({ name, peerHost, peerPort }: NumberedMember, existingMember: NumberedMember | undefined): string {
+    const endpoint =
+      existingMember === undefined ? 'HOST:PORT' : hostAndPort(existingMember.clientHost, existingMember.clientPort);
     const url = `${this.#options.schemes.peers}://${hostAndPort(peerHost, peerPort)}`;
     return `polder member add ${shellWord(name)} --endpoints ${shellWord(endpoint)} --peer-url ${shellWord(url)}`;
   }
@@ -197,7 +198,7 @@ export class ClusterMembers {
    */
   observe(configuration: Configuration, isFromLog = false): boolean {
     const isChanged = this.#applyConfiguration(configuration);
-    this.#isAdded ||= this.waits;
+    this.#isJoiner ||= this.waits;
     if (isFromLog && !this.#isIdRecorded) this.#recordMemberId();
     return isChanged;
   }
@@ -209,13 +210,13 @@ export class ClusterMembers {
     // The configuration has the directory ids of added members. Initial members are known only by name and address.
     const isOwn = (each: ClusterMember): boolean =>
       each.directory === 0
-        ? !this.#isAdded && each.name === self?.name && this.#hasOwnAddress(each)
+        ? !this.#isJoiner && each.name === self?.name && this.#hasOwnAddress(each)
         : each.directory === directory;
     const number = this.#members.find(isOwn)?.id ?? member;
     onIdAssigned?.(number);
     if (number === member) return;
-    const why = `${self?.name} is member ${number} of its cluster, but the list gives it the number ${member}`;
-    throw new PolderError('OtherNumber', `${why}. Nothing is lost. Start it again: it then keeps its number.`);
+    const problem = `${self?.name} is member ${number} of its cluster, but the list gives it the number ${member}`;
+    throw new PolderError('OtherNumber', `${problem}. Nothing is lost. Start it again: it then keeps its number.`);
   }
 
   #hasOwnAddress({ peerHost, peerPort }: NumberedMember): boolean {
@@ -282,8 +283,8 @@ export class ClusterMembers {
     return known
       .filter((member) => member.id !== this.#options.member && member.peerPort !== 0 && !this.#hasOwnAddress(member))
       .map(({ id, peerHost, peerPort }) => {
-        const given = this.given(id);
-        const others = given === undefined ? [] : [{ host: given.peerHost, port: given.peerPort }];
+        const listedMember = this.given(id);
+        const others = listedMember === undefined ? [] : [{ host: listedMember.peerHost, port: listedMember.peerPort }];
         return { id, host: peerHost, port: peerPort, others };
       });
   }
@@ -308,16 +309,16 @@ export class ClusterMembers {
    * on.
    */
   given(id: number): NumberedMember | undefined {
-    const given = this.#options.listedMembers.find((member) => member.id === id);
-    if (given === undefined || id !== this.#options.member || this.#clientPort === null) return given;
-    return { ...given, clientPort: this.#clientPort };
+    const listedMember = this.#options.listedMembers.find((member) => member.id === id);
+    if (listedMember === undefined || id !== this.#options.member || this.#clientPort === null) return listedMember;
+    return { ...listedMember, clientPort: this.#clientPort };
   }
 }
 
 /** Formats the API calls that add a member. `variableName` names a variable that holds an existing member. */
-function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, cluster: string): string {
+function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, variableName: string): string {
   const joiner = peerPort === 0 ? `{ name: '${name}' }` : `{ peerHost: '${peerHost}', peerPort: ${peerPort} }`;
-  return `await ${cluster}.membership.add(${joiner}); await ${cluster}.membership.promote('${name}');`;
+  return `await ${variableName}.membership.add(${joiner}); await ${variableName}.membership.promote('${name}');`;
 }
 
 /**
@@ -334,15 +335,15 @@ export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'm
   // After a replacement the list still has the original ids, and need not be edited.
   if (replaces) return { ...options, self: own, members: [own] };
   if (number === self.id) return options;
-  const why = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
-  logger.warn({ code: 'OtherNumber' }, `${why}. It keeps its number and ignores the list. Correct the list.`);
+  const problem = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
+  logger.warn({ code: 'OtherNumber' }, `${problem}. It keeps its number and ignores the list. Correct the list.`);
   return { ...options, self: own, members: [own] };
 }
 
 /** Returns a function that encodes the addresses of an initial member for the first configuration. */
-export function initialContextEncoder(given: readonly NumberedMember[]): (id: number) => Uint8Array {
+export function initialContextEncoder(listedMembers: readonly NumberedMember[]): (id: number) => Uint8Array {
   return (id) => {
-    const member = given.find((each) => each.id === id);
+    const member = listedMembers.find((each) => each.id === id);
     return member === undefined ? new Uint8Array(0) : encodeMemberContext(member);
   };
 }

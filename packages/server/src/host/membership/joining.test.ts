@@ -35,12 +35,20 @@ const CONFIGURATION = {
   nextMember: 5,
 };
 
-function helloFrom(member: number, name: string, more: Partial<Hello> = {}): Hello {
-  return { cluster: 'test', member, directory: 99, to: 1, about: createContext(name, member), joins: true, ...more };
+function helloFrom(member: number, name: string, overrides: Partial<Hello> = {}): Hello {
+  return {
+    cluster: 'test',
+    member,
+    directory: 99,
+    to: 1,
+    about: createContext(name, member),
+    joins: true,
+    ...overrides,
+  };
 }
 
 /** Creates member 1 as the leader. `responder` is the process that responds at every address, or null if none does. */
-function createLeader(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
+function createLeader(responder: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
   const clusterMembers = new ClusterMembers({
@@ -52,8 +60,8 @@ function createLeader(found: Hello | null, options: Partial<MembershipServiceOpt
   });
   clusterMembers.observe(CONFIGURATION);
   const ask = async (): Promise<Hello> => {
-    if (found === null) throw new PolderError('NotReachable', 'Nobody listens');
-    return found;
+    if (responder === null) throw new PolderError('NotReachable', 'Nobody listens');
+    return responder;
   };
   const service: MembershipService = new MembershipService({
     clusterMembers,
@@ -64,8 +72,8 @@ function createLeader(found: Hello | null, options: Partial<MembershipServiceOpt
     driver: () => ({
       status: () => ({ role: 'leader', leader: 1, configuration: CONFIGURATION }) as unknown as DriverStatus,
       transferLeadership: () => undefined,
-      changeMembership: (wanted) => {
-        const id = changes.push(...wanted);
+      changeMembership: (requestedChanges) => {
+        const id = changes.push(...requestedChanges);
         queueMicrotask(() => service.onChanged(id, { type: 'changed', index: 9 }));
         return id;
       },
@@ -85,9 +93,9 @@ describe('a leader', () => {
     ['has the id of a member but a different data directory', helloFrom(3, 'e'), 'NotJoining'],
     ['has a reserved id but was not started with join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
     ['has a reserved id but the name of an existing member', helloFrom(4, 'c'), 'InvalidChange'],
-  ])('does not add a process that %s', async (_, found, code) => {
-    const { perform, changes } = createLeader(found);
-    await expect(perform(add(found.member))).rejects.toMatchObject({ code });
+  ])('does not add a process that %s', async (_, responder, code) => {
+    const { perform, changes } = createLeader(responder);
+    await expect(perform(add(responder.member))).rejects.toMatchObject({ code });
     expect(changes).toEqual([]);
   });
 

@@ -58,9 +58,9 @@ describe.each(['raft', 'paxos'] as const)(
   (consensus) => {
     it('keeps its keys and registers, and the new members’ errors explain how to add them', async () => {
       const list = await createMemberList(3);
-      const alone = await start('a', list.slice(0, 1), { consensus });
-      await alone.put('key', 'old');
-      await alone.registers.write('register', 'old');
+      const soleMember = await start('a', list.slice(0, 1), { consensus });
+      await soleMember.put('key', 'old');
+      await soleMember.registers.write('register', 'old');
       await stop('a');
 
       // Member c has a short timeout, because the advice is part of a timeout error. Its reads are polled, because they
@@ -92,8 +92,8 @@ describe.each(['raft', 'paxos'] as const)(
 
     it('keeps its keys if the new members bootstrapped first, and both clusters keep running', async () => {
       const list = await createMemberList(4);
-      const alone = await start('a', list.slice(0, 1), { consensus });
-      await alone.put('key', 'old');
+      const soleMember = await start('a', list.slice(0, 1), { consensus });
+      await soleMember.put('key', 'old');
       await stop('a');
       const others = await Promise.all(list.slice(1).map(({ name }) => start(name, list, { consensus })));
       await others[0]?.put('key', 'new');
@@ -118,11 +118,11 @@ it('when a PBFT member list grows, data is kept and no second cluster is bootstr
   const list = await createMemberList(4);
   const pbft = (name: string, names: readonly string[]) => {
     const { signing, consensus } = pbftOptions(name);
-    const known = Object.fromEntries(names.map((each) => [each, publicKeys[each] ?? '']));
-    return { consensus, signing: { ...signing, publicKeys: known } };
+    const listedKeys = Object.fromEntries(names.map((each) => [each, publicKeys[each] ?? '']));
+    return { consensus, signing: { ...signing, publicKeys: listedKeys } };
   };
-  const alone = await start('a', list.slice(0, 1), pbft('a', ['a']));
-  await alone.put('key', 'old');
+  const soleMember = await start('a', list.slice(0, 1), pbft('a', ['a']));
+  await soleMember.put('key', 'old');
   await stop('a');
   const [a, b] = await Promise.all(list.map(({ name }) => start(name, list, pbft(name, NAMES))));
   expect(await readValue(a, 'key')).toBe('old');

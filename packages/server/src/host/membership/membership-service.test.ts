@@ -64,14 +64,14 @@ function createLeader(
       },
     }),
   });
-  return { service, asked: requested };
+  return { service, requested };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a membership change at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, asked: requested } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, requested } = createLeader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
     expect(requested).toHaveLength(3);
   });
@@ -83,9 +83,11 @@ describe('a membership change at the leader', () => {
   });
 
   it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
-    const { service, asked: requested } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
+    const { service, requested } = createLeader(['changed', 'changed'], 'leader', undefined, [4]);
     const guardResults = ['not yet', null];
-    service.guardWith((staying) => (staying.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members'));
+    service.guardWith((remainingIds) =>
+      remainingIds.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members',
+    );
     const changes = [
       { type: 'promote', member: 4 },
       { type: 'remove', member: 3 },
@@ -96,7 +98,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('is never retried if its outcome is unknown (R23)', async () => {
-    const { service, asked: requested } = createLeader(['Unknown', 'changed']);
+    const { service, requested } = createLeader(['Unknown', 'changed']);
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
     expect(requested).toHaveLength(1);
   });
@@ -119,7 +121,7 @@ describe('a membership change at the leader', () => {
   });
 
   it('has no effect if it times out before it starts', async () => {
-    const { service, asked: requested } = createLeader(['changed', 'changed']);
+    const { service, requested } = createLeader(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
     const controller = new AbortController();
     const adding = createLeader(['changed'], 'leader', async () => {
@@ -128,20 +130,20 @@ describe('a membership change at the leader', () => {
     });
     const add: MembershipRequest = { type: 'add', host: 'h', port: 4 };
     await expect(adding.service.perform(add, controller.signal)).rejects.toMatchObject({ code: 'Aborted' });
-    expect([requested, adding.asked]).toEqual([[], []]);
+    expect([requested, adding.requested]).toEqual([[], []]);
   });
 
   it('reports which id to use if the new member is not running yet', async () => {
-    const nobody = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
-    const { service } = createLeader([], 'leader', () => Promise.reject(nobody));
+    const unreachableError = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
+    const { service } = createLeader([], 'leader', () => Promise.reject(unreachableError));
     await expect(service.perform({ type: 'add', host: 'h', port: 4 }, shortTimeout())).rejects.toMatchObject({
       code: 'NotReachable',
-      message: `${nobody.message}. If it does not run yet, start it with --join and the number 4.`,
+      message: `${unreachableError.message}. If it is not running yet, start it with --join and the number 4.`,
     });
   });
 
   it('fails with an error naming the leader if a follower cannot forward the request', async () => {
-    const { service, asked: requested } = createLeader([], 'follower');
+    const { service, requested } = createLeader([], 'follower');
     await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
     expect(requested).toEqual([]);

@@ -90,7 +90,7 @@ export class MembershipService {
       logger,
       status: () => driver().status(),
       perform: (request, signal) => this.perform(request, signal),
-      claim: (slot, found, signal) => this.#claim(slot, found, signal),
+      claim: (slot, hello, signal) => this.#claim(slot, hello, signal),
     });
   }
 
@@ -105,13 +105,13 @@ export class MembershipService {
    * Resolves with the id of the changed member, or of the new leader. If `isForwarded`, the request came from another
    * member and is not forwarded again.
    */
-  async perform(request: MembershipRequest, signal: AbortSignal, forwarded = false): Promise<number> {
+  async perform(request: MembershipRequest, signal: AbortSignal, isForwarded = false): Promise<number> {
     for (;;) {
       try {
-        return await this.#attempt(request, signal, forwarded);
+        return await this.#attempt(request, signal, isForwarded);
       } catch (error) {
         const code = error instanceof PolderError ? error.code : '';
-        const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
+        const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !isForwarded);
         const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
         if ((!isRetryable && !waitsForLearner) || this.#isStopped || !(await sleepUnlessAborted(RETRY_MS, signal)))
           throw error;
@@ -126,27 +126,27 @@ export class MembershipService {
   /** Stops the service. Waiting callers learn that the outcome is unknown. */
   end(): void {
     this.#isStopped = true;
-    this.#relay.end();
-    this.#reconciler?.end();
+    this.#relay.stop();
+    this.#reconciler?.stop();
     for (const settle of [...this.#pendingChanges.values()]) settle({ type: 'rejected', reason: 'Unknown' });
   }
 
-  #attempt(request: MembershipRequest, signal: AbortSignal, forwarded: boolean): Promise<number> {
+  #attempt(request: MembershipRequest, signal: AbortSignal, isForwarded: boolean): Promise<number> {
     if (this.#isStopped)
       throw new PolderError('Stopped', 'This member is stopping, so nothing was changed. Ask another member.');
     throwIfTimedOut(signal);
     if (this.#options.clusterMembers.isFixed && request.type !== 'transfer') {
-      const how =
+      const remedy =
         'A cluster that runs PBFT cannot change its members. Create a new cluster, and restore a backup there.';
-      throw new PolderError('FixedMembership', `The membership was not changed. ${how}`);
+      throw new PolderError('FixedMembership', `The membership was not changed. ${remedy}`);
     }
     const { leader, role } = this.#options.driver().status();
     if (leader === 0) {
-      const needs = 'Try again when a majority of the voters is running and connected.';
-      throw new PolderError('NoLeader', `This member knows no leader, so nothing was changed. ${needs}`);
+      const remedy = 'Try again when a majority of the voters is running and connected.';
+      throw new PolderError('NoLeader', `This member knows no leader, so nothing was changed. ${remedy}`);
     }
     if (role === 'leader') return this.#performAsLeader(request, signal);
-    if (!forwarded) return this.#forward(leader, request, signal);
+    if (!isForwarded) return this.#forward(leader, request, signal);
     const name = this.#options.clusterMembers.nameOf(leader);
     throw new PolderError(
       'NotLeader',
@@ -159,20 +159,23 @@ export class MembershipService {
    * member also watches its own configuration.
    */
   async #forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
-    const removed = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
-    if (!removed.some(({ member }) => member === leader)) return this.#relay.ask(leader, request, signal);
-    const settled = new AbortController();
+    const removals = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
+    if (!removals.some(({ member }) => member === leader)) return this.#relay.forward(leader, request, signal);
+    const raceController = new AbortController();
     const isDone = (): boolean => {
       const { configuration, configurationIndex, commitIndex } = this.#options.driver().status();
-      const isRemoved = removed.every(({ member }) => memberOf(configuration, member) === undefined);
+      const isRemoved = removals.every(({ member }) => memberOf(configuration, member) === undefined);
       return isRemoved && !configuration.joint && configurationIndex <= commitIndex;
     };
     const removalSeen = (async () => {
-      while (!isDone()) if (!(await sleepUnlessAborted(RETRY_MS, settled.signal))) return new Promise<never>(() => {});
+      while (!isDone())
+        if (!(await sleepUnlessAborted(RETRY_MS, raceController.signal))) return new Promise<never>(() => {});
       return leader;
     })();
-    const relaySignal = AbortSignal.any([signal, settled.signal]);
-    return Promise.race([this.#relay.ask(leader, request, relaySignal), removalSeen]).finally(() => settled.abort());
+    const relaySignal = AbortSignal.any([signal, raceController.signal]);
+    return Promise.race([this.#relay.forward(leader, request, relaySignal), removalSeen]).finally(() =>
+      raceController.abort(),
+    );
   }
 
   async #performAsLeader(request: MembershipRequest, signal: AbortSignal): Promise<number> {
@@ -201,38 +204,42 @@ export class MembershipService {
     const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
     const remainingMembers = members.filter(({ id }) => !isRemoved(id));
     if (remainingMembers.length === members.length) return this.#change(changes, signal);
-    const remaining = changes.filter(
+    const outstandingChanges = changes.filter(
       ({ type, id }) => type !== 'promote' || !remainingMembers.some((m) => m.id === id && m.votes),
     );
-    this.#validateChanges(remaining);
-    const why = this.#removalGuard(remainingMembers.map(({ id }) => id));
-    const allowed = why === null ? remaining : remaining.filter(({ type }) => type === 'promote');
+    this.#validateChanges(outstandingChanges);
+    const waitReason = this.#removalGuard(remainingMembers.map(({ id }) => id));
+    const allowed =
+      waitReason === null ? outstandingChanges : outstandingChanges.filter(({ type }) => type === 'promote');
     if (allowed.length > 0) await this.#change(allowed, signal);
-    if (why !== null) throw new PolderError('ChangeUnderWay', why);
+    if (waitReason !== null) throw new PolderError('ChangeUnderWay', waitReason);
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #add({ host, port, keepsPlaceFor }: AddRequest, signal: AbortSignal): Promise<number> {
-    const found = await this.#options.transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
+    const hello = await this.#options.transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (keepsPlaceFor !== undefined) return null;
-      const how = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
-      throw new PolderError(error.code, `${error.message}. ${how}`, { cause: error });
+      const remedy = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
+      throw new PolderError(error.code, `${error.message}. ${remedy}`, { cause: error });
     });
-    if (found === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
-    const { member: id, directory, about } = found;
+    if (hello === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
+    const { member: id, directory, about } = hello;
     const { clusterMembers } = this.#options;
     const existing = clusterMembers.byId(id);
     if (existing !== undefined && existing.directory === directory) return id;
     if (existing !== undefined && isUnclaimed(existing)) {
-      await this.#claim(existing, found, signal);
+      await this.#claim(existing, hello, signal);
       return id;
     }
     const { nextMember } = this.#configuration();
-    if (!found.joins) {
-      const how = `Start it with --join and the number ${nextMember}, on an empty directory.`;
-      throw new PolderError('NotJoining', `The process at ${hostAndPort(host, port)} was not started to join. ${how}`);
+    if (!hello.joins) {
+      const remedy = `Start it with --join and the number ${nextMember}, on an empty directory.`;
+      throw new PolderError(
+        'NotJoining',
+        `The process at ${hostAndPort(host, port)} was not started to join. ${remedy}`,
+      );
     }
     if (id < nextMember) {
       const why = `its number ${id} belongs or belonged to another member, and numbers are never reused`;
@@ -273,8 +280,11 @@ export class MembershipService {
     if (!joins)
       throw new PolderError('NotJoining', `The process at ${where} was not started to join. Start it with --join.`);
     if (member !== id) {
-      const how = `Start it on an empty directory with --members ${about.name}=${id}@…`;
-      throw new PolderError('NotJoining', `The process at ${where} has the number ${member} instead of ${id}. ${how}`);
+      const remedy = `Start it on an empty directory with --members ${about.name}=${id}@…`;
+      throw new PolderError(
+        'NotJoining',
+        `The process at ${where} has the number ${member} instead of ${id}. ${remedy}`,
+      );
     }
     if (this.#options.clusterMembers.members.some(({ name }) => name === about.name)) {
       throw new PolderError(
@@ -288,14 +298,14 @@ export class MembershipService {
 
   async #readdress({ member: id, host, port, client }: ReaddressRequest, signal: AbortSignal): Promise<number> {
     const { clusterMembers } = this.#options;
-    const before = clusterMembers.byId(id);
-    if (before === undefined) throw memberNotFoundError(id);
+    const currentMember = clusterMembers.byId(id);
+    if (currentMember === undefined) throw memberNotFoundError(id);
     // If the member is already running at the new address, ask it for its client address.
     const about =
       client === undefined
-        ? ((await this.#probeAddress(id, host, port)) ?? before)
-        : { ...before, clientHost: client.host, clientPort: client.port };
-    const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
+        ? ((await this.#probeAddress(id, host, port)) ?? currentMember)
+        : { ...currentMember, clientHost: client.host, clientPort: client.port };
+    const addresses = encodeMemberContext({ ...about, name: currentMember.name, peerHost: host, peerPort: port });
     const existing = memberOf(this.#configuration(), id);
     const context = withReplacementStage(
       addresses,
@@ -309,8 +319,8 @@ export class MembershipService {
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
     if (id === member) return clusterMembers.given(id) ?? null;
-    const found = await transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
-    return found?.member === id ? found.about : null;
+    const hello = await transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
+    return hello?.member === id ? hello.about : null;
   }
 
   async #change(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
@@ -318,8 +328,8 @@ export class MembershipService {
     throwIfTimedOut(signal);
     if (this.#options.mayChange?.() === false) {
       const why = 'some member may still run the first release, which cannot change members with Paxos';
-      const how = 'Upgrade all members, and let all of them connect once.';
-      throw new PolderError('ChangeUnderWay', `The membership was not changed: ${why}. ${how}`);
+      const remedy = 'Upgrade all members, and let all of them connect once.';
+      throw new PolderError('ChangeUnderWay', `The membership was not changed: ${why}. ${remedy}`);
     }
     this.#validateChanges(changes);
     const outcome = await this.#proposeChanges(changes, signal);
@@ -347,9 +357,9 @@ export class MembershipService {
       throw new PolderError('LearnerBehind', `The membership was not changed: ${why}`);
     }
     const voters = next.members.filter(({ votes }) => votes).map(({ id }) => id);
-    const started = voters.filter((id) => connected.has(id)).length;
-    if (started * 2 > voters.length) return;
-    const why = `only ${started} of the ${voters.length} new voters are connected, and a majority is needed.`;
+    const connectedVoterCount = voters.filter((id) => connected.has(id)).length;
+    if (connectedVoterCount * 2 > voters.length) return;
+    const why = `only ${connectedVoterCount} of the ${voters.length} new voters are connected, and a majority is needed.`;
     throw new PolderError('NotEnoughStarted', `The membership was not changed: ${why}`);
   }
 
@@ -386,23 +396,23 @@ export class MembershipService {
   async #transfer(requestedTarget: number, signal: AbortSignal): Promise<number> {
     const { member, driver, schedule, transport, clusterMembers } = this.#options;
     const voters = transport.reachable().filter((id) => mayVote(this.#configuration(), id));
-    const to = requestedTarget === 0 ? (voters[0] ?? 0) : requestedTarget;
-    if (to === member) return to;
-    if (to === 0) throw new PolderError('BadTransferee', 'No other voter is connected, so nobody else could lead.');
-    if (!mayVote(this.#configuration(), to)) {
-      throw new PolderError('BadTransferee', `${clusterMembers.nameOf(to)} is not a voter, so it cannot lead.`);
+    const target = requestedTarget === 0 ? (voters[0] ?? 0) : requestedTarget;
+    if (target === member) return target;
+    if (target === 0) throw new PolderError('BadTransferee', 'No other voter is connected, so nobody else could lead.');
+    if (!mayVote(this.#configuration(), target)) {
+      throw new PolderError('BadTransferee', `${clusterMembers.nameOf(target)} is not a voter, so it cannot lead.`);
     }
     for (let attempt = 0; ; attempt++) {
       if (this.#isStopped)
         throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
       const { leader, role } = driver().status();
       if (role !== 'leader' && leader !== 0) return leader;
-      if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(to);
+      if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(target);
       schedule();
       if (!(await sleepUnlessAborted(RETRY_MS, signal))) {
         throw new PolderError(
           'Timeout',
-          `${clusterMembers.nameOf(to)} did not become leader in time. Run "polder status" to see the leader.`,
+          `${clusterMembers.nameOf(target)} did not become leader in time. Run "polder status" to see the leader.`,
         );
       }
     }

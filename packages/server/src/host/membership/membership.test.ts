@@ -54,12 +54,12 @@ async function allocateAddresses(id: number, name = `m${id}`): Promise<NumberedM
 /** The log is short, so a late member needs a snapshot. */
 const SIZES = { snapshotEntries: 8, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
-function start(self: NumberedMember, members: NumberedMember[], joins: boolean): Promise<Member> {
+function start(self: NumberedMember, members: NumberedMember[], isJoining: boolean): Promise<Member> {
   const options = {
     name: self.name,
     cluster: 'test',
     members,
-    join: joins,
+    join: isJoining,
     dataDirectory: join(directory, `${self.name}-${self.id}`),
     breakable: false,
     logLevel: 'silent',
@@ -199,7 +199,7 @@ describe('a cluster that grows and shrinks', () => {
 
   it('replaces a member in one step, and accepts its name again with another id', async () => {
     const { member: one } = await bootstrap();
-    const before = await findId(one, 'm1');
+    const originalId = await findId(one, 'm1');
     const two = await startJoiner(2, 'new');
     await add(one, two.self, true);
     const changes = [
@@ -208,10 +208,10 @@ describe('a cluster that grows and shrinks', () => {
     ] as const;
     expect(await perform(one, { type: 'change', changes, waits: true })).toEqual({ member: 2 });
     await one.stopped;
-    const returned = await startJoiner(3, 'm1');
-    await add(two.member, returned.self, false);
-    expect(await get(returned.member, 'first')).toBe('1');
-    expect(await findId(returned.member, 'm1')).not.toBe(before);
+    const rejoined = await startJoiner(3, 'm1');
+    await add(two.member, rejoined.self, false);
+    expect(await get(rejoined.member, 'first')).toBe('1');
+    expect(await findId(rejoined.member, 'm1')).not.toBe(originalId);
   });
 
   it('an added member stops with DirectoryReplaced if its directory was wiped (R26)', async () => {
@@ -293,9 +293,9 @@ describe('a cluster that grows and shrinks', () => {
 describe('a membership change', () => {
   it('is rejected with advice if the process is down, has its own cluster, or reuses an id or name', async () => {
     const { member: one } = await bootstrap();
-    const nobody = await allocateAddresses(2);
-    const absent = { type: 'add', host: '127.0.0.1', port: nobody.peerPort } as const;
-    expect(await perform(one, absent)).toMatchObject({ error: { code: 'NotReachable' } });
+    const unstartedMember = await allocateAddresses(2);
+    const addRequest = { type: 'add', host: '127.0.0.1', port: unstartedMember.peerPort } as const;
+    expect(await perform(one, addRequest)).toMatchObject({ error: { code: 'NotReachable' } });
     const otherClusterMember = await allocateAddresses(2);
     await put(await start(otherClusterMember, [otherClusterMember], false), 'own', 'data');
     await expect(add(one, otherClusterMember, true)).rejects.toMatchObject({
@@ -331,10 +331,12 @@ describe('a membership change', () => {
     await add(one, two.self, false);
     await add(one, three.self, true);
     await three.member.close();
-    const moved = MemberUpdateRequest.encode({ ID, peerURLs: [peerUrl(two.self)] }).finish();
-    await expect(call(one, 'Cluster/MemberUpdate', moved)).rejects.toThrow('etcdserver: Peer URLs already exists');
-    const promoted = MemberPromoteRequest.encode({ ID: await findId(one, 'm3') }).finish();
-    await expect(call(one, 'Cluster/MemberPromote', promoted)).rejects.toThrow('which is in sync with leader');
+    const updateRequest = MemberUpdateRequest.encode({ ID, peerURLs: [peerUrl(two.self)] }).finish();
+    await expect(call(one, 'Cluster/MemberUpdate', updateRequest)).rejects.toThrow(
+      'etcdserver: Peer URLs already exists',
+    );
+    const promoteRequest = MemberPromoteRequest.encode({ ID: await findId(one, 'm3') }).finish();
+    await expect(call(one, 'Cluster/MemberPromote', promoteRequest)).rejects.toThrow('which is in sync with leader');
     expect(await get(two.member, 'first')).toBe('1');
   });
 
@@ -348,8 +350,8 @@ describe('a membership change', () => {
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
     expect((await list(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
-    const returned = await start(three.self, [three.self], true);
-    expect(await returned.stopped, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
+    const restarted = await start(three.self, [three.self], true);
+    expect(await restarted.stopped, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
   });
 
   it('transfers leadership to the requested member', async () => {

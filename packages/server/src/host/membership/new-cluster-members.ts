@@ -21,6 +21,6 @@ export function newClusterMembers(
     listedMembers: members.map(withDefaultAddresses),
     isFixed: protocolOf(consensus).signs,
     onPeers,
-    onIdAssigned: (number) => disk instanceof FileDisk && disk.recordMemberId(number),
+    onIdAssigned: (id) => disk instanceof FileDisk && disk.recordMemberId(id),
   });
 }

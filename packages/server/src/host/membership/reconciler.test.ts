@@ -28,85 +28,88 @@ function createReconciler() {
     listedMembers: [{ id: 1, name: 'm1', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 0 }],
     onPeers: () => undefined,
   });
-  const asked: MembershipRequest[] = [];
+  const requests: MembershipRequest[] = [];
   let role: DriverStatus['role'] = 'follower';
   let leader = 1;
-  const upkeep = new MembershipReconciler({
+  const reconciler = new MembershipReconciler({
     member: 1,
     clusterMembers,
     transport: { ask: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
     logger: { debug: () => {}, info: () => {}, warn: () => {} },
     status: () => ({ leader, role }) as DriverStatus,
-    perform: async (request) => asked.push(request),
+    perform: async (request) => requests.push(request),
     claim: async () => undefined,
   });
-  const next = async (now: DriverStatus['role'], ...others: readonly ConfiguredMember[]): Promise<void> => {
-    role = now;
+  const checkWithRole = async (
+    newRole: DriverStatus['role'],
+    ...others: readonly ConfiguredMember[]
+  ): Promise<void> => {
+    role = newRole;
     clusterMembers.observe({ members: [member(1, 5, true), ...others], joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(CHECK_INTERVAL_MS);
   };
-  const follow = async (now: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
-    leader = now;
+  const checkWithLeader = async (newLeader: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
+    leader = newLeader;
     clusterMembers.observe({ members, joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS);
   };
-  return { upkeep, clusterMembers, asked, next, follow };
+  return { upkeep: reconciler, clusterMembers, asked: requests, next: checkWithRole, follow: checkWithLeader };
 }
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 it('a new leader promotes a member whose slot was reserved for a voter, and no other learner', async () => {
-  const { upkeep, asked, next } = createReconciler();
-  await next(
+  const { upkeep: reconciler, asked: requests, next: checkWithRole } = createReconciler();
+  await checkWithRole(
     'follower',
     member(2, RESERVED_FOR_VOTER, false),
     member(3, RESERVED_FOR_LEARNER, false),
     member(4, 7, false),
   );
   const learners = [member(2, 8, false), member(3, 9, false), member(4, 7, false)];
-  await next('follower', ...learners);
-  expect(asked).toEqual([]);
-  await next('leader', ...learners);
-  expect(asked).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
+  await checkWithRole('follower', ...learners);
+  expect(requests).toEqual([]);
+  await checkWithRole('leader', ...learners);
+  expect(requests).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
   // If an operator demotes the member later, it is not promoted again.
-  await next('leader', member(2, 8, true));
-  await next('leader', member(2, 8, false));
-  expect(asked).toHaveLength(1);
-  upkeep.end();
+  await checkWithRole('leader', member(2, 8, true));
+  await checkWithRole('leader', member(2, 8, false));
+  expect(requests).toHaveLength(1);
+  reconciler.stop();
 });
 
 it('a member announces its client port to each leader a few times, until the configuration has it', async () => {
-  const { upkeep, clusterMembers, asked, follow } = createReconciler();
-  const [alone, other] = [member(1, 5, true), member(2, 6, true)];
-  await follow(2, alone, other);
-  expect(asked, 'the member is not listening yet').toEqual([]);
+  const { upkeep: reconciler, clusterMembers, asked: requests, follow: checkWithLeader } = createReconciler();
+  const [self, other] = [member(1, 5, true), member(2, 6, true)];
+  await checkWithLeader(2, self, other);
+  expect(requests, 'the member is not listening yet').toEqual([]);
   clusterMembers.servesClientsOn(77);
   expect(clusterMembers.storeMembers.map(({ clientUrls }) => clientUrls)).toEqual([['http://h:77'], []]);
-  await follow(1, alone);
-  expect(asked, 'there is no peer to advertise the address').toEqual([]);
+  await checkWithLeader(1, self);
+  expect(requests, 'there is no peer to advertise the address').toEqual([]);
   const request = { type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 77 } };
   // The first leader ignores the address, as earlier versions may do.
-  await follow(2, alone, other);
-  expect(asked.splice(0)).toEqual([request, request, request]);
-  await follow(3, alone, other);
-  expect(asked.splice(0)).toEqual([request, request, request]);
-  await follow(3, member(1, 5, true, 77), other);
-  await follow(2, member(1, 5, true, 77), other);
-  expect(asked).toEqual([]);
-  upkeep.end();
+  await checkWithLeader(2, self, other);
+  expect(requests.splice(0)).toEqual([request, request, request]);
+  await checkWithLeader(3, self, other);
+  expect(requests.splice(0)).toEqual([request, request, request]);
+  await checkWithLeader(3, member(1, 5, true, 77), other);
+  await checkWithLeader(2, member(1, 5, true, 77), other);
+  expect(requests).toEqual([]);
+  reconciler.stop();
 });
 
 it('a member announces its new peer address once nothing responds at the old one', async () => {
-  const { upkeep, asked, follow } = createReconciler();
+  const { upkeep: reconciler, asked: requests, follow: checkWithLeader } = createReconciler();
   const moved = {
     ...member(1, 5, true),
     context: encodeMemberContext({ name: 'm1', peerHost: 'old', peerPort: 9, clientHost: 'h', clientPort: 0 }),
   };
-  await follow(2, moved, member(2, 6, true));
-  expect(asked[0]).toEqual({ type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 0 } });
-  asked.length = 0;
-  await follow(2, member(1, 5, true), member(2, 6, true));
-  expect(asked).toEqual([]);
-  upkeep.end();
+  await checkWithLeader(2, moved, member(2, 6, true));
+  expect(requests[0]).toEqual({ type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 0 } });
+  requests.length = 0;
+  await checkWithLeader(2, member(1, 5, true), member(2, 6, true));
+  expect(requests).toEqual([]);
+  reconciler.stop();
 });

@@ -32,13 +32,13 @@ export interface MembershipReconcilerOptions {
   readonly status: () => DriverStatus;
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
   /** Assigns a reserved slot to the process at its address. Throws the errors of a membership change. */
-  readonly claim: (slot: ClusterMember, found: Hello, signal: AbortSignal) => Promise<void>;
+  readonly claim: (slot: ClusterMember, hello: Hello, signal: AbortSignal) => Promise<void>;
 }
 
 export class MembershipReconciler {
   readonly #options: MembershipReconcilerOptions;
   readonly #timer: NodeJS.Timeout;
-  readonly #stopped = new AbortController();
+  readonly #stopController = new AbortController();
   #isChecking = false;
   #nextReaddressMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
@@ -58,9 +58,9 @@ export class MembershipReconciler {
     this.#timer.unref();
   }
 
-  end(): void {
+  stop(): void {
     clearInterval(this.#timer);
-    this.#stopped.abort();
+    this.#stopController.abort();
   }
 
   async #check(): Promise<void> {
@@ -117,15 +117,15 @@ export class MembershipReconciler {
    */
   async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
-    const moved = clusterMembers.unannouncedPeer();
+    const addressMismatch = clusterMembers.unannouncedPeer();
     const configured = clusterMembers.byId(member);
-    if (moved === null || configured === undefined || performance.now() < this.#nextReaddressMs) return;
+    if (addressMismatch === null || configured === undefined || performance.now() < this.#nextReaddressMs) return;
     this.#nextReaddressMs = performance.now() + READDRESS_INTERVAL_MS;
-    const { own, listed } = moved;
+    const { own, listed } = addressMismatch;
     // Peers could not reach a loopback address.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
-    const found = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
-    if (found?.member === member) return;
+    const hello = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
+    if (hello?.member === member) return;
     const client = { host: configured.clientHost || own.host, port: configured.clientPort };
     try {
       await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
@@ -139,9 +139,9 @@ export class MembershipReconciler {
     const { transport, claim, logger } = this.#options;
     const { id, peerHost: host, peerPort: port } = slot;
     try {
-      const found = await transport.ask({ host, port }, PROBE_TIMEOUT_MS);
-      await claim(slot, found, this.#stepSignal());
-      logger.info({ peer: id }, `${found.about.name} has started and claimed the slot reserved for member ${id}`);
+      const hello = await transport.ask({ host, port }, PROBE_TIMEOUT_MS);
+      await claim(slot, hello, this.#stepSignal());
+      logger.info({ peer: id }, `${hello.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
       const why = errorMessage(error);
       // This is expected while the process for the slot has not started.
@@ -159,13 +159,13 @@ export class MembershipReconciler {
     if (member === undefined || member.votes) this.#pendingVoters.delete(id);
     else if (!isUnclaimed(member)) {
       const changes = [{ type: 'promote', member: id }] as const;
-      const done = await perform({ type: 'change', changes, waits: false }, this.#stepSignal()).catch(() => null);
-      if (done !== null) logger.info({ peer: id }, `${member.name} has caught up and is now a voter`);
+      const promotedId = await perform({ type: 'change', changes, waits: false }, this.#stepSignal()).catch(() => null);
+      if (promotedId !== null) logger.info({ peer: id }, `${member.name} has caught up and is now a voter`);
     }
   }
 
   #stepSignal(): AbortSignal {
-    return AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
+    return AbortSignal.any([this.#stopController.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
   }
 }
 

@@ -7,21 +7,21 @@ const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', 
 
 /** Connects follower 2 with leader 1, which handles forwarded requests with `perform`. */
 function connectRelays(perform: (request: MembershipRequest) => Promise<number>) {
-  const receive = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
+  const frameHandlers = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
   const members = new Set([1, 2]);
   const reachable = new Set([1, 2]);
   const relay = (id: number): Relay =>
     new Relay({
       openChannel: (_, onFrame) => {
-        receive.set(id, onFrame);
-        return { send: (to, frame) => queueMicrotask(() => receive.get(to)?.(id, 0, frame)) };
+        frameHandlers.set(id, onFrame);
+        return { send: (to, frame) => queueMicrotask(() => frameHandlers.get(to)?.(id, 0, frame)) };
       },
       reachable: () => [...reachable],
       isMember: (member) => members.has(member),
       perform,
     });
   relay(1);
-  return { follower: relay(2), members, reachable, receive };
+  return { follower: relay(2), members, reachable, receive: frameHandlers };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
@@ -33,42 +33,44 @@ test('the leader executes a follower’s request, and its errors keep their code
     if (requests.length === 1) return 3;
     throw new PolderError('MemberNotFound', 'there is no member with number 3');
   });
-  expect(await follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).toBe(3);
+  expect(await follower.forward(1, REMOVE, AbortSignal.timeout(5_000))).toBe(3);
   expect(requests).toEqual([REMOVE]);
-  await expect(follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'MemberNotFound' });
+  await expect(follower.forward(1, REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({
+    code: 'MemberNotFound',
+  });
 });
 
 test('a request fails if not connected; its outcome is unknown after a disconnect or timeout (R23)', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const { follower, reachable } = connectRelays(() => new Promise(() => undefined));
-  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
-  const stopped = follower.ask(1, REMOVE, AbortSignal.timeout(5_000));
-  follower.end();
-  await expect(stopped).rejects.toMatchObject({ code: 'Unknown' });
-  const broken = follower.ask(1, REMOVE, AbortSignal.timeout(60_000));
+  await expect(follower.forward(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
+  const stoppedRequest = follower.forward(1, REMOVE, AbortSignal.timeout(5_000));
+  follower.stop();
+  await expect(stoppedRequest).rejects.toMatchObject({ code: 'Unknown' });
+  const disconnectedRequest = follower.forward(1, REMOVE, AbortSignal.timeout(60_000));
   reachable.delete(1);
   vi.advanceTimersByTime(10_000);
-  await expect(broken).rejects.toMatchObject({ code: 'Unknown' });
-  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'NotLeader' });
+  await expect(disconnectedRequest).rejects.toMatchObject({ code: 'Unknown' });
+  await expect(follower.forward(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'NotLeader' });
   vi.useRealTimers();
 });
 
 test('invalid UTF-8 is ignored', () => {
-  const { receive } = connectRelays(async () => 1);
-  expect(() => receive.get(1)?.(2, 0, Uint8Array.of(0xff))).not.toThrow();
+  const { receive: frameHandlers } = connectRelays(async () => 1);
+  expect(() => frameHandlers.get(1)?.(2, 0, Uint8Array.of(0xff))).not.toThrow();
 });
 
 test('the response of a leader that has removed itself is accepted', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  let done: (member: number) => void = () => undefined;
-  const performed = new Promise<number>((resolve) => {
-    done = resolve;
+  let resolveResult: (member: number) => void = () => undefined;
+  const result = new Promise<number>((resolve) => {
+    resolveResult = resolve;
   });
-  const { follower, reachable } = connectRelays(() => performed);
-  const response = follower.ask(1, REMOVE, AbortSignal.timeout(60_000));
+  const { follower, reachable } = connectRelays(() => result);
+  const response = follower.forward(1, REMOVE, AbortSignal.timeout(60_000));
   reachable.delete(1);
   vi.advanceTimersByTime(1_000);
-  done(1);
+  resolveResult(1);
   expect(await response).toBe(1);
   vi.useRealTimers();
 });
@@ -76,5 +78,5 @@ test('the response of a leader that has removed itself is accepted', async () =>
 test('requests from non-members are ignored', async () => {
   const { follower, members } = connectRelays(() => Promise.reject(new Error('unexpected request')));
   members.delete(2);
-  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
+  await expect(follower.forward(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
 });

@@ -54,14 +54,14 @@ export class Relay {
    * Sends a request to the leader and returns its result. Throws the leader's error, `NotLeader` if the leader is not
    * connected, `Unknown` if the connection broke, or `Timeout`.
    */
-  async ask(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
+  async forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const isConnected = (): boolean => this.#options.reachable().includes(leader);
     if (!isConnected())
       throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
-    const number = this.#nextRequestId++;
+    const requestId = this.#nextRequestId++;
     const { member, error } = await new Promise<RelayResponse>((resolve) => {
       const settle = (response: RelayResponse): void => {
-        this.#pendingRequests.delete(number);
+        this.#pendingRequests.delete(requestId);
         clearInterval(timer);
         signal.removeEventListener('abort', onAbort);
         resolve(response);
@@ -74,8 +74,8 @@ export class Relay {
         if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(noResponse('Unknown'));
       }, CHECK_EVERY_MS);
       signal.addEventListener('abort', onAbort, { once: true });
-      this.#pendingRequests.set(number, settle);
-      this.#send(leader, { asks: number, request, timeoutMs: ATTEMPT_TIMEOUT_MS });
+      this.#pendingRequests.set(requestId, settle);
+      this.#send(leader, { asks: requestId, request, timeoutMs: ATTEMPT_TIMEOUT_MS });
     });
     if (member !== undefined) return member;
     throw new PolderError(
@@ -85,7 +85,7 @@ export class Relay {
   }
 
   /** Fails all waiting requests, because their outcome is unknown. */
-  end(): void {
+  stop(): void {
     for (const settle of [...this.#pendingRequests.values()]) settle(noResponse('Unknown'));
   }
 

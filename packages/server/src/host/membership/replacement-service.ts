@@ -39,7 +39,8 @@ const REJECTIONS: Readonly<Record<ReplacementRejection, string>> = {
   ChangeUnderWay: 'another membership change is in progress',
   MixedVersions: 'the members may run different versions. Run the same version of Polder on every member',
   OtherReplacement: 'another replacement is still catching up. If that member is gone for good, remove it',
-  TooSoon: 'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
+  TooSoon:
+    'it was replaced less than an hour ago. Check its disk; to skip the wait, remove the member and add it again',
 };
 
 type ServiceHost = ReplacedHost & Pick<Host<never, never, never, never>, 'changes' | 'nowUs' | 'tcp' | 'until'>;
@@ -51,7 +52,7 @@ export class ReplacementService {
   /** This member's own replacement, or null if it has no data directory. */
   readonly #selfReplacement: SelfReplacement | null;
   readonly #warnings: RateLimitedLogger;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   /** When each member may be probed again. Infinite while a probe is in flight. */
   readonly #nextProbeMs = new Map<number, number>();
   readonly #stepCounts = { admitted: 0, promoted: 0 };
@@ -71,7 +72,7 @@ export class ReplacementService {
     const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
     host.onClose(async () => {
       clearInterval(timer);
-      this.#closed.abort();
+      this.#closeController.abort();
     });
   }
 
@@ -84,7 +85,7 @@ export class ReplacementService {
   onFailure(cause: Error): Error {
     const error = this.#selfReplacement?.onFailure(cause) ?? cause;
     const { options } = this.#host;
-    this.#closed.abort();
+    this.#closeController.abort();
     if (error instanceof ReplacementStop && error.shouldRestart) this.#logRestart(error);
     else options.logger.fatal({ err: cause }, 'stopped');
     return error;
@@ -111,7 +112,7 @@ export class ReplacementService {
 
   #check(): void {
     const status = this.#host.status();
-    if (this.#closed.signal.aborted || status.phase === 'opening') return;
+    if (this.#closeController.signal.aborted || status.phase === 'opening') return;
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
     this.#warnIfListedAlone();
@@ -129,7 +130,8 @@ export class ReplacementService {
     const { options, clusterMembers } = this.#host;
     const isListedAlone = options.autoReplace === true && options.join !== true && options.members.length === 1;
     if (!isListedAlone || clusterMembers.members.length < 2) return;
-    const why = 'The list of members names only this member, so with an empty directory it would bootstrap a second cluster';
+    const why =
+      'The list of members names only this member, so with an empty directory it would bootstrap a second cluster';
     this.#warnings.warn({ code: 'ListedAlone' }, `replacement: ${why}. List all members.`);
   }
 
@@ -151,16 +153,16 @@ export class ReplacementService {
     if (notice === null) return;
     this.#nextProbeMs.set(id, Number.POSITIVE_INFINITY);
     // Connecting to the configured address authenticates the process: with TLS it needs a certificate for that host.
-    const found = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
+    const hello = await this.#admission.notify({ host: peerHost, port: peerPort }, name, notice, PROBE_TIMEOUT_MS);
     if (
-      found !== null &&
+      hello !== null &&
       this.#host.status().role === 'leader' &&
-      found.about.name === name &&
-      found.appliesFor !== 0 &&
-      found.appliesFor !== notice.directory
+      hello.about.name === name &&
+      hello.appliesFor !== 0 &&
+      hello.appliesFor !== notice.directory
     ) {
-      const context = encodeMemberContext({ ...found.about, peerHost, peerPort });
-      await this.#admit(member, found.appliesFor, context, found.isSameVersion);
+      const context = encodeMemberContext({ ...hello.about, peerHost, peerPort });
+      await this.#admit(member, hello.appliesFor, context, hello.isSameVersion);
     }
     this.#nextProbeMs.set(id, performance.now() + PROBE_EVERY_MS);
   }
@@ -210,7 +212,7 @@ export class ReplacementService {
 
   /** Applies the changes. Returns null on success. Otherwise returns the error, and a later check retries. */
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
-    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
+    const signal = AbortSignal.any([this.#closeController.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {
       await this.#host.changes.changeInSteps(changes, signal);
       return null;
@@ -222,12 +224,12 @@ export class ReplacementService {
 
   /** Writes the replacement metrics. */
   write(out: Exposition): void {
-    const own = memberOf(this.#host.status().configuration, this.#host.options.self.id);
-    const isLearning = own !== undefined && isCatchingUp(own);
+    const ownEntry = memberOf(this.#host.status().configuration, this.#host.options.self.id);
+    const isLearning = ownEntry !== undefined && isCatchingUp(ownEntry);
     const phases = {
       applying: (this.#selfReplacement?.appliesFor ?? 0) !== 0,
       catching_up: isLearning,
-      recent: own !== undefined && !isLearning && replacementStageOf(own.context) !== null,
+      recent: ownEntry !== undefined && !isLearning && replacementStageOf(ownEntry.context) !== null,
     };
     out.gauge(
       'polder_replacement_phase',

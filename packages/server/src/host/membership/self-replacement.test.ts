@@ -26,7 +26,7 @@ class Cluster {
   readonly #runs = new Map<string, { stop: AbortController; done: Promise<void> }>();
   readonly #settings: Settings;
   readonly #intervalMs: number;
-  list: { name: string; id: number; peerPort: number }[] = [];
+  initialMembers: { name: string; id: number; peerPort: number }[] = [];
 
   constructor(settings: Settings, intervalMs: number) {
     this.#settings = settings;
@@ -37,9 +37,9 @@ class Cluster {
     return join(this.root, name, ...file);
   }
 
-  start(name: string, more: Settings = {}, members = this.list): void {
+  start(name: string, overrides: Settings = {}, members = this.initialMembers): void {
     const logTo = { write: (line: string) => void this.logs.push(line) };
-    const common = { ...this.#settings, ...more, timing: TIMING, logTo, dataDirectory: this.path(name) };
+    const common = { ...this.#settings, ...overrides, timing: TIMING, logTo, dataDirectory: this.path(name) };
     const stop = new AbortController();
     this.failures.delete(name);
     const done = this.#run({ ...common, name, members }, name, stop.signal).catch((error: { code: string }) => {
@@ -78,12 +78,12 @@ class Cluster {
   }
 
   /** Waits until all three are voters with these ids, and have the data. */
-  async expectVoters(numbers: Record<string, number>): Promise<void> {
+  async expectVoters(ids: Record<string, number>): Promise<void> {
     const votersAt = (name: string) => {
       const voters = this.running.get(name)?.membership.list() ?? [];
       return this.failures.get(name) ?? Object.fromEntries(voters.map((each) => [each.name, each.votes && each.id]));
     };
-    await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => numbers));
+    await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => ids));
     for (const name of NAMES) {
       const read = async () => [await this.member(name).get('key'), await this.member(name).registers.read('register')];
       const values = async () => (await read()).map((found) => text(found?.value ?? new Uint8Array(0)));
@@ -95,7 +95,7 @@ class Cluster {
     await expect.poll(() => this.logs.some((line) => pattern.test(line)), POLL_OPTIONS).toBe(true);
   }
 
-  setAside(name: string): string[] {
+  listQuarantined(name: string): string[] {
     return readdirSync(this.path(name)).filter((file) => file.startsWith('replaced'));
   }
 }
@@ -107,7 +107,9 @@ afterEach(() => current?.stop(...NAMES));
 async function bootstrap(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
   const cluster = new Cluster(settings, intervalMs);
   current = cluster;
-  cluster.list = await Promise.all(NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
+  cluster.initialMembers = await Promise.all(
+    NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })),
+  );
   for (const name of NAMES) cluster.start(name);
   await expect.poll(async () => cluster.member('a').put('key', 'kept'), POLL_OPTIONS).toBeDefined();
   await expect.poll(async () => cluster.member('a').registers.write('register', 'kept'), POLL_OPTIONS).toBeDefined();
@@ -125,7 +127,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     const cluster = await bootstrap({ consensus });
     // Write more than fits into one message, so that the new member sees the old configuration first.
     for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
-    const peerPort = cluster.list[2]?.peerPort ?? 0;
+    const peerPort = cluster.initialMembers[2]?.peerPort ?? 0;
     for (const id of [4, 5]) {
       await cluster.wipe('c');
       const { membership } = cluster.member('a');
@@ -141,15 +143,15 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 
   it('every member can be wiped in turn, and all restart with their initial list', async () => {
     const cluster = await bootstrap({ consensus, autoReplace: true });
-    const numbers = { a: 1, b: 2, c: 3 };
+    const ids = { a: 1, b: 2, c: 3 };
     for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
       await cluster.wipe(name);
       cluster.start(name);
-      await cluster.expectVoters(Object.assign(numbers, { [name]: 4 + i }));
+      await cluster.expectVoters(Object.assign(ids, { [name]: 4 + i }));
     }
     await cluster.stop(...NAMES);
     for (const name of NAMES) cluster.start(name);
-    await cluster.expectVoters(numbers);
+    await cluster.expectVoters(ids);
   });
 
   it('a leader replaces itself when its directory is moved, and again when the old one comes back', async () => {
@@ -160,7 +162,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     renameSync(cluster.path(name), cluster.path('hidden'));
     renameSync(cluster.path('volume'), cluster.path(name));
     await cluster.expectVoters({ a: 1, b: 2, c: 3, [name]: 5 });
-    expect(cluster.setAside(name)).toEqual(['replaced-1']);
+    expect(cluster.listQuarantined(name)).toEqual(['replaced-1']);
   });
 });
 
@@ -192,7 +194,7 @@ describe('a member that may replace itself', () => {
       await cluster.expectVoters({ a: 1, b: 2, c: 4 + i });
       expect(readFileSync(cluster.path('c', `replaced-${i + 1}`, file))).toEqual(damaged);
     }
-    expect(cluster.setAside('c')).toHaveLength(2);
+    expect(cluster.listQuarantined('c')).toHaveLength(2);
   });
 
   it('keeps the majority when the registers of two members are damaged simultaneously', async () => {
@@ -248,7 +250,7 @@ describe('a member that may replace itself', () => {
     await expect.poll(() => cluster.member('a').leader(), POLL_OPTIONS).toBeNull();
     renameSync(cluster.path('volume'), cluster.path('c'));
     cluster.start('c');
-    await expect.poll(() => cluster.setAside('c'), POLL_OPTIONS).toEqual(['replaced-1']);
+    await expect.poll(() => cluster.listQuarantined('c'), POLL_OPTIONS).toEqual(['replaced-1']);
     cluster.start('b');
     await cluster.expectVoters({ a: 1, b: 2, c: 5 });
   });
@@ -275,13 +277,13 @@ describe('a member that may replace itself', () => {
     const cluster = await bootstrap({ autoReplace: true, storage: 'memory' });
     await cluster.wipe('c');
     // Only the new member has a store on disk, so only it reports a newer state-machine version.
-    const newer = vi.spyOn(DurableKvStateMachine.prototype, 'rules', 'get');
-    onTestFinished(() => newer.mockRestore());
-    newer.mockReturnValue({ first: 0, agreed: 0, supported: 1_000 });
+    const versionSpy = vi.spyOn(DurableKvStateMachine.prototype, 'rules', 'get');
+    onTestFinished(() => versionSpy.mockRestore());
+    versionSpy.mockReturnValue({ first: 0, agreed: 0, supported: 1_000 });
     cluster.start('c', { storage: 'lmdb' });
     await cluster.expectLog(/MixedVersions/);
     expect(cluster.member('a').membership.nextMember).toBe(4);
-    newer.mockRestore();
+    versionSpy.mockRestore();
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
@@ -289,7 +291,7 @@ describe('a member that may replace itself', () => {
     const cluster = await bootstrap();
     await cluster.member('a').membership.remove('c');
     await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('Removed');
-    expect(cluster.setAside('c')).toEqual([]);
+    expect(cluster.listQuarantined('c')).toEqual([]);
   });
 });
 

@@ -47,9 +47,9 @@ export class ReplacementStop extends PolderError {
   /** What happened, for the log. Unlike `message`, it contains no instructions for the operator. */
   readonly summary: string;
 
-  constructor(cause: PolderError, continues: boolean, summary = `This member stopped with ${cause.code}`) {
+  constructor(cause: PolderError, shouldRestart: boolean, summary = `This member stopped with ${cause.code}`) {
     super(cause.code, cause.message, { cause: cause.cause });
-    this.shouldRestart = continues;
+    this.shouldRestart = shouldRestart;
     this.summary = summary;
   }
 }
@@ -75,8 +75,8 @@ export function checkReplacementOptions(options: HostOptions): void {
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT cannot replace members. Omit ${option}.`);
   }
   if (state === 'store' && dataDirectory !== undefined && network === undefined && self.peerPort !== undefined) return;
-  const needs = 'a member of startMember with a dataDirectory and a peerPort';
-  throw new PolderError('InvalidOptions', `${option} needs ${needs}. The member was not started.`);
+  const requirement = 'a member of startMember with a dataDirectory and a peerPort';
+  throw new PolderError('InvalidOptions', `${option} needs ${requirement}. The member was not started.`);
 }
 
 /**
@@ -90,7 +90,7 @@ export function optionsToRejoin<Options extends Settings>(options: Options, erro
 }
 
 /** Starts a member, and restarts it for each step of its replacement. */
-export async function startReplacing<Options extends Settings, Result>(
+export async function startWithReplacement<Options extends Settings, Result>(
   options: Options,
   start: (options: Options) => Promise<Result>,
 ): Promise<Result> {
@@ -123,10 +123,10 @@ export class SelfReplacement {
     disk.onLost((error) => host.onStopped(error));
     host.onClose(() => this.#waitForSuccessorNotice());
     if (!this.isApplicant) return;
-    const needs = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
-    const waits = `This member is waiting for the leader to admit it in place of its former identity. ${needs}.`;
-    host.clusterMembers.explainWaiting(waits);
-    host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
+    const hint = 'That needs a majority without this member. If it takes a long time, the log of the leader says why';
+    const message = `This member is waiting for the leader to admit it in place of its former identity. ${hint}.`;
+    host.clusterMembers.explainWaiting(message);
+    host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${message}`);
   }
 
   /**
@@ -193,18 +193,18 @@ export class SelfReplacement {
     else if (verdict === 'superseded') this.#onSuperseded(notice.member);
   }
 
-  #onAdmitted(number: number): void {
+  #onAdmitted(memberId: number): void {
     if (this.#failure !== null) return;
-    this.#disk.recordMemberId(number);
-    const summary = `The leader has admitted this member with the new number ${number}`;
+    this.#disk.recordMemberId(memberId);
+    const summary = `The leader has admitted this member with the new number ${memberId}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
     this.#host.onStopped(new ReplacementStop(cause, true, summary));
   }
 
-  #onSuperseded(number: number): void {
+  #onSuperseded(memberId: number): void {
     const failure = this.#failure;
     if (failure === null) {
-      const why = `${this.#host.options.self.name} is member ${number} of its cluster, but with a different data directory`;
+      const why = `${this.#host.options.self.name} is member ${memberId} of its cluster, but with a different data directory`;
       const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
     } else if (failure instanceof ReplacementStop && !failure.shouldRestart) {

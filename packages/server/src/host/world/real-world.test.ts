@@ -12,7 +12,7 @@ class SilentDisk {
 
 class RecordingSink implements EventSink {
   readonly events: string[] = [];
-  onTurn: () => void = () => {};
+  onTick: () => void = () => {};
   onFrame(from: number, frame: Uint8Array, directory: number): void {
     this.events.push(`frame ${from} ${frame.length} ${directory}`);
   }
@@ -26,11 +26,11 @@ class RecordingSink implements EventSink {
   }
   turn(): void {
     this.events.push('turn');
-    this.onTurn();
+    this.onTick();
   }
 }
 
-function build() {
+function createWorld() {
   const disk = new SilentDisk();
   const sink = new RecordingSink();
   const failures: unknown[] = [];
@@ -41,11 +41,11 @@ function build() {
 
 const waitForTick = (sink: RecordingSink): Promise<void> =>
   new Promise((resolve) => {
-    sink.onTurn = resolve;
+    sink.onTick = resolve;
   });
 
 test('simultaneous events are handled in one tick, later ones in another', async () => {
-  const { disk, sink, world } = build();
+  const { disk, sink, world } = createWorld();
   world.onFrame(2, 200, new Uint8Array(3));
   disk.deliver(7, { type: 'done' });
   world.run(() => sink.events.push('proposal'));
@@ -59,8 +59,8 @@ test('simultaneous events are handled in one tick, later ones in another', async
 });
 
 test('no events reach the driver after a tick has thrown', async () => {
-  const { disk, sink, failures, world } = build();
-  sink.onTurn = () => {
+  const { disk, sink, failures, world } = createWorld();
+  sink.onTick = () => {
     throw new Error('a bug');
   };
   world.schedule();
@@ -73,29 +73,29 @@ test('no events reach the driver after a tick has thrown', async () => {
 });
 
 test('the clock wakes once, and not before the latest requested time', async () => {
-  let wakes = 0;
-  let woken = (): void => {};
+  let wakeCount = 0;
+  let onWake = (): void => {};
   const clock = new RealClock(() => {
-    wakes++;
-    woken();
+    wakeCount++;
+    onWake();
   });
   const start = clock.monotonicUs();
   clock.wakeAt(start + 1_000);
   clock.wakeAt(start + 20_000);
   await new Promise<void>((resolve) => {
-    woken = resolve;
+    onWake = resolve;
   });
   expect(clock.monotonicUs()).toBeGreaterThanOrEqual(start + 20_000);
   clock.wakeAt(start + 1e15); // exceeds the maximum timer delay, and must not fire immediately
   clock.wakeAt(clock.monotonicUs() + 1_000);
   await new Promise<void>((resolve) => {
-    woken = resolve;
+    onWake = resolve;
   });
-  expect(wakes).toBe(2);
+  expect(wakeCount).toBe(2);
   clock.wakeAt(clock.monotonicUs());
   clock.wakeAt(Number.POSITIVE_INFINITY);
   await new Promise((resolve) => setTimeout(resolve, 2));
-  expect(wakes).toBe(2);
+  expect(wakeCount).toBe(2);
 });
 
 test('random numbers stay below their bound, and streams do not affect each other', () => {

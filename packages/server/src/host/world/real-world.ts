@@ -109,7 +109,7 @@ export class RealWorld implements World {
   readonly #onFailure: (error: unknown) => void;
   #sink: EventSink | null = null;
   #isTickScheduled = false;
-  #stopped = false;
+  #isStopped = false;
 
   constructor(options: RealWorldOptions) {
     this.network = options.network;
@@ -140,7 +140,7 @@ export class RealWorld implements World {
 
   /** Queues an event for the driver and schedules a tick. Does nothing after `stop`. */
   run(enqueue: (sink: EventSink) => void): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
       enqueue(this.#sink);
@@ -152,20 +152,20 @@ export class RealWorld implements World {
 
   /** Schedules a tick, which handles all events that have arrived by the time it runs. */
   schedule(): void {
-    if (this.#isTickScheduled || this.#stopped) return;
+    if (this.#isTickScheduled || this.#isStopped) return;
     this.#isTickScheduled = true;
     setImmediate(() => this.#tick());
   }
 
   /** Stops the delivery of events to the driver. */
   stop(): void {
-    this.#stopped = true;
+    this.#isStopped = true;
     this.clock.wakeAt(Number.POSITIVE_INFINITY);
   }
 
   #tick(): void {
     this.#isTickScheduled = false;
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
       this.#sink.turn();

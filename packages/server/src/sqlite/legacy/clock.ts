@@ -18,7 +18,7 @@ const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
  * Makes the clock and randomness deterministic, because each member executes the SQL at a different time. Call the
  * returned function before each migration with its time and log index, from which the values are derived.
  */
-export function replaceClock(database: DatabaseSync): (atMs: number, entry: number) => void {
+export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
   const referenceDatabase = openDatabase(':memory:');
   let [now, seed, randomCount] = ['', 0, 0];
   const call = (name: string, ...values: unknown[]): string => {
@@ -44,7 +44,7 @@ export function replaceClock(database: DatabaseSync): (atMs: number, entry: numb
     for (let filled = 0; filled < bytes.length; filled += 64) nextRandomBytes().copy(bytes, filled);
     return bytes;
   });
-  return (atMs, entry) => {
-    [now, seed, randomCount] = [new Date(atMs).toISOString(), entry, 0];
+  return (timeMs, logIndex) => {
+    [now, seed, randomCount] = [new Date(timeMs).toISOString(), logIndex, 0];
   };
 }

@@ -19,7 +19,7 @@ create table users (mail text primary key collate nocase);
 create virtual table search using fts5(text, content = 'notes', content_rowid = 'id');
 create trigger noted after insert on notes begin insert into search (rowid, text) values (new.id, new.text); end;
 `;
-const NOTES = 'select text from notes order by id';
+const SELECT_NOTES = 'select text from notes order by id';
 
 function unpack(name: string): string {
   const directory = temporaryDirectory();
@@ -43,19 +43,19 @@ it('a cluster is read-only until its last member is upgraded, then converts and 
   const cluster = new SqliteCluster({}, unpack('diverged'));
   const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
   await a.migrate(SCHEMA);
-  expect(await queryColumn(b, NOTES)).toEqual(['apple', 'berry', 'cherry']);
+  expect(await queryColumn(b, SELECT_NOTES)).toEqual(['apple', 'berry', 'cherry']);
   await expect(a.execute('delete from nowhere', [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
 
-  const reported: string[] = [];
+  const divergedMembers: string[] = [];
   const all = [a, b, await cluster.start('c')];
-  for (const db of all) db.events.on('diverged', ({ members }) => reported.push(...members));
+  for (const db of all) db.events.on('diverged', ({ members }) => divergedMembers.push(...members));
   await expectWorking(a, 4);
   const memberFile = (name: string, file: string): string => join(cluster.directoryOf(name), file);
   await expect.poll(() => NAMES.every((name) => existsSync(memberFile(name, 'before-conversion.db')))).toBe(true);
   const strays = await Promise.all(all.map((db) => queryColumn(db, 'select text from strays')));
   expect(strays).toEqual([strays[0], strays[0], strays[0]]);
-  expect(reported.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
-  expect(readFileSync(memberFile(reported[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
+  expect(divergedMembers.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
+  expect(readFileSync(memberFile(divergedMembers[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
     "1, 'only at the leader'",
   );
   expect(new DatabaseSync(memberFile('b', 'before-conversion.db')).prepare('select id from strays').all()).toEqual([
@@ -63,13 +63,13 @@ it('a cluster is read-only until its last member is upgraded, then converts and 
   ]);
 
   await b.close();
-  expect(await queryColumn(await cluster.start('b'), NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
+  expect(await queryColumn(await cluster.start('b'), SELECT_NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
 });
 
 it('a member that misses the conversion and fetches a copy keeps its old file', async () => {
   const cluster = new SqliteCluster(SHORT_LOG, unpack('diverged'));
   const [a, c] = await Promise.all([cluster.start('a'), cluster.start('c')]);
-  await queryColumn(a, NOTES);
+  await queryColumn(a, SELECT_NOTES);
   const b = await cluster.start('b');
   await expectWorking(a, 4);
   await b.close();

@@ -16,10 +16,10 @@ const USER_TABLES = `select name from pragma_table_list where schema = ? and typ
  */
 export function adoptDatabase(database: DatabaseSync): void {
   const isLegacy = hasTable(database, 'polder_triggers') && hasTable(database, 'polder_parts');
-  const column = (text: string): string[] =>
-    (isLegacy ? database.prepare(text).all() : []).map(({ value }) => String(value));
-  const triggers = column('select sql as value from polder_triggers');
-  const digests = column('select lower(hex(digest)) as value from polder_migrations');
+  const readLegacyColumn = (sql: string): string[] =>
+    (isLegacy ? database.prepare(sql).all() : []).map(({ value }) => String(value));
+  const triggers = readLegacyColumn('select sql as value from polder_triggers');
+  const digests = readLegacyColumn('select lower(hex(digest)) as value from polder_migrations');
   database.exec('begin; drop table if exists polder_state');
   if (isLegacy) database.exec('drop table polder_triggers; drop table polder_parts; drop table polder_migrations');
   createOwnTables(database);
@@ -69,21 +69,21 @@ export function compareWithConverted(oldPath: string, convertedPath: string, onP
 }
 
 function compareTable(database: DatabaseSync, table: string): TableDifference {
-  const [old, converted] = ['old', 'main'].map((schema) => {
+  const [oldQuery, convertedQuery] = ['old', 'main'].map((schema) => {
     const columns = database.prepare('select name from pragma_table_info(?, ?)').all(table, schema);
     const row = `concat_ws(', ', ${columns.map(({ name }) => `quote(${quoteName(String(name))})`).join(', ')})`;
     return columns.length === 0
       ? 'select null as row where false'
       : `select ${row} as row from ${schema}.${quoteName(table)}`;
   });
-  const selectRows = (text: string): string[] =>
+  const selectRows = (sql: string): string[] =>
     database
-      .prepare(`${text} limit ${MAX_REPORTED_ROWS}`)
+      .prepare(`${sql} limit ${MAX_REPORTED_ROWS}`)
       .all()
       .map(({ row }) => String(row));
   return {
     table,
-    onlyInOld: selectRows(`${old} except ${converted}`),
-    onlyInConverted: selectRows(`${converted} except ${old}`),
+    onlyInOld: selectRows(`${oldQuery} except ${convertedQuery}`),
+    onlyInConverted: selectRows(`${convertedQuery} except ${oldQuery}`),
   };
 }

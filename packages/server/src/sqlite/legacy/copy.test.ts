@@ -9,7 +9,7 @@ import { LegacyDatabase } from './legacy-database.ts';
 /** Operations that run on the database before and during the copy. */
 const STEP = fc.constantFrom('few rows', 'many rows', 'checkpoint', 'delete', 'vacuum', 'read');
 const CASES = fc.record({ before: fc.array(STEP, { maxLength: 8 }), during: fc.array(STEP, { maxLength: 12 }) });
-const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
+const SUMMARY_QUERY = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
 
 function runStep(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : never, database: DatabaseSync): void {
   if (step === 'checkpoint') database.exec('pragma wal_checkpoint(passive)');
@@ -29,18 +29,18 @@ it('a copy is a consistent snapshot, despite concurrent writes and checkpoints',
     try {
       database.exec('pragma synchronous = off; create table texts (id integer primary key, text text)');
       for (const step of before) if (step !== 'read') runStep(step, database);
-      const expected = database.prepare(DUMP).get();
+      const expected = database.prepare(SUMMARY_QUERY).get();
 
       const copy = legacy.copy() as Generator<Uint8Array>;
-      const pieces = [copy.next().value];
+      const chunks = [copy.next().value];
       for (const step of during) {
-        if (step === 'read') pieces.push(copy.next().value);
+        if (step === 'read') chunks.push(copy.next().value);
         else runStep(step, database);
       }
-      await restoreCopy(target, ReadableStream.from([...pieces, ...copy].filter(Boolean)));
+      await restoreCopy(target, ReadableStream.from([...chunks, ...copy].filter(Boolean)));
 
       const restored = new DatabaseSync(join(target, LEGACY_FILE));
-      expect(restored.prepare(DUMP).get()).toEqual(expected);
+      expect(restored.prepare(SUMMARY_QUERY).get()).toEqual(expected);
       expect(restored.prepare('pragma integrity_check').all()).toEqual([{ integrity_check: 'ok' }]);
       restored.close();
     } finally {

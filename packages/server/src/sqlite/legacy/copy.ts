@@ -8,17 +8,17 @@
  */
 
 import { fstatSync, readSync } from 'node:fs';
-import { PIECE } from '../machine/copy.ts';
+import { CHUNK_TYPE } from '../machine/copy.ts';
 import {
   FRAME_HEADER_BYTES,
-  FRAME_SALTS_AT,
+  FRAME_SALTS_OFFSET,
   SALTS_BYTES,
   WAL_HEADER_BYTES,
-  WAL_PAGE_SIZE_AT,
-  WAL_SALTS_AT,
+  WAL_PAGE_SIZE_OFFSET,
+  WAL_SALTS_OFFSET,
 } from '../pages/format.ts';
 
-const PIECE_BYTES = 256 * 1024;
+const CHUNK_BYTES = 256 * 1024;
 
 /** File descriptors of a database and its WAL. */
 export interface DatabaseFiles {
@@ -27,21 +27,21 @@ export interface DatabaseFiles {
 }
 
 /** Streams the database and its WAL. The caller must have opened a read transaction, which `endTransaction` closes. */
-export function* streamCopy({ database, log }: DatabaseFiles, end: () => void): Generator<Uint8Array> {
+export function* streamCopy({ database, log }: DatabaseFiles, endTransaction: () => void): Generator<Uint8Array> {
   try {
     const databaseBytes = fstatSync(database).size;
-    const salts = read(log, WAL_SALTS_AT, SALTS_BYTES);
+    const salts = read(log, WAL_SALTS_OFFSET, SALTS_BYTES);
     const logBytes = findValidWalBytes(log, salts);
-    const isSameLog = (): boolean => read(log, WAL_SALTS_AT, SALTS_BYTES).equals(salts);
-    for (let at = 0; at < databaseBytes; at += PIECE_BYTES) {
-      yield readPiece(PIECE.legacyDatabase, database, at, Math.min(PIECE_BYTES, databaseBytes - at));
+    const isSameLog = (): boolean => read(log, WAL_SALTS_OFFSET, SALTS_BYTES).equals(salts);
+    for (let offset = 0; offset < databaseBytes; offset += CHUNK_BYTES) {
+      yield readChunk(CHUNK_TYPE.legacyDatabase, database, offset, Math.min(CHUNK_BYTES, databaseBytes - offset));
     }
-    for (let at = 0; at < logBytes && isSameLog(); at += PIECE_BYTES) {
-      yield readPiece(PIECE.legacyWal, log, at, Math.min(PIECE_BYTES, logBytes - at));
+    for (let offset = 0; offset < logBytes && isSameLog(); offset += CHUNK_BYTES) {
+      yield readChunk(CHUNK_TYPE.legacyWal, log, offset, Math.min(CHUNK_BYTES, logBytes - offset));
     }
-    yield Uint8Array.of(isSameLog() ? PIECE.end : PIECE.endWithoutLegacyWal);
+    yield Uint8Array.of(isSameLog() ? CHUNK_TYPE.end : CHUNK_TYPE.endWithoutLegacyWal);
   } finally {
-    end();
+    endTransaction();
   }
 }
 
@@ -49,28 +49,28 @@ export function* streamCopy({ database, log }: DatabaseFiles, end: () => void): 
 function findValidWalBytes(log: number, salts: Buffer): number {
   const { size } = fstatSync(log);
   if (size < WAL_HEADER_BYTES) return 0;
-  const frameBytes = FRAME_HEADER_BYTES + read(log, WAL_PAGE_SIZE_AT, 4).readUInt32BE();
+  const frameBytes = FRAME_HEADER_BYTES + read(log, WAL_PAGE_SIZE_OFFSET, 4).readUInt32BE();
   const isValid = (frame: number): boolean =>
-    read(log, WAL_HEADER_BYTES + frame * frameBytes + FRAME_SALTS_AT, SALTS_BYTES).equals(salts);
-  let [valid, invalid] = [0, Math.floor((size - WAL_HEADER_BYTES) / frameBytes)];
-  while (valid < invalid) {
-    const middle = Math.floor((valid + invalid) / 2);
-    if (isValid(middle)) valid = middle + 1;
-    else invalid = middle;
+    read(log, WAL_HEADER_BYTES + frame * frameBytes + FRAME_SALTS_OFFSET, SALTS_BYTES).equals(salts);
+  let [low, high] = [0, Math.floor((size - WAL_HEADER_BYTES) / frameBytes)];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (isValid(middle)) low = middle + 1;
+    else high = middle;
   }
-  return WAL_HEADER_BYTES + valid * frameBytes;
+  return WAL_HEADER_BYTES + low * frameBytes;
 }
 
-function read(file: number, at: number, length: number): Buffer {
+function read(file: number, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
-  readSync(file, bytes, 0, length, at);
+  readSync(file, bytes, 0, length, offset);
   return bytes;
 }
 
 /** Reads one chunk. If a checkpoint has truncated the file, the missing pages are unused or in the WAL. */
-function readPiece(type: number, file: number, at: number, length: number): Uint8Array {
+function readChunk(type: number, file: number, offset: number, length: number): Uint8Array {
   const bytes = new Uint8Array(1 + length);
   bytes[0] = type;
-  readSync(file, bytes, 1, length, at);
+  readSync(file, bytes, 1, length, offset);
   return bytes;
 }

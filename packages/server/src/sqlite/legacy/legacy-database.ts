@@ -66,14 +66,14 @@ export class LegacyDatabase {
   /** The connection for reads. Throws `StateDiverged` if this database differs from the leader's. */
   get reader(): Reader {
     if (!this.hasDiverged) return this.#reader;
-    const what = "This member's database differs from the leader's, because of a bug in the previous release";
-    throw new PolderError('StateDiverged', `${what}. Finish upgrading all members; the database is then replaced.`);
+    const problem = "This member's database differs from the leader's, because of a bug in the previous release";
+    throw new PolderError('StateDiverged', `${problem}. Finish upgrading all members; the database is then replaced.`);
   }
 
   findMigration(name: string): string | null {
     const digest = name.slice(digestToName('').length);
-    const find = this.#database.prepare('select 1 from polder_migrations where digest = ?');
-    return name === digestToName(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
+    const statement = this.#database.prepare('select 1 from polder_migrations where digest = ?');
+    return name === digestToName(digest) && statement.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
   }
 
   /**
@@ -119,13 +119,13 @@ export class LegacyDatabase {
     const applyChangeset = (): boolean => changeset.length === 0 || this.#database.applyChangeset(changeset);
     if (base !== this.#lastChangeIndex || !this.#runInSavepoint(applyChangeset)) return false;
     const counterCount = reader.varint();
-    for (let at = 0; at < counterCount; at++) {
+    for (let i = 0; i < counterCount; i++) {
       const [table, counter] = [reader.string(), reader.varint()];
       this.#database.prepare('delete from sqlite_sequence where name = ?').run(table);
       this.#database.prepare('insert into sqlite_sequence values (?, ?)').run(table, BigInt(counter));
     }
     if (changeset.length > 0 || counterCount > 0) this.#lastChangeIndex = index;
-    for (let outcomes = reader.varint(); outcomes > 0; outcomes--) {
+    for (let remainingOutcomes = reader.varint(); remainingOutcomes > 0; remainingOutcomes--) {
       this.#calls.admit(readCallId(reader));
       reader.bool();
       reader.bytes();
@@ -137,15 +137,15 @@ export class LegacyDatabase {
     const database = this.#database;
     this.#setClock(reader.varint(), index);
     const sql = reader.string();
-    const triggers = () =>
+    const readTriggers = () =>
       database.prepare('select name, sql from polder_triggers').all() as { name: string; sql: string }[];
     const hasEffect = this.#runInSavepoint(() => {
       database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(hashSql(sql), 'hex'), index);
-      for (const trigger of triggers()) database.exec(trigger.sql);
+      for (const trigger of readTriggers()) database.exec(trigger.sql);
       database.exec('delete from polder_triggers');
       database.exec(sql);
       database.exec("insert into polder_triggers select name, sql from sqlite_schema where type = 'trigger'");
-      for (const { name } of triggers()) database.exec(`drop trigger ${quoteName(name)}`);
+      for (const { name } of readTriggers()) database.exec(`drop trigger ${quoteName(name)}`);
       return database.prepare(UNSUPPORTED_SCHEMA).get() === undefined;
     });
     if (hasEffect) this.#lastChangeIndex = index;
@@ -196,12 +196,12 @@ export class LegacyDatabase {
   }
 
   copy(): Iterable<Uint8Array> {
-    const pin = openDatabase(this.path, { readOnly: true });
+    const snapshotConnection = openDatabase(this.path, { readOnly: true });
     // The first read pins the snapshot.
-    pin.exec('begin; select 1 from polder_state');
+    snapshotConnection.exec('begin; select 1 from polder_state');
     this.retain();
     return streamCopy(this.#files, () => {
-      pin.close();
+      snapshotConnection.close();
       this.release();
     });
   }

@@ -6,7 +6,7 @@ import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import { Subprocess } from '../subprocess/subprocess.ts';
 import type { Comparison } from './convert.ts';
-import { moveOutOfStore, preConversionPath } from './kept-file.ts';
+import { moveOutOfStore, preConversionPath } from './pre-conversion-file.ts';
 
 const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;
@@ -15,17 +15,23 @@ const TIMEOUT_MS = 3_600_000;
 export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
   const { legacy } = machine;
   if (legacy === null) return;
-  const kept = preConversionPath(legacy.path);
+  const preservedPath = preConversionPath(legacy.path);
   const comparison = await compare(member, machine, legacy.path);
   if (comparison === null || comparison.differences === null) {
-    member.logger.warn({ kept }, 'the database was converted, but could not be compared with the old one');
+    member.logger.warn(
+      { kept: preservedPath },
+      'the database was converted, but could not be compared with the old one',
+    );
   } else if (comparison.differences.length > 0) {
-    const report = join(dirname(kept), REPORT_FILE);
-    writeFileSync(report, `${JSON.stringify(comparison.differences, null, 2)}\n`, { mode: 0o600, flush: true });
+    const reportPath = join(dirname(preservedPath), REPORT_FILE);
+    writeFileSync(reportPath, `${JSON.stringify(comparison.differences, null, 2)}\n`, { mode: 0o600, flush: true });
     const tables = comparison.differences.map(({ table }) => table).join(', ');
-    const what = `Before its conversion, this member's database differed from the one that the cluster now uses (tables: ${tables})`;
+    const problem = `Before its conversion, this member's database differed from the one that the cluster now uses (tables: ${tables})`;
     member.reportDivergence(
-      new PolderError('StateDiverged', `${what}. ${report} lists the rows, and ${kept} has the old data.`),
+      new PolderError(
+        'StateDiverged',
+        `${problem}. ${reportPath} lists the rows, and ${preservedPath} has the old data.`,
+      ),
     );
   }
   await member.waitUntil(() => !machine.isUsable || (machine.isFirstBatchDurable && !legacy.isRetained), member.closed);
@@ -33,7 +39,7 @@ export async function retireLegacyDatabase(member: SqliteMember, machine: Sqlite
   machine.legacy = null;
   legacy.close();
   moveOutOfStore(legacy.path, { discards: comparison?.tableCount === 0 });
-  member.logger.info({ kept }, 'the database was converted');
+  member.logger.info({ kept: preservedPath }, 'the database was converted');
 }
 
 async function compare(member: SqliteMember, machine: SqliteMachine, oldPath: string): Promise<Comparison | null> {

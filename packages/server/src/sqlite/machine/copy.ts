@@ -17,7 +17,7 @@ export const LEGACY_FILE = 'database.sqlite';
  * The chunk types. Version 0 understands only the first four. The state chunk is sent before the spool, the file that
  * holds the parts of an unfinished batch.
  */
-export const PIECE = {
+export const CHUNK_TYPE = {
   legacyDatabase: 0,
   legacyWal: 1,
   end: 2,
@@ -27,26 +27,26 @@ export const PIECE = {
   spool: 6,
 } as const;
 
-export function makePiece(type: number, bytes: Uint8Array): Uint8Array {
+export function makeChunk(type: number, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Uint8Array.of(type), bytes]);
 }
 
 /** Writes the chunks into an empty directory, durably. Throws `MalformedBytes` if the copy is incomplete. */
 export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
   const names = new Map<number, string>([
-    [PIECE.legacyDatabase, LEGACY_FILE],
-    [PIECE.legacyWal, `${LEGACY_FILE}-wal`],
-    [PIECE.replica, REPLICA_FILE],
+    [CHUNK_TYPE.legacyDatabase, LEGACY_FILE],
+    [CHUNK_TYPE.legacyWal, `${LEGACY_FILE}-wal`],
+    [CHUNK_TYPE.replica, REPLICA_FILE],
   ]);
   const files = new Map<number, FileHandle>();
   let type = -1;
   try {
-    for await (const piece of copy) {
-      type = piece[0] ?? -1;
-      const [bytes, name] = [piece.subarray(1), names.get(type)];
-      if (type === PIECE.state) {
+    for await (const chunk of copy) {
+      type = chunk[0] ?? -1;
+      const [bytes, name] = [chunk.subarray(1), names.get(type)];
+      if (type === CHUNK_TYPE.state) {
         await writeState(directory, bytes);
-        names.set(PIECE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
+        names.set(CHUNK_TYPE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
       } else if (name !== undefined) {
         if (!files.has(type)) files.set(type, await open(join(directory, name), 'wx', 0o600));
         await files.get(type)?.writeFile(bytes);
@@ -56,10 +56,10 @@ export async function restoreCopy(directory: string, copy: AsyncIterable<Uint8Ar
   } finally {
     for (const file of files.values()) await file.close();
   }
-  if (type !== PIECE.end && type !== PIECE.endWithoutLegacyWal) {
+  if (type !== CHUNK_TYPE.end && type !== CHUNK_TYPE.endWithoutLegacyWal) {
     throw new PolderError('MalformedBytes', 'The copy of the database is incomplete. Use another copy.');
   }
-  if (type === PIECE.endWithoutLegacyWal && files.has(PIECE.legacyWal))
+  if (type === CHUNK_TYPE.endWithoutLegacyWal && files.has(CHUNK_TYPE.legacyWal))
     await unlink(join(directory, `${LEGACY_FILE}-wal`));
   await syncDirectory(directory);
 }

@@ -16,7 +16,7 @@ import { encodeParts } from '../write/propose-batch.ts';
 import { SqliteMachine } from './machine.ts';
 
 const TABLE = 'create table if not exists texts (id integer primary key, text text)';
-const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
+const SUMMARY_QUERY = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
 const insert = (rows: number): string =>
   `${TABLE}; ${numbersCte(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
 const CHANGES = {
@@ -36,12 +36,12 @@ async function loadMachine(directory = temporaryDirectory()): Promise<SqliteMach
   return machine;
 }
 
-async function makeBatch(machine: SqliteMachine, text: string): Promise<Uint8Array[]> {
+async function makeBatch(machine: SqliteMachine, sql: string): Promise<Uint8Array[]> {
   const { shadow, batches } = machine;
   await shadow.catchUp();
   const database = shadow.connect();
   createOwnTables(database);
-  database.exec(text);
+  database.exec(sql);
   database.prepare(STORE_SEQUENCE).run({ sequence: batches.sequence + 1 });
   const batch = { machine, base: batches.sequence, changes: shadow.changes(), outcomes: [] };
   return Array.from(encodeParts(batch, nextBatchId++), ({ command }) => command);
@@ -53,19 +53,19 @@ function apply(machine: SqliteMachine, commands: readonly Uint8Array[]): boolean
   return results;
 }
 
-async function write(machine: SqliteMachine, text: string): Promise<Uint8Array[]> {
-  const commands = await makeBatch(machine, text);
+async function write(machine: SqliteMachine, sql: string): Promise<Uint8Array[]> {
+  const commands = await makeBatch(machine, sql);
   apply(machine, commands);
   return commands;
 }
 
 function dump(database: DatabaseSync): unknown {
-  return [database.prepare(DUMP).get(), database.prepare('pragma integrity_check').get()];
+  return [database.prepare(SUMMARY_QUERY).get(), database.prepare('pragma integrity_check').get()];
 }
 
-function dumpAfter(...texts: string[]): unknown {
+function dumpAfter(...statements: string[]): unknown {
   const plain = new DatabaseSync(':memory:');
-  for (const text of texts) plain.exec(text);
+  for (const text of statements) plain.exec(text);
   return dump(plain);
 }
 
@@ -76,10 +76,10 @@ function crash(machine: SqliteMachine): string {
   return directory;
 }
 
-async function restore(pieces: Iterable<Uint8Array>, directory = temporaryDirectory()): Promise<string> {
+async function restore(chunks: Iterable<Uint8Array>, directory = temporaryDirectory()): Promise<string> {
   await new SqliteMachine({ onBatch: () => undefined, onDamage: () => undefined }).restore(
     directory,
-    ReadableStream.from(pieces),
+    ReadableStream.from(chunks),
   );
   return directory;
 }
@@ -111,13 +111,15 @@ it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, even
 
 it('a checkpoint empties the WAL, but waits for a copy in progress, which stays consistent', async () => {
   const machine = await loadMachine();
-  const large = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
-  await write(machine, large);
+  const largeInsert = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
+  await write(machine, largeInsert);
   const copy = machine.copy();
-  const pieces = [copy.next().value as Uint8Array];
+  const chunks = [copy.next().value as Uint8Array];
   await write(machine, `delete from texts; ${CHANGES.few}`);
   expect(machine.replica.isCheckpointDue).toBe(false);
-  expect(dump((await loadMachine(await restore([...pieces, ...copy]))).reader.database)).toEqual(dumpAfter(large));
+  expect(dump((await loadMachine(await restore([...chunks, ...copy]))).reader.database)).toEqual(
+    dumpAfter(largeInsert),
+  );
   await machine.replica.checkpoint(async () => undefined);
   expect(statSync(`${machine.path}-wal`).size).toBe(0);
   await write(machine, CHANGES.few);
@@ -133,7 +135,7 @@ it('only the first complete batch for each sequence number is applied (B1)', asy
   ];
   expect(abandoned.length).toBeGreaterThan(2);
   expect(apply(machine, [abandoned[0] as Uint8Array, ...abandoned.slice(2)])).toEqual(
-    abandoned.slice(1).map((_, at) => at === 0),
+    abandoned.slice(1).map((_, index) => index === 0),
   );
   expect(apply(machine, [...winner, ...loser, ...abandoned.slice(1)]).filter(Boolean)).toHaveLength(1);
   expect(dump(machine.reader.database)).toEqual(dumpAfter(CHANGES.few));

@@ -6,8 +6,8 @@ import { defined, PolderError, SessionTable } from '@polder/core';
 import type { SelfCheckingMachine } from '../../embed/state-machine/disk/disk-machine.ts';
 import type { ApplyContext } from '../../embed/state-machine/state-machine.ts';
 import { syncDirectory, syncFile } from '../../storage/disk/sync-directory.ts';
-import { moveOutOfStore } from '../legacy/kept-file.ts';
 import { LegacyDatabase } from '../legacy/legacy-database.ts';
+import { moveOutOfStore } from '../legacy/pre-conversion-file.ts';
 import { readAt } from '../pages/file-io.ts';
 import { createEmptyDatabase } from '../pages/format.ts';
 import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
@@ -19,12 +19,12 @@ import { findMigration, readSequence } from '../sql/own-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { type AppliedBatch, Batches } from './batches.ts';
 import { commandType, PAGES_VERSION } from './commands.ts';
-import { LEGACY_FILE, makePiece, PIECE, REPLICA_FILE, restoreCopy } from './copy.ts';
+import { CHUNK_TYPE, LEGACY_FILE, makeChunk, REPLICA_FILE, restoreCopy } from './copy.ts';
 import { removeSpools, spoolName } from './spool.ts';
 import { decodeState, encodeState, readState, type StoredState, writeState } from './state-file.ts';
 
 const SHADOW_FILE = 'shadow.db';
-const SPOOL_PIECE_BYTES = 1024 * 1024;
+const SPOOL_CHUNK_BYTES = 1024 * 1024;
 
 export interface MachineListener {
   /** Called for each batch when it is applied, regardless of which member created it. */
@@ -125,8 +125,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     const replica = await Replica.open(path, (error) => this.#onDamage(error));
     this.#components.replica = replica;
     const fileSequence = this.#openReader(path);
-    const position = stored ?? initialState();
-    this.#components.batches = new Batches(directory, replica, fileSequence, position);
+    const state = stored ?? initialState();
+    this.#components.batches = new Batches(directory, replica, fileSequence, state);
     this.#components.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
@@ -134,7 +134,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     // WAL file.
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
-    this.#durableSequence = position.sequence;
+    this.#durableSequence = state.sequence;
     this.#record = (this.#usesPages ? null : this.legacy?.record) ?? stored?.record ?? null;
   }
 
@@ -197,8 +197,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
       const code = getSqliteCode(cause);
       if (code !== SQLITE.full && code !== SQLITE.ioError && !(cause instanceof Error && 'syscall' in cause))
         throw cause;
-      const what = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;
-      throw new PolderError('DiskFull', `${what}. Free space on the disk, and start this member again.`, { cause });
+      const problem = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;
+      throw new PolderError('DiskFull', `${problem}. Free space on the disk, and start this member again.`, { cause });
     }
   }
 
@@ -243,13 +243,13 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     try {
       if (spool !== null) spoolFile = openSync(join(this.#directory, spoolName(spool.batchId)), 'r');
       legacy?.retain();
-      yield makePiece(PIECE.state, defined(this.#committedState ?? undefined, 'a copy follows a commit'));
-      for (const slice of snapshot.slices()) yield makePiece(PIECE.replica, slice);
-      for (let at = 0; spoolFile !== null && at < (spool?.bytes ?? 0); at += SPOOL_PIECE_BYTES) {
-        const length = Math.min(SPOOL_PIECE_BYTES, (spool?.bytes ?? 0) - at);
-        yield makePiece(PIECE.spool, readAt(spoolFile, Buffer.allocUnsafe(length), at));
+      yield makeChunk(CHUNK_TYPE.state, defined(this.#committedState ?? undefined, 'a copy follows a commit'));
+      for (const slice of snapshot.slices()) yield makeChunk(CHUNK_TYPE.replica, slice);
+      for (let offset = 0; spoolFile !== null && offset < (spool?.bytes ?? 0); offset += SPOOL_CHUNK_BYTES) {
+        const length = Math.min(SPOOL_CHUNK_BYTES, (spool?.bytes ?? 0) - offset);
+        yield makeChunk(CHUNK_TYPE.spool, readAt(spoolFile, Buffer.allocUnsafe(length), offset));
       }
-      if (legacy === null) yield Uint8Array.of(PIECE.end);
+      if (legacy === null) yield Uint8Array.of(CHUNK_TYPE.end);
       else yield* legacy.copy();
     } finally {
       snapshot.close();

@@ -80,11 +80,11 @@ it('keeps the SQL after a comment that only looks like a down marker', async () 
 });
 
 it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either line ending', async () => {
-  const windows = "\ufeffselect 'é';\r\nselect 2;";
+  const windowsSql = "\ufeffselect 'é';\r\nselect 2;";
   const folder = createFolder({
-    '1.sql': windows,
-    '2.sql': Buffer.from(windows, 'utf16le'),
-    '3.sql': Buffer.from(windows, 'utf16le').swap16(),
+    '1.sql': windowsSql,
+    '2.sql': Buffer.from(windowsSql, 'utf16le'),
+    '3.sql': Buffer.from(windowsSql, 'utf16le').swap16(),
   });
   expect((await readMigrations(folder)).map(({ sql }) => sql)).toEqual(Array(3).fill("select 'é';\nselect 2;"));
 });

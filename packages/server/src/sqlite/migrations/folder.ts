@@ -90,18 +90,18 @@ async function listMigrations(folder: string): Promise<MigrationFile[]> {
   const journal = await readJournal(folder);
   if (journal !== null) return journal.map(({ tag }) => ({ name: tag, path: join(folder, `${tag}.sql`) }));
 
-  const nested = names
+  const nestedFiles = names
     .map((name) => ({ name, path: join(folder, name, 'migration.sql') }))
     .filter(({ path }) => existsSync(path));
-  const plain = names
+  const topLevelFiles = names
     .filter((name) => UP_SUFFIX.test(name) && !isDownFile(name, names))
     .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: join(folder, name) }))
     .sort((a, b) => NATURAL_ORDER.compare(a.name, b.name));
-  if (nested.length === 0) return plain;
+  if (nestedFiles.length === 0) return topLevelFiles;
   // Prisma ignores plain files next to its folders. Without Prisma's lock file, it is unclear whether to ignore them.
-  if (plain[0] === undefined || names.includes('migration_lock.toml')) return nested;
+  if (topLevelFiles[0] === undefined || names.includes('migration_lock.toml')) return nestedFiles;
   throw invalidFolderError(
-    `The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`,
+    `The folder ${folder} has both NAME/migration.sql and files such as ${topLevelFiles[0].path}. Use one layout.`,
   );
 }
 

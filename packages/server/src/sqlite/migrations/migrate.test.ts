@@ -7,9 +7,9 @@ import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cl
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
 const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
-const FAMILY = `create table parents (id integer primary key); insert into parents values (1), (2);
+const PARENT_CHILD_SCHEMA = `create table parents (id integer primary key); insert into parents values (1), (2);
   create table children (parent references parents on delete cascade); insert into children values (1)`;
-const ENDLESS = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
+const ENDLESS_SQL = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
 
 it('named migrations run once and in order, even if all members migrate concurrently', async () => {
   const all = await new SqliteCluster().startAll();
@@ -54,7 +54,7 @@ describe('foreign keys', () => {
 
   it('rebuilding a table deletes no child rows, regardless of the migration’s pragmas', async () => {
     const db = await startSingleMember();
-    await db.migrate(FAMILY);
+    await db.migrate(PARENT_CHILD_SCHEMA);
     await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
@@ -62,7 +62,7 @@ describe('foreign keys', () => {
   it('an existing violation is tolerated, but swapping it for a new violation is not', async () => {
     const [file, dataDirectory] = [join(temporaryDirectory(), 'old.db'), temporaryDirectory()];
     new DatabaseSync(file).exec(
-      `pragma foreign_keys = off; ${FAMILY}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,
+      `pragma foreign_keys = off; ${PARENT_CHILD_SCHEMA}; delete from children; insert into children (rowid, parent) values (5, 7), (6, 1)`,
     );
     await restoreSqlite({ file, dataDirectory });
     const db = await startSingleMember(dataDirectory);
@@ -97,7 +97,7 @@ it('a long migration blocks no read, reports progress, and is cancelled without 
   const [leader, follower] = await new SqliteCluster().startAll();
   const [abort, reports] = [new AbortController(), [] as MigrationProgress[]];
   const migration = follower.migrate(
-    { name: 'endless', sql: ENDLESS },
+    { name: 'endless', sql: ENDLESS_SQL },
     { signal: abort.signal, onProgress: (each) => reports.push(each) },
   );
   await expect
@@ -119,11 +119,13 @@ it('a migration is cancelled by its timeout or when its member closes, and relea
     outcome: 'notApplied',
   });
   const running = Promise.withResolvers<void>();
-  const migration = follower.migrate(ENDLESS, { onProgress: ({ stage }) => stage === 'running' && running.resolve() });
-  const stopped = expect(migration).rejects.toMatchObject({ code: 'Stopped' });
+  const migration = follower.migrate(ENDLESS_SQL, {
+    onProgress: ({ stage }) => stage === 'running' && running.resolve(),
+  });
+  const expectedRejection = expect(migration).rejects.toMatchObject({ code: 'Stopped' });
   await running.promise;
   await follower.close();
-  await stopped;
+  await expectedRejection;
   await leader.execute('create table later (a)');
 });
 

@@ -19,14 +19,14 @@ export async function migrate(
   planned: readonly PlannedMigration[],
 ): Promise<void> {
   const digests = await rewriter.read((machine) => planned.map((migration) => findDigest(machine, migration)));
-  for (const [at, { name, digest, source }] of planned.entries()) {
-    if (source?.name !== name || [null, '', digest].includes(digests[at] ?? null)) continue;
+  for (const [index, { name, digest, source }] of planned.entries()) {
+    if (source?.name !== name || [null, '', digest].includes(digests[index] ?? null)) continue;
     member.logger.warn(
       { migration: name },
       'a migration was edited after it ran, and does not run again: add a new one instead',
     );
   }
-  const missing = planned.filter((_, at) => digests[at] === null);
+  const missing = planned.filter((_, index) => digests[index] === null);
   const baseline = missing.filter(({ source }) => source === null);
   if (baseline.length > 0) await rewriter.perform(createRewrite(baseline, null));
   for (const migration of missing) {
@@ -80,11 +80,11 @@ async function runSource(source: Migration, run: RunJob): Promise<void> {
 
 function migrationFailedError(name: string, cause: unknown): OperationError {
   const { message, code, ...sqliteFields } = describeError(cause);
-  const what = `The migration${name === '' ? '' : ` ${JSON.stringify(name)}`} failed, and changed nothing: ${message}`;
+  const description = `The migration${name === '' ? '' : ` ${JSON.stringify(name)}`} failed, and changed nothing: ${message}`;
   if (code === 'MigrationRefused' || code === 'SubprocessFailed')
-    return new OperationError(code, 'notApplied', what, { cause });
+    return new OperationError(code, 'notApplied', description, { cause });
   return Object.assign(
-    new OperationError('MigrationFailed', 'notApplied', `${what.replace(/\.$/, '')}. Correct the migration.`, {
+    new OperationError('MigrationFailed', 'notApplied', `${description.replace(/\.$/, '')}. Correct the migration.`, {
       cause,
     }),
     sqliteFields,

@@ -59,13 +59,13 @@ export function planMigrations(
     names.add(name);
   }
   if (baseline === undefined) return planned;
-  const last = planned.findIndex(({ name }) => name === baseline);
-  if (last < 0)
+  const baselineIndex = planned.findIndex(({ name }) => name === baseline);
+  if (baselineIndex < 0)
     throw new PolderError(
       'InvalidOptions',
       `The baseline ${JSON.stringify(baseline)} does not match any migration. Pass the name of a migration.`,
     );
-  return planned.map((migration, at) => (at <= last ? { ...migration, source: null } : migration));
+  return planned.map((migration, index) => (index <= baselineIndex ? { ...migration, source: null } : migration));
 }
 
 function normalizeLineEndings(text: string): string {

@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { abortError, OperationError, stoppedInFlightError, stoppingError, timeoutError } from '../../base/errors.ts';
-import { type CallOptions, timerMs } from '../../host/calls.ts';
+import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import type { MigrationRecord } from '../sql/own-tables.ts';
@@ -52,7 +52,7 @@ export class Rewriter {
   #subprocess = new Subprocess();
   #progress = { name: '', stage: 'waiting' as MigrationProgress['stage'], startedMs: 0, bytes: (): number => 0 };
   /** Whether the last part of a batch has been proposed, in which case the batch's outcome is unknown. */
-  #mayBeApplied = false;
+  #mayHaveApplied = false;
 
   private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
@@ -61,7 +61,7 @@ export class Rewriter {
     this.#options = options;
     this.#signal = AbortSignal.any([this.#abort.signal, member.closed, ...(signal === undefined ? [] : [signal])]);
     this.#timers = [
-      setTimeout(() => this.#abort.abort(timeoutError()), timerMs(timeoutMs)),
+      setTimeout(() => this.#abort.abort(timeoutError()), clampTimerMs(timeoutMs)),
       setInterval(() => this.#reportProgress(), PROGRESS_MS),
     ];
   }
@@ -98,7 +98,7 @@ export class Rewriter {
    */
   async perform(rewrite: Rewrite): Promise<void> {
     const member = this.#member;
-    this.#mayBeApplied = false;
+    this.#mayHaveApplied = false;
     this.#progress = { name: rewrite.name, stage: 'waiting', startedMs: performance.now(), bytes: () => 0 };
     const isReady = (): boolean =>
       rewrite.isConversion === true
@@ -149,7 +149,7 @@ export class Rewriter {
       const changes = await shadow.findBorrowerChanges();
       const onPart = (pageBytes: number): void => this.#enterStage('replicating', () => pageBytes);
       const onLastPart = (): void => {
-        this.#mayBeApplied = true;
+        this.#mayHaveApplied = true;
       };
       isApplied = await proposeBatch(member, { machine, base, changes, outcomes: [] }, { signal, onPart, onLastPart });
       return isApplied;
@@ -184,15 +184,15 @@ export class Rewriter {
 
   #cancellationError(): OperationError {
     const { signal } = this.#options;
-    if (this.#member.closed.aborted) return this.#mayBeApplied ? stoppedInFlightError(null) : stoppingError();
-    if (this.#mayBeApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
+    if (this.#member.closed.aborted) return this.#mayHaveApplied ? stoppedInFlightError(null) : stoppingError();
+    if (this.#mayHaveApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
     const { name, stage } = this.#progress;
-    const what = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
+    const description = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
     if (signal?.aborted === true)
-      return new OperationError('Aborted', 'notApplied', `${what}.`, { cause: signal.reason as unknown });
+      return new OperationError('Aborted', 'notApplied', `${description}.`, { cause: signal.reason as unknown });
     const remedy =
       stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
-    return new OperationError('Timeout', 'notApplied', `${what}: it timed out. ${remedy}.`);
+    return new OperationError('Timeout', 'notApplied', `${description}: it timed out. ${remedy}.`);
   }
 }
 

@@ -74,8 +74,8 @@ export class MigrationSession {
       const count = existingViolations.get(key) ?? 0;
       existingViolations.set(key, count - 1);
       if (count > 0) continue;
-      const what = `FOREIGN KEY constraint failed: a row of ${table} has no parent in ${parent}`;
-      const message = `${what} (foreign keys are off in migrations, so nothing cascades)`;
+      const problem = `FOREIGN KEY constraint failed: a row of ${table} has no parent in ${parent}`;
+      const message = `${problem} (foreign keys are off in migrations, so nothing cascades)`;
       throw Object.assign(new Error(message), { errcode: SQLITE_CONSTRAINT_FOREIGNKEY, errstr: 'constraint failed' });
     }
   }

@@ -46,9 +46,11 @@ function plainDrizzle(database: DatabaseSync) {
     async (query, values: SQLInputValue[], method) => {
       const statement = database.prepare(query);
       // Node 22.13 cannot return rows as arrays, so a subquery gives the columns distinct names.
-      const unique = query.startsWith('select') ? database.prepare(`select * from (${query})`) : statement;
+      const statementWithUniqueColumns = query.startsWith('select')
+        ? database.prepare(`select * from (${query})`)
+        : statement;
       if (method === 'run') return { rows: [], changes: statement.run(...values).changes };
-      const rows = unique.all(...values).map((row) => Object.values(row));
+      const rows = statementWithUniqueColumns.all(...values).map((row) => Object.values(row));
       return { rows: method === 'get' ? (rows[0] as unknown[]) : rows };
     },
     // Without a batch callback, the driver ignores part of its configuration.
@@ -104,7 +106,7 @@ type Operation = keyof typeof OPERATIONS;
 
 it('random queries match Drizzle on plain SQLite, including errors, in and outside named transactions', async () => {
   const orms = await startWithTables();
-  const named = orms.map((orm) =>
+  const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
       'run',
       async (tx, operation: Operation, values: Values) => await OPERATIONS[operation](tx, values),
@@ -121,7 +123,8 @@ it('random queries match Drizzle on plain SQLite, including errors, in and outsi
     fc.boolean(),
     async (name, values, member, isNamed) => {
       const expected = await captureOutcome(() => OPERATIONS[name](plain, values));
-      const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
+      const run = () =>
+        isNamed ? namedTransactions[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values);
       expect(await captureOutcome(async () => await run())).toEqual(expected);
     },
   );
@@ -190,7 +193,7 @@ describe('transactions', () => {
 
   it('rolls back only a failed nested transaction, but everything if the outer function fails', async () => {
     const [a, b] = await startWithTables();
-    const add = a.namedTransaction('add', async (tx, prefix: string, rollsBack: boolean) => {
+    const add = a.namedTransaction('add', async (tx, prefix: string, shouldRollBack: boolean) => {
       await tx.transaction(async (outer) => {
         await outer.insert(users).values({ name: `${prefix} kept` });
         const failing = outer.transaction(async (middle) => {
@@ -199,7 +202,7 @@ describe('transactions', () => {
         });
         await failing.catch(() => outer.insert(users).values({ name: `${prefix} after` }));
       });
-      if (rollsBack) tx.rollback();
+      if (shouldRollBack) tx.rollback();
     });
     await add('first', false);
     await expect(add('second', true)).rejects.toThrow('Rollback');
@@ -208,14 +211,14 @@ describe('transactions', () => {
 
   it('does not roll back concurrent statements when a nested transaction fails', async () => {
     const [a] = await startWithTables();
-    const add = a.namedTransaction('add', async (tx, failing: number) => {
-      const insert = async (name: string) => await tx.insert(users).values({ name: `${failing} ${name}` });
-      const nest = (at: number) =>
+    const add = a.namedTransaction('add', async (tx, failingIndex: number) => {
+      const insert = async (name: string) => await tx.insert(users).values({ name: `${failingIndex} ${name}` });
+      const runNested = (index: number) =>
         tx.transaction(async (nested) => {
-          await Promise.all([nested.transaction(() => insert(`${at}a`)), insert(`${at}b`)]);
-          if (at === failing) nested.rollback();
+          await Promise.all([nested.transaction(() => insert(`${index}a`)), insert(`${index}b`)]);
+          if (index === failingIndex) nested.rollback();
         });
-      await Promise.allSettled([nest(0), insert('plain'), nest(1)]);
+      await Promise.allSettled([runNested(0), insert('plain'), runNested(1)]);
     });
     await add(0);
     await add(1);
@@ -253,17 +256,17 @@ describe('transactions', () => {
   it('an unawaited query that fails or runs too late fails the call, without crashing the process', async () => {
     const [a] = await startWithTables();
     // Code for Drizzle's synchronous drivers looks like this.
-    const ported = a.namedTransaction('ported', (tx, ...names: string[]) => {
+    const insertWithoutAwait = a.namedTransaction('ported', (tx, ...names: string[]) => {
       for (const name of names) void tx.insert(users).values({ name }).run();
     });
-    const stray = a.namedTransaction('stray', (tx) => {
+    const nestWithoutAwait = a.namedTransaction('stray', (tx) => {
       void tx.transaction(async (nested) => {
         for (const name of ['x', 'y', 'z']) await nested.insert(users).values({ name });
       });
     });
-    await ported('ann', 'bob');
-    await expect(ported('cy', 'ann')).rejects.toMatchObject({ errcode: 2067 });
-    await expect(stray()).rejects.toMatchObject({ code: 'TransactionEnded' });
+    await insertWithoutAwait('ann', 'bob');
+    await expect(insertWithoutAwait('cy', 'ann')).rejects.toMatchObject({ errcode: 2067 });
+    await expect(nestWithoutAwait()).rejects.toMatchObject({ code: 'TransactionEnded' });
     expect(await readNames(a)).toEqual(['ann', 'bob']);
   });
 
@@ -336,14 +339,17 @@ describe('migrate', () => {
   });
 
   it('continues where Drizzle’s migrator stopped, and that migrator can continue from a backup', async () => {
-    const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
-    await migratePlain(before, writeFolder(10, 20));
-    const orms = await startMembers((db) => drizzle(db, CONFIG), before);
+    const [originalFile, backupFile] = [
+      join(temporaryDirectory(), 'before.db'),
+      join(temporaryDirectory(), 'after.db'),
+    ];
+    await migratePlain(originalFile, writeFolder(10, 20));
+    const orms = await startMembers((db) => drizzle(db, CONFIG), originalFile);
     const folder = writeFolder(10, 20, 30);
     await Promise.all(orms.map((orm) => migrate(orm, folder)));
     expect(await readLog(orms[2])).toEqual([10, 20, 30]);
-    await orms[0].$client.backup(after);
-    expect(await migratePlain(after, writeFolder(10, 20, 30, 40))).toEqual([10, 20, 30, 40]);
+    await orms[0].$client.backup(backupFile);
+    expect(await migratePlain(backupFile, writeFolder(10, 20, 30, 40))).toEqual([10, 20, 30, 40]);
   });
 
   it('does not record a migration that failed, and rejects a folder without a journal', async () => {

@@ -66,11 +66,11 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 
   constructor(db: ReplicatedSqlite, options: DrizzleOptions<Tables>) {
     const settings = toSettings(options);
-    const limits = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
-    super('async', settings.dialect, new Session(clusterExecutor(db, limits), settings), settings.schema);
+    const callOptions = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
+    super('async', settings.dialect, new Session(clusterExecutor(db, callOptions), settings), settings.schema);
     this.$client = db;
     this.#settings = settings;
-    this.#callOptions = limits;
+    this.#callOptions = callOptions;
   }
 
   /** Runs the queries as one transaction, and returns their results. */
@@ -136,13 +136,13 @@ export async function migrate<Tables extends Schema>(
   const times = await readMigrationTable(db, migrationsTable, 'created_at', options);
   const baseline = options.baseline ?? findLastApplied(journal, Math.max(...times.map(Number)));
   const table = quoteName(migrationsTable);
-  const recorded = migrations.map(({ name, sql }, index) => {
+  const selfRecordingMigrations = migrations.map(({ name, sql }, index) => {
     const hash = createHash('sha256').update(sql).digest('hex');
     // The record comes first, because the file may end inside a comment.
     const record = `create table if not exists ${table} (id SERIAL PRIMARY KEY, hash text NOT NULL, created_at numeric); insert into ${table} (hash, created_at) values ('${hash}', ${journal[index]?.when});`;
     return { name, sql: `${record} ${sql}` };
   });
-  await db.migrate(recorded, { ...options, ...(baseline !== undefined && { baseline }) });
+  await db.migrate(selfRecordingMigrations, { ...options, ...(baseline !== undefined && { baseline }) });
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Code shared by the ORM adapters: statement executors and the conversion of result values. */
-import { kind } from '../../base/arguments.ts';
+import { createValidator } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';
@@ -12,7 +12,7 @@ export type Executor = (
   signal?: AbortSignal,
 ) => Promise<StatementResult>;
 
-export const DATABASE = kind(
+export const DATABASE = createValidator(
   (value) => typeof (value as Partial<ReplicatedSqlite> | null)?.migrateFolder === 'function',
   'the result of `await replicatedSqlite(...)`',
 );

@@ -97,7 +97,7 @@ type Operation = keyof typeof OPERATIONS;
 
 it('random queries match Kysely on plain SQLite in results and errors, in and outside named transactions', async () => {
   const orms = await startWithTables();
-  const named = orms.map((orm) =>
+  const namedTransactions = orms.map((orm) =>
     orm.namedTransaction(
       'run',
       async (tx, operation: Operation, values: Values) => await OPERATIONS[operation](tx, values),
@@ -114,7 +114,8 @@ it('random queries match Kysely on plain SQLite in results and errors, in and ou
     fc.boolean(),
     async (name, values, member, isNamed) => {
       const expected = await captureOutcome(() => OPERATIONS[name](plain, values));
-      const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
+      const run = () =>
+        isNamed ? namedTransactions[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values);
       expect(await captureOutcome(async () => await run())).toEqual(expected);
     },
   );
@@ -156,7 +157,7 @@ async function readNames(orm: Orm): Promise<string[]> {
 describe('transactions', () => {
   it("runs Kysely's transactions and savepoints inside a named transaction", async () => {
     const [a, b] = await startWithTables();
-    const run = a.namedTransaction('run', async (tx, prefix: string, fails: boolean) => {
+    const run = a.namedTransaction('run', async (tx, prefix: string, shouldFail: boolean) => {
       await tx.transaction().execute((nested) => add(nested, `${prefix} kept`));
       const duplicate = async (nested: Orm) => [await add(nested, 'twice'), await add(nested, 'twice')];
       await tx
@@ -169,7 +170,7 @@ describe('transactions', () => {
       await controlled.releaseSavepoint('a "b"').execute();
       await add(controlled, `${prefix} controlled`);
       await controlled.commit().execute();
-      if (fails) throw new Error('changed my mind');
+      if (shouldFail) throw new Error('changed my mind');
     });
     await run('first', false);
     await expect(run('second', true)).rejects.toThrow('changed my mind');
@@ -178,18 +179,18 @@ describe('transactions', () => {
 
   it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
     const [a] = await startWithTables();
-    const twice = [{ fullName: 'ann' }, { fullName: 'ann' }];
+    const duplicateRows = [{ fullName: 'ann' }, { fullName: 'ann' }];
     const run = a.namedTransaction('run', (tx) =>
-      tx.transaction().execute((nested) => nested.insertInto('users').orRollback().values(twice).execute()),
+      tx.transaction().execute((nested) => nested.insertInto('users').orRollback().values(duplicateRows).execute()),
     );
     await expect(run()).rejects.toMatchObject({ errcode: 2067 });
   });
 
   it('a transaction fails without effect if it awaits a non-query, or uses the outer instance', async () => {
     const [a] = await startWithTables();
-    const run = a.namedTransaction('run', async (tx, waits: boolean) => {
+    const run = a.namedTransaction('run', async (tx, shouldWait: boolean) => {
       await add(tx, 'inner');
-      await (waits ? setImmediate() : add(a, 'outer'));
+      await (shouldWait ? setImmediate() : add(a, 'outer'));
     });
     await expect(run(true)).rejects.toMatchObject({ code: 'NotSynchronous' });
     await expect(run(false)).rejects.toMatchObject({ code: 'StatementRefused' });
@@ -266,13 +267,16 @@ describe('migrate', () => {
   });
 
   it('continues where Kysely’s migrator stopped, and that migrator can continue from a backup', async () => {
-    const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
-    await migratePlain(before, createProvider('a', 'b'));
-    const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), before);
+    const [originalFile, backupFile] = [
+      join(temporaryDirectory(), 'before.db'),
+      join(temporaryDirectory(), 'after.db'),
+    ];
+    await migratePlain(originalFile, createProvider('a', 'b'));
+    const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), originalFile);
     await Promise.all(orms.map((orm) => migrate(orm, { provider: createProvider('a', 'b', 'c') })));
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
-    await orms[0].$client.backup(after);
-    expect(await migratePlain(after, createProvider('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
+    await orms[0].$client.backup(backupFile);
+    expect(await migratePlain(backupFile, createProvider('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it("stops Kysely's own migrator before its first migration, and names the replacement", async () => {

@@ -41,7 +41,8 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
     super({ ...config, dialect: new ClusterDialect(execute, readBigInts) });
     this.$client = db;
     this.#settings = inspect([readBigInts, config.plugins], { depth: 3 });
-    this[CONNECT] = (nested) => new Kysely({ ...config, dialect: new NestedDialect(nested, readBigInts) });
+    this[CONNECT] = (nestedExecute) =>
+      new Kysely({ ...config, dialect: new NestedDialect(nestedExecute, readBigInts) });
   }
 
   /**
@@ -78,9 +79,9 @@ export async function migrate<Tables>(
   checkArgument(DATABASE, orm.$client, 'orm.$client', usage);
   checkArgument(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
   checkArgument(TEXT, migrationTableName, 'options.migrationTableName');
-  const provided = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
+  const migrations = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
   const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
-  const pending = provided
+  const pending = migrations
     // `db.migrate` must find the baseline in the list.
     .filter(([name]) => !applied.has(name) || name === options.baseline)
     .map(

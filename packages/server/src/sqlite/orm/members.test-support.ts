@@ -7,20 +7,20 @@ import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite } from '../index
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 
-export type Triple<Each> = [Each, Each, Each];
+export type Triple<Item> = [Item, Item, Item];
 
 /** Starts three members, empty or restored from `file`, and returns the result of `connect` for each. */
-export async function startMembers<Each>(
-  connect: (db: ReplicatedSqlite) => Each,
+export async function startMembers<Client>(
+  connect: (db: ReplicatedSqlite) => Client,
   file?: string,
-): Promise<Triple<Each>> {
+): Promise<Triple<Client>> {
   const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
   const starting = MEMBERS.map(async ({ name }) => {
     const dataDirectory = join(directory, name);
     if (file !== undefined) await restoreSqlite({ file, dataDirectory, name });
     return track(replicatedSqlite({ name, members: MEMBERS, network, dataDirectory }));
   });
-  return (await Promise.all(starting)).map(connect) as Triple<Each>;
+  return (await Promise.all(starting)).map(connect) as Triple<Client>;
 }
 
 /** Returns the result of a query, or the fields by which programs tell SQLite's errors apart. */

@@ -9,10 +9,10 @@ export async function readMigrationTable(
   column: string,
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
-  const { baseline: _, ...limits } = options;
+  const { baseline: _, ...callOptions } = options;
   // Migrating an empty list waits until the member is up to date. It uses a migration's long timeout, which is needed
   // because the other members may not have started yet.
-  await db.migrate([], limits);
+  await db.migrate([], callOptions);
   return db.read(
     (sql) => {
       if (sql.prepare('select 1 from pragma_table_info(?)').get(table) === undefined) return [];

@@ -61,11 +61,11 @@ class Attempt {
     } finally {
       await this.#drain();
     }
-    const ignored = this.#failures.find(({ query }) => !query.isAwaited);
-    if (ignored !== undefined) throw ignored.error;
+    const unhandledFailure = this.#failures.find(({ query }) => !query.isAwaited);
+    if (unhandledFailure !== undefined) throw unhandledFailure.error;
     if (this.#strayStatement === null) return result;
-    const what = `The transaction's function returned before this statement ran: ${this.#strayStatement}`;
-    throw new OperationError('TransactionEnded', 'notApplied', `${what}. Nothing was changed. Await each query.`);
+    const problem = `The transaction's function returned before this statement ran: ${this.#strayStatement}`;
+    throw new OperationError('TransactionEnded', 'notApplied', `${problem}. Nothing was changed. Await each query.`);
   }
 
   async #drain(): Promise<void> {

@@ -7,22 +7,22 @@ export const WAL_HEADER_BYTES = 32;
 export const FRAME_HEADER_BYTES = 24;
 export const SALTS_BYTES = 8;
 /** Offsets in the header of the write-ahead log (WAL). */
-export const WAL_PAGE_SIZE_AT = 8;
-export const WAL_SALTS_AT = 16;
+export const WAL_PAGE_SIZE_OFFSET = 8;
+export const WAL_SALTS_OFFSET = 16;
 /** Offsets in the header of a frame, after its page number. Only a commit frame has a page count. */
-export const FRAME_PAGE_COUNT_AT = 4;
-export const FRAME_SALTS_AT = 8;
+export const FRAME_PAGE_COUNT_OFFSET = 4;
+export const FRAME_SALTS_OFFSET = 8;
 export const WAL_VERSION = 3_007_000;
 export const IS_BIG_ENDIAN = endianness() === 'BE';
 
 const WAL_MAGIC = 0x377f0682;
-const LOCK_BYTE_AT = 2 ** 30;
+const LOCK_BYTE_OFFSET = 2 ** 30;
 
 export type WalChecksum = readonly [number, number];
 
 /** SQLite never uses the page that holds its lock bytes, and Windows forbids writing it. */
 export function lockPageNumber(pageSize: number): number {
-  return LOCK_BYTE_AT / pageSize + 1;
+  return LOCK_BYTE_OFFSET / pageSize + 1;
 }
 
 /**
@@ -35,8 +35,8 @@ export function createEmptyDatabase(): Buffer {
   page.writeUInt16BE(DEFAULT_PAGE_SIZE, 16);
   // Write and read version (WAL), reserved bytes per page, and the three fixed payload fractions.
   page.set([2, 2, 0, 64, 32, 32], 18);
-  const [changeCounterAt, pageCountAt, versionValidForAt] = [24, 28, 92];
-  for (const at of [changeCounterAt, pageCountAt, versionValidForAt]) page.writeUInt32BE(1, at);
+  const [changeCounterOffset, pageCountOffset, versionValidForOffset] = [24, 28, 92];
+  for (const offset of [changeCounterOffset, pageCountOffset, versionValidForOffset]) page.writeUInt32BE(1, offset);
   // The schema table: an empty leaf whose cell content area starts at the end of the page.
   page[DATABASE_HEADER_BYTES] = 0x0d;
   page.writeUInt16BE(DEFAULT_PAGE_SIZE, DATABASE_HEADER_BYTES + 5);
@@ -54,9 +54,9 @@ export function walChecksum(bytes: Uint8Array, previous: WalChecksum, isBigEndia
   const isLittleEndian = !isBigEndian;
   let first = previous[0] | 0;
   let second = previous[1] | 0;
-  for (let at = 0; at < bytes.length; at += 8) {
-    first = (first + view.getInt32(at, isLittleEndian) + second) | 0;
-    second = (second + view.getInt32(at + 4, isLittleEndian) + first) | 0;
+  for (let offset = 0; offset < bytes.length; offset += 8) {
+    first = (first + view.getInt32(offset, isLittleEndian) + second) | 0;
+    second = (second + view.getInt32(offset + 4, isLittleEndian) + first) | 0;
   }
   return [first >>> 0, second >>> 0];
 }
@@ -66,8 +66,8 @@ export function encodeWalHeader(pageSize: number, salts: Uint8Array): { bytes: B
   const bytes = Buffer.alloc(WAL_HEADER_BYTES);
   bytes.writeUInt32BE(WAL_MAGIC + Number(IS_BIG_ENDIAN), 0);
   bytes.writeUInt32BE(WAL_VERSION, 4);
-  bytes.writeUInt32BE(pageSize, WAL_PAGE_SIZE_AT);
-  bytes.set(salts, WAL_SALTS_AT);
+  bytes.writeUInt32BE(pageSize, WAL_PAGE_SIZE_OFFSET);
+  bytes.set(salts, WAL_SALTS_OFFSET);
   const checksum = walChecksum(bytes.subarray(0, 24), [0, 0], IS_BIG_ENDIAN);
   bytes.writeUInt32BE(checksum[0], 24);
   bytes.writeUInt32BE(checksum[1], 28);
@@ -94,15 +94,15 @@ export function encodeFrames(
   const bytes = Buffer.allocUnsafe(pages.length * frameBytes);
   let { checksum } = tail;
   for (const [index, [pageNumber, page]] of pages.entries()) {
-    const at = index * frameBytes;
-    bytes.writeUInt32BE(pageNumber, at);
-    bytes.writeUInt32BE(index === pages.length - 1 ? pageCount : 0, at + FRAME_PAGE_COUNT_AT);
-    bytes.set(tail.salts, at + FRAME_SALTS_AT);
-    checksum = walChecksum(bytes.subarray(at, at + FRAME_SALTS_AT), checksum, tail.isBigEndian);
+    const offset = index * frameBytes;
+    bytes.writeUInt32BE(pageNumber, offset);
+    bytes.writeUInt32BE(index === pages.length - 1 ? pageCount : 0, offset + FRAME_PAGE_COUNT_OFFSET);
+    bytes.set(tail.salts, offset + FRAME_SALTS_OFFSET);
+    checksum = walChecksum(bytes.subarray(offset, offset + FRAME_SALTS_OFFSET), checksum, tail.isBigEndian);
     checksum = walChecksum(page, checksum, tail.isBigEndian);
-    bytes.writeUInt32BE(checksum[0], at + 16);
-    bytes.writeUInt32BE(checksum[1], at + 20);
-    bytes.set(page, at + FRAME_HEADER_BYTES);
+    bytes.writeUInt32BE(checksum[0], offset + 16);
+    bytes.writeUInt32BE(checksum[1], offset + 20);
+    bytes.set(page, offset + FRAME_HEADER_BYTES);
   }
   return { bytes, tail: { ...tail, frameCount: tail.frameCount + pages.length, checksum } };
 }

@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 
 const MODULUS = 2 ** 52;
-const WEIGHTS = 2 ** 19;
+const WEIGHT_COUNT = 2 ** 19;
 
 export function checksumPage(pageNumber: number, page: Uint8Array): number {
   return crc32(page, pageNumber);
@@ -12,8 +12,8 @@ export function checksumPage(pageNumber: number, page: Uint8Array): number {
  * Weights a checksum by its page number. CRCs are linear, so without the weight, swapping two pages would often leave
  * the sum unchanged.
  */
-function weigh(pageNumber: number, checksum: number): number {
-  return checksum * (2 * (pageNumber % WEIGHTS) + 1);
+function applyWeight(pageNumber: number, checksum: number): number {
+  return checksum * (2 * (pageNumber % WEIGHT_COUNT) + 1);
 }
 
 export class PageChecksums {
@@ -40,8 +40,8 @@ export class PageChecksums {
   totalAfter(changed: ReadonlyMap<number, number>, pageCount: number): number {
     let total = this.#total;
     const replace = (pageNumber: number, checksum: number): void => {
-      total = (total + MODULUS - weigh(pageNumber, this.get(pageNumber))) % MODULUS;
-      total = (total + weigh(pageNumber, checksum)) % MODULUS;
+      total = (total + MODULUS - applyWeight(pageNumber, this.get(pageNumber))) % MODULUS;
+      total = (total + applyWeight(pageNumber, checksum)) % MODULUS;
     };
     for (const [pageNumber, checksum] of changed) replace(pageNumber, checksum);
     for (let pageNumber = pageCount + 1; pageNumber <= this.#pageCount; pageNumber++) replace(pageNumber, 0);

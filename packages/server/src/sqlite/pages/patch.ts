@@ -9,15 +9,15 @@ const WORD_BYTES = 4;
 
 /** Writes the patch that turns `before` into `after`. Both pages must be 4-byte aligned. */
 export function writePatch(writer: ByteWriter, before: Uint8Array, after: Uint8Array): void {
-  const words = after.length / WORD_BYTES;
-  const old = new Int32Array(before.buffer, before.byteOffset, words);
-  const next = new Int32Array(after.buffer, after.byteOffset, words);
+  const wordCount = after.length / WORD_BYTES;
+  const oldWords = new Int32Array(before.buffer, before.byteOffset, wordCount);
+  const newWords = new Int32Array(after.buffer, after.byteOffset, wordCount);
   let previousEnd = 0;
-  for (let at = 0; at < words; at++) {
-    if (old[at] === next[at]) continue;
-    const start = at * WORD_BYTES;
-    while (at < words && old[at] !== next[at]) at++;
-    const end = at * WORD_BYTES;
+  for (let index = 0; index < wordCount; index++) {
+    if (oldWords[index] === newWords[index]) continue;
+    const start = index * WORD_BYTES;
+    while (index < wordCount && oldWords[index] !== newWords[index]) index++;
+    const end = index * WORD_BYTES;
     writer.varint(end - start);
     writer.varint(start - previousEnd);
     writer.raw(after.subarray(start, end));
@@ -28,10 +28,10 @@ export function writePatch(writer: ByteWriter, before: Uint8Array, after: Uint8A
 
 /** Applies a patch to `page` in place. */
 export function applyPatch(reader: ByteReader, page: Uint8Array): void {
-  let at = 0;
+  let offset = 0;
   for (let length = reader.varint(); length > 0; length = reader.varint()) {
-    at += reader.varint();
-    page.set(reader.raw(length), at);
-    at += length;
+    offset += reader.varint();
+    page.set(reader.raw(length), offset);
+    offset += length;
   }
 }

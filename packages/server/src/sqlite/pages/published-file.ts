@@ -47,17 +47,17 @@ export class PublishedFile {
   /** Throws the errors of SQLite, such as SQLITE_BUSY if another program holds the write lock. */
   constructor(path: string) {
     this.#lockHolder = openDatabase(path);
-    const opened: number[] = [];
+    const descriptors: number[] = [];
     try {
       this.#lockHolder.exec('pragma synchronous = normal; begin immediate');
       this.pageSize = Number(this.#lockHolder.prepare('pragma page_size').get()?.['page_size']);
-      for (const suffix of ['', '-wal', '-shm']) opened.push(openSync(`${path}${suffix}`, 'r+'));
+      for (const suffix of ['', '-wal', '-shm']) descriptors.push(openSync(`${path}${suffix}`, 'r+'));
     } catch (error) {
       this.#lockHolder.close();
-      for (const file of opened) closeSync(file);
+      for (const file of descriptors) closeSync(file);
       throw error;
     }
-    const [database, wal, index] = opened as [number, number, number];
+    const [database, wal, index] = descriptors as [number, number, number];
     this.#files = { database, wal, index };
     this.#index = new WalIndex(index);
     this.#header = this.#loadIndex();
@@ -66,7 +66,7 @@ export class PublishedFile {
 
   #loadIndex(): IndexHeader {
     const { header, pageNumbers } = this.#index.load();
-    this.#frames = new Map(pageNumbers.map((pageNumber, at) => [pageNumber, at + 1]));
+    this.#frames = new Map(pageNumbers.map((pageNumber, i) => [pageNumber, i + 1]));
     if (header.frameCount > 0) return header;
     return { ...header, pageCount: Math.ceil(fstatSync(this.#files.database).size / this.pageSize) };
   }
@@ -96,10 +96,10 @@ export class PublishedFile {
     const { pageSize } = this;
     const pages = Buffer.allocUnsafeSlow(count * pageSize);
     if (count > 1 || !frames.has(first)) readAt(this.#files.database, pages, (first - 1) * pageSize);
-    for (let at = 0; at < count; at++) {
-      const frame = frames.get(first + at);
+    for (let i = 0; i < count; i++) {
+      const frame = frames.get(first + i);
       if (frame === undefined) continue;
-      const page = pages.subarray(at * pageSize, (at + 1) * pageSize);
+      const page = pages.subarray(i * pageSize, (i + 1) * pageSize);
       readAt(this.#files.wal, page, frameOffset(frame, pageSize) + FRAME_HEADER_BYTES);
     }
     return pages;
@@ -120,8 +120,8 @@ export class PublishedFile {
       this.#indexFailure = error as Error;
       throw error;
     }
-    for (const [at, pageNumber] of this.#uncommittedPages.entries()) {
-      this.#frames.set(pageNumber, this.#header.frameCount + at + 1);
+    for (const [i, pageNumber] of this.#uncommittedPages.entries()) {
+      this.#frames.set(pageNumber, this.#header.frameCount + i + 1);
     }
     this.#header = header;
     this.#uncommittedPages = [];

@@ -115,10 +115,10 @@ export class Replica {
 
   #split(first: number, pages: Buffer): NumberedPage[] {
     const { pageSize } = this;
-    const split: NumberedPage[] = [];
-    for (let at = 0; at < pages.length; at += pageSize)
-      split.push([first + at / pageSize, pages.subarray(at, at + pageSize)]);
-    return split;
+    const numberedPages: NumberedPage[] = [];
+    for (let offset = 0; offset < pages.length; offset += pageSize)
+      numberedPages.push([first + offset / pageSize, pages.subarray(offset, offset + pageSize)]);
+    return numberedPages;
   }
 
   /** Reports the file as damaged, and throws `CorruptStore`. */

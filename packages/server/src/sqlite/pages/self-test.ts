@@ -10,7 +10,7 @@ import { openDatabase } from '../sql/database.ts';
 import { createEmptyDatabase } from './format.ts';
 import { PublishedFile } from './published-file.ts';
 
-const USER_VERSION_AT = 60;
+const USER_VERSION_OFFSET = 60;
 /** Devices on which the test has passed in this process. */
 const passedDevices = new Set<number>();
 
@@ -32,28 +32,29 @@ export async function testPublishing(directory: string): Promise<void> {
 }
 
 function publishAndRead(path: string, directory: string): void {
-  const opened: { close(): void }[] = [];
+  const openHandles: { close(): void }[] = [];
   try {
     const file = new PublishedFile(path);
-    opened.push(file);
+    openHandles.push(file);
     const reader = openDatabase(path, { readOnly: true });
-    opened.unshift(reader);
+    openHandles.unshift(reader);
     for (const version of [1, 2, 3, 4]) {
       const page = file.read(1, 1);
-      page.writeUInt32BE(version, USER_VERSION_AT);
+      page.writeUInt32BE(version, USER_VERSION_OFFSET);
       file.commit([[1, page]], 1);
       if (version === 3) file.restartWal();
-      const found = reader.prepare('pragma user_version').get()?.['user_version'];
-      if (found !== version) throw new Error(`SQLite read version ${String(found)} of a page instead of ${version}`);
+      const actualVersion = reader.prepare('pragma user_version').get()?.['user_version'];
+      if (actualVersion !== version)
+        throw new Error(`SQLite read version ${String(actualVersion)} of a page instead of ${version}`);
     }
   } catch (cause) {
-    const what = `The self-test of replicated SQLite failed in ${directory}: ${asError(cause).message}`;
+    const problem = `The self-test of replicated SQLite failed in ${directory}: ${asError(cause).message}`;
     throw new PolderError(
       'UnsupportedSystem',
-      `${what}. No data was changed. Use a local disk with free space on Linux.`,
+      `${problem}. No data was changed. Use a local disk with free space on Linux.`,
       { cause },
     );
   } finally {
-    for (const each of opened) each.close();
+    for (const each of openHandles) each.close();
   }
 }

@@ -6,11 +6,11 @@ import { closeSync, openSync } from 'node:fs';
 import { readAt } from './file-io.ts';
 import {
   FRAME_HEADER_BYTES,
-  FRAME_PAGE_COUNT_AT,
-  FRAME_SALTS_AT,
+  FRAME_PAGE_COUNT_OFFSET,
+  FRAME_SALTS_OFFSET,
   frameOffset,
   SALTS_BYTES,
-  WAL_SALTS_AT,
+  WAL_SALTS_OFFSET,
 } from './format.ts';
 
 export class ShadowWal {
@@ -45,26 +45,26 @@ export class ShadowWal {
    * `frames`.
    */
   follow(onPage: (pageNumber: number) => void): void {
-    const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_AT);
+    const salts = readAt(this.#file, Buffer.alloc(SALTS_BYTES), WAL_SALTS_OFFSET);
     // The first write after a checkpoint restarts the WAL with new salts.
     if (!salts.equals(this.#salts)) this.#frameCount = 0;
     this.#salts = salts;
-    let uncommitted: number[] = [];
+    let uncommittedPages: number[] = [];
     for (let frame = this.#frameCount + 1; ; frame++) {
       const header = readAt(this.#file, this.#frameHeader, frameOffset(frame, this.#pageSize));
       const pageNumber = header.readUInt32BE(0);
-      if (pageNumber === 0 || salts.compare(header, FRAME_SALTS_AT, FRAME_SALTS_AT + SALTS_BYTES) !== 0) break;
-      uncommitted.push(pageNumber);
-      const pageCount = header.readUInt32BE(FRAME_PAGE_COUNT_AT);
+      if (pageNumber === 0 || salts.compare(header, FRAME_SALTS_OFFSET, FRAME_SALTS_OFFSET + SALTS_BYTES) !== 0) break;
+      uncommittedPages.push(pageNumber);
+      const pageCount = header.readUInt32BE(FRAME_PAGE_COUNT_OFFSET);
       if (pageCount === 0) continue;
-      for (const committed of uncommitted) {
-        onPage(committed);
-        this.frames.set(committed, ++this.#frameCount);
+      for (const committedPage of uncommittedPages) {
+        onPage(committedPage);
+        this.frames.set(committedPage, ++this.#frameCount);
       }
-      uncommitted = [];
+      uncommittedPages = [];
       this.pageCount = pageCount;
     }
-    this.hasDeadFrames = uncommitted.length > 0;
+    this.hasDeadFrames = uncommittedPages.length > 0;
   }
 
   /** Returns the page's newest frame, or null if the WAL has none. */

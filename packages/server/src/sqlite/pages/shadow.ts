@@ -82,17 +82,17 @@ export class Shadow {
     if (this.#isLent) return 0;
     const isExpected = (pageNumber: number): boolean =>
       this.#stalePages.has(pageNumber) || this.#connection?.wal.frames.has(pageNumber) === true;
-    const damaged = this.#findDifferences(pages).filter((pageNumber) => !isExpected(pageNumber));
-    this.markStale(damaged);
-    return this.#isVerified ? damaged.length : 0;
+    const damagedPages = this.#findDifferences(pages).filter((pageNumber) => !isExpected(pageNumber));
+    this.markStale(damagedPages);
+    return this.#isVerified ? damagedPages.length : 0;
   }
 
   #findDifferences(pages: readonly NumberedPage[]): number[] {
     const { pageSize } = this.#replica;
     const shadowPages = this.#readFile(pages[0]?.[0] ?? 1, pages.length);
-    const isEqual = (page: Uint8Array, at: number): boolean =>
-      shadowPages.compare(page, 0, pageSize, at * pageSize, (at + 1) * pageSize) === 0;
-    return pages.filter(([, page], at) => !isEqual(page, at)).map(([pageNumber]) => pageNumber);
+    const isEqual = (page: Uint8Array, index: number): boolean =>
+      shadowPages.compare(page, 0, pageSize, index * pageSize, (index + 1) * pageSize) === 0;
+    return pages.filter(([, page], index) => !isEqual(page, index)).map(([pageNumber]) => pageNumber);
   }
 
   /** Whether `connect` or `lend` may be called without `catchUp`. */
@@ -131,9 +131,9 @@ export class Shadow {
     this.#detectForeignWrites();
     let differingPages = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.pagesPerSlice) {
-      const found = this.#findDifferences(this.#replica.readSlice(first));
-      differingPages += found.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
-      this.markStale(found);
+      const differences = this.#findDifferences(this.#replica.readSlice(first));
+      differingPages += differences.filter((pageNumber) => !this.#stalePages.has(pageNumber)).length;
+      this.markStale(differences);
       await yieldToEventLoop();
     }
     this.#isVerified = true;
@@ -187,15 +187,15 @@ export class Shadow {
   changes(): PageChanges {
     const wal = this.#connection?.wal;
     if (wal === undefined) throw new PolderError('Stopped', `${this.path} was closed during a transaction.`);
-    const damaged: number[] = [];
+    const damagedPages: number[] = [];
     wal.follow((pageNumber) => {
       this.#changedPages.add(pageNumber);
-      if (!wal.frames.has(pageNumber) && !this.#isIntact(pageNumber)) damaged.push(pageNumber);
+      if (!wal.frames.has(pageNumber) && !this.#isIntact(pageNumber)) damagedPages.push(pageNumber);
     });
-    if (damaged.length > 0) {
+    if (damagedPages.length > 0) {
       throw new PolderError(
         'ShadowDamaged',
-        `Page ${damaged[0]} of ${this.path} is damaged. It is restored from the database.`,
+        `Page ${damagedPages[0]} of ${this.path} is damaged. It is restored from the database.`,
       );
     }
     const { pageSize } = this.#replica;
@@ -210,9 +210,9 @@ export class Shadow {
   }
 
   #withNewPages(changed: readonly number[], pageCount: number, read: PageChanges['read']): PageChanges {
-    const lastOld = Math.min(pageCount, this.#replica.pageCount);
-    const pageNumbers = changed.filter((pageNumber) => pageNumber <= lastOld);
-    for (let pageNumber = lastOld + 1; pageNumber <= pageCount; pageNumber++) pageNumbers.push(pageNumber);
+    const lastExistingPage = Math.min(pageCount, this.#replica.pageCount);
+    const pageNumbers = changed.filter((pageNumber) => pageNumber <= lastExistingPage);
+    for (let pageNumber = lastExistingPage + 1; pageNumber <= pageCount; pageNumber++) pageNumbers.push(pageNumber);
     return { pageNumbers, pageCount, read };
   }
 

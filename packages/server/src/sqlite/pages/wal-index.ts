@@ -16,7 +16,7 @@ const HASH_SLOTS = 8192;
 const HASH_MULTIPLIER = 383;
 /** Positions in the header, in words of 32 bits. */
 const WORD = { version: 0, commitCount: 2, frameCount: 4, pageCount: 5, frameChecksum: 6, salts: 8, checksum: 10 };
-const [IS_INITIALIZED_AT, IS_BIG_ENDIAN_AT, PAGE_SIZE_AT] = [12, 13, 14];
+const [IS_INITIALIZED_OFFSET, IS_BIG_ENDIAN_OFFSET, PAGE_SIZE_OFFSET] = [12, 13, 14];
 
 export interface IndexHeader extends WalTail {
   /** Increases with each commit, so that readers invalidate their caches. */
@@ -57,14 +57,14 @@ export class WalIndex {
   #readHeader(): IndexHeader {
     const words = new Uint32Array(HEADER_BYTES / 4);
     const bytes = readAt(this.#file, Buffer.from(words.buffer), 0);
-    const word = (at: number): number => words[at] ?? 0;
+    const word = (index: number): number => words[index] ?? 0;
     return {
       commitCount: word(WORD.commitCount),
       frameCount: word(WORD.frameCount),
       pageCount: word(WORD.pageCount),
       checksum: [word(WORD.frameChecksum), word(WORD.frameChecksum + 1)],
       salts: bytes.subarray(WORD.salts * 4, WORD.salts * 4 + SALTS_BYTES),
-      isBigEndian: bytes[IS_BIG_ENDIAN_AT] === 1,
+      isBigEndian: bytes[IS_BIG_ENDIAN_OFFSET] === 1,
     };
   }
 
@@ -106,9 +106,9 @@ export class WalIndex {
     words[WORD.pageCount] = header.pageCount;
     words.set(header.checksum, WORD.frameChecksum);
     bytes.set(header.salts, WORD.salts * 4);
-    bytes[IS_INITIALIZED_AT] = 1;
-    bytes[IS_BIG_ENDIAN_AT] = Number(header.isBigEndian);
-    new Uint16Array(words.buffer, PAGE_SIZE_AT, 1)[0] = pageSize === 65_536 ? 1 : pageSize;
+    bytes[IS_INITIALIZED_OFFSET] = 1;
+    bytes[IS_BIG_ENDIAN_OFFSET] = Number(header.isBigEndian);
+    new Uint16Array(words.buffer, PAGE_SIZE_OFFSET, 1)[0] = pageSize === 65_536 ? 1 : pageSize;
     words.set(walChecksum(bytes.subarray(0, WORD.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD.checksum);
     // The header is stored twice. A reader retries if the two copies differ.
     bytes.copyWithin(HEADER_BYTES, 0, HEADER_BYTES);

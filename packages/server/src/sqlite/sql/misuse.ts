@@ -15,8 +15,11 @@ export function lateStatementError(context: string): OperationError {
 }
 
 export function nestedCallError(): OperationError {
-  const what = 'A transaction called another transaction, or used db or the outer ORM instance. Nothing was changed';
-  return createMisuseError('StatementRefused', `${what}. Use the transaction handle passed to the callback instead.`);
+  const problem = 'A transaction called another transaction, or used db or the outer ORM instance. Nothing was changed';
+  return createMisuseError(
+    'StatementRefused',
+    `${problem}. Use the transaction handle passed to the callback instead.`,
+  );
 }
 
 /**

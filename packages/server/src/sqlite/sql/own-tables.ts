@@ -16,7 +16,7 @@ const GUARDED_CHANGES = [
 ] as const;
 const GUARD_PREFIX = 'polder_guard_';
 
-export function isOwnName(name: string): boolean {
+export function isReservedName(name: string): boolean {
   return name === 'polder_state' || name === 'polder_migrations' || name.startsWith(GUARD_PREFIX);
 }
 

@@ -3,7 +3,7 @@
  * some pragmas at compile time.
  */
 import { OperationError } from '../../base/errors.ts';
-import { isOwnName } from './own-tables.ts';
+import { isReservedName } from './own-tables.ts';
 import { leadingWords, tokenize } from './tokens.ts';
 
 export type SqlContext = 'read' | 'transaction' | 'migration';
@@ -64,7 +64,7 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
     reject('VACUUM cannot run inside a transaction. Use db.vacuum().');
   if (!SCHEMA_VERBS.has(verb)) return 'data';
   for (const { value } of tokenize(text)) {
-    if (isOwnName(value))
+    if (isReservedName(value))
       reject(`${verb.toUpperCase()} must not name ${value}: the tables of Polder cannot be changed.`);
   }
   return 'schema';

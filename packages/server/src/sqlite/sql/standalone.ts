@@ -25,8 +25,8 @@ export function checkLastingEffect(text: string): void {
   const [verb, modifier = ''] = leadingWords(text, 2);
   const isTemporary = verb === 'create' && ['temp', 'temporary'].includes(modifier);
   if (verb !== 'savepoint' && !isTemporary) return;
-  const what = `${isTemporary ? 'CREATE TEMP' : 'SAVEPOINT'} would not last until your next call`;
-  reject(`${what}. Put the statements into a function for db.transaction(name, run).`);
+  const problem = `${isTemporary ? 'CREATE TEMP' : 'SAVEPOINT'} would not last until your next call`;
+  reject(`${problem}. Put the statements into a function for db.transaction(name, run).`);
 }
 
 function reject(message: string): never {

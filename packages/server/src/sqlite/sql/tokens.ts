@@ -14,21 +14,21 @@ const WRITE_VERBS = new Set(['insert', 'replace', 'update', 'delete']);
 const READ_VERBS = new Set(['select', 'values']);
 
 export function* tokenize(text: string): Generator<Token> {
-  for (let at = 0; at < text.length; ) {
-    TOKEN.lastIndex = at;
+  for (let offset = 0; offset < text.length; ) {
+    TOKEN.lastIndex = offset;
     const [lexeme = '', ignored] = TOKEN.exec(text) ?? [];
-    at += lexeme.length;
+    offset += lexeme.length;
     if (ignored !== undefined) continue;
     const closer = Object.hasOwn(CLOSERS, lexeme) ? CLOSERS[lexeme] : undefined;
     if (closer === undefined) {
-      yield { value: lexeme.toLowerCase(), isQuoted: false, end: at };
+      yield { value: lexeme.toLowerCase(), isQuoted: false, end: offset };
       continue;
     }
     // An escaped (doubled) quote is read as two adjacent tokens, which does not affect where the statement ends.
-    const found = text.indexOf(closer, at);
-    const content = text.slice(at, found < 0 ? text.length : found);
-    at += content.length + closer.length;
-    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, end: at };
+    const closerIndex = text.indexOf(closer, offset);
+    const content = text.slice(offset, closerIndex < 0 ? text.length : closerIndex);
+    offset += content.length + closer.length;
+    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, end: offset };
   }
 }
 

@@ -6,7 +6,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { abortError, asReadError, OperationError, stoppingError, timeoutError } from '../../base/errors.ts';
-import { timerMs } from '../../host/calls.ts';
+import { clampTimerMs } from '../../host/calls.ts';
 import { restoreError } from '../sql/errors.ts';
 import type { Job, JobResult, JobType } from './jobs.ts';
 import type { JobMessage } from './main.ts';
@@ -28,7 +28,7 @@ interface PendingJob {
 export class Subprocess {
   readonly #idleMs: number | null;
   readonly #queue = new Set<PendingJob>();
-  #running: PendingJob | null = null;
+  #runningJob: PendingJob | null = null;
   #child: ChildProcess | null = null;
   /** Resolves when all killed children have exited. */
   #exited: Promise<unknown> = Promise.resolve();
@@ -55,7 +55,7 @@ export class Subprocess {
     if (signal?.aborted === true) throw abortError(signal, false);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const pending = { job, onProgress, resolve, reject };
-    const timer = setTimeout(() => reject(asReadError(timeoutError())), timerMs(timeoutMs));
+    const timer = setTimeout(() => reject(asReadError(timeoutError())), clampTimerMs(timeoutMs));
     const onAbort = (): void => reject(asReadError(abortError(signal as AbortSignal, true)));
     signal?.addEventListener('abort', onAbort, { once: true });
     this.#queue.add(pending);
@@ -66,14 +66,14 @@ export class Subprocess {
       clearTimeout(timer);
       signal?.removeEventListener('abort', onAbort);
       this.#queue.delete(pending);
-      if (this.#running === pending) this.#kill();
+      if (this.#runningJob === pending) this.#kill();
       // Let the caller resume before the next job starts, so that a checkpoint can finish between two queries.
       setImmediate(() => this.#startNext());
     }
   }
 
   #startNext(): void {
-    if (this.#running !== null || this.#isClosed) return;
+    if (this.#runningJob !== null || this.#isClosed) return;
     clearTimeout(this.#idleTimer);
     const [pending] = this.#queue;
     if (pending === undefined) {
@@ -84,7 +84,7 @@ export class Subprocess {
     try {
       this.#child ??= this.#spawn();
       this.#child.send(pending.job);
-      this.#running = pending;
+      this.#runningJob = pending;
     } catch (cause) {
       pending.reject(subprocessError(`did not get its job (${String(cause)})`, cause));
     }
@@ -99,7 +99,7 @@ export class Subprocess {
     });
     const fail = (error: Error): void => {
       if (this.#child !== child) return;
-      this.#running?.reject(error);
+      this.#runningJob?.reject(error);
       this.#kill();
     };
     child.on('error', (cause) => fail(subprocessError(`failed (${cause.message})`, cause)));
@@ -112,9 +112,9 @@ export class Subprocess {
   }
 
   #onMessage(message: JobMessage): void {
-    const pending = this.#running;
+    const pending = this.#runningJob;
     if (message.type === 'progress') return pending?.onProgress?.();
-    this.#running = null;
+    this.#runningJob = null;
     if (message.type === 'result') pending?.resolve(message.result);
     else pending?.reject(restoreError(message.error, 'ERR_SQLITE_ERROR'));
   }
@@ -122,7 +122,7 @@ export class Subprocess {
   #kill(): void {
     const child = this.#child;
     this.#child = null;
-    this.#running = null;
+    this.#runningJob = null;
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
     child.ref();
     this.#exited = Promise.all([this.#exited, new Promise((resolve) => child.once('exit', resolve))]).then(
@@ -135,15 +135,16 @@ export class Subprocess {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#idleTimer);
-    for (const pending of [this.#running, ...this.#queue]) pending?.reject(stoppingError());
+    for (const pending of [this.#runningJob, ...this.#queue]) pending?.reject(stoppingError());
     this.#kill();
     await this.#exited;
   }
 }
 
-function subprocessError(what: string, cause?: unknown): OperationError {
-  const remedy = 'Nothing was changed. Check that this process may spawn child processes, and that enough memory is free';
-  return new OperationError('SubprocessFailed', 'notApplied', `The child process for SQLite ${what}. ${remedy}.`, {
+function subprocessError(problem: string, cause?: unknown): OperationError {
+  const remedy =
+    'Nothing was changed. Check that this process may spawn child processes, and that enough memory is free';
+  return new OperationError('SubprocessFailed', 'notApplied', `The child process for SQLite ${problem}. ${remedy}.`, {
     cause,
   });
 }

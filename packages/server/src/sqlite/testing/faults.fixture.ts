@@ -34,7 +34,7 @@ const ATTACHMENTS = 6;
 /** Larger than what fits in one log entry. */
 const MIN_ATTACHMENT_BYTES = 1_100_000;
 const MAX_BACKOFF_MS = 20_000;
-const WAITING = { timeoutMs: 120_000 };
+const LONG_TIMEOUT = { timeoutMs: 120_000 };
 /** Keeps the log short, so that the database file soon holds the only copy of a transaction. */
 const SIZES = { segmentBytes: 256 * 1024, snapshotEntries: 100, trailingEntries: 100, trailingBytes: 4 * 1024 * 1024 };
 const SCHEMA = `
@@ -100,22 +100,22 @@ async function transferUntilStopped(maxPauseMs: number, nextAttachmentBytes: () 
 }
 
 function audit(sql: Sql): Audit {
-  const column = (text: string): unknown[] => sql.prepare(text).all().flatMap(Object.values);
-  const ids = column('select id from transfers order by rowid') as string[];
+  const queryColumn = (text: string): unknown[] => sql.prepare(text).all().flatMap(Object.values);
+  const ids = queryColumn('select id from transfers order by rowid') as string[];
   const attachments = sql.prepare('select hash, content from attachments').all();
-  const wrongBalances = column(`select id from accounts where balance <>
+  const wrongBalances = queryColumn(`select id from accounts where balance <>
     (select total((target = accounts.id) - (source = accounts.id)) from transfers)`);
   return {
     ids,
     duplicates: ids.length - new Set(ids).size,
     wrongBalances: wrongBalances.length,
     wrongAttachments: attachments.filter(({ hash, content }) => hash !== hashOf(content as Uint8Array)).length,
-    integrity: column('select * from pragma_integrity_check').join('\n'),
+    integrity: queryColumn('select * from pragma_integrity_check').join('\n'),
   };
 }
 
-const transferring = db
-  .migrate(SCHEMA, WAITING)
+const transferLoops = db
+  .migrate(SCHEMA, LONG_TIMEOUT)
   .then(() =>
     Promise.all([
       ...Array.from({ length: CALLERS }, () => transferUntilStopped(40, () => 0)),
@@ -124,9 +124,9 @@ const transferring = db
   );
 
 async function respond(request: ToMember): Promise<void> {
-  if (request === 'audit') return send({ type: 'audit', audit: await db.read(audit, WAITING) });
+  if (request === 'audit') return send({ type: 'audit', audit: await db.read(audit, LONG_TIMEOUT) });
   isStopping = true;
-  await transferring;
+  await transferLoops;
   send({ type: 'idle' });
 }
 process.on('message', (request: ToMember) => void respond(request));

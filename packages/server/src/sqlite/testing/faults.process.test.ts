@@ -34,12 +34,12 @@ const FAULT_CYCLE = [
  */
 const MIN_ATTACHED_BYTES = 32 * 1024 * 1024;
 
-const REPORT_FAULTS = 20;
+const FAULTS_PER_REPORT = 20;
 const MAX_OUTPUT_CHARS = 8_000;
 
 const directory = temporaryDirectory();
 const children = new Set<ChildProcess>();
-const acknowledged = new Set<string>();
+const acknowledgedIds = new Set<string>();
 let attachedBytes = 0;
 let hasCrashed = false;
 /** The tail of the members' logs and error output. */
@@ -57,7 +57,7 @@ function recordOutput(chunk: Buffer): void {
 class MemberProcess {
   readonly child: ChildProcess;
   readonly #received = new Map<FromMember['type'], FromMember>();
-  acknowledged = 0;
+  acknowledgedCount = 0;
   #isKilled = false;
 
   constructor(options: SqliteOptions) {
@@ -75,8 +75,8 @@ class MemberProcess {
     this.child.on('message', (message: FromMember) => {
       this.#received.set(message.type, message);
       if (message.type !== 'acknowledged') return;
-      this.acknowledged++;
-      acknowledged.add(message.id);
+      this.acknowledgedCount++;
+      acknowledgedIds.add(message.id);
       attachedBytes += message.attachmentBytes;
     });
   }
@@ -126,9 +126,9 @@ function waitUntil<Value>(what: string, probe: () => Value | null | false): Prom
 }
 
 /** Waits until each of these members has had further transfers acknowledged. */
-async function waitForProgress(members: readonly Member[], what: string): Promise<void> {
-  const goals = members.map(({ process }) => [process, process.acknowledged + 5] as const);
-  await waitUntil(`transfers ${what}`, () => goals.every(([process, goal]) => process.acknowledged >= goal));
+async function waitForProgress(members: readonly Member[], phase: string): Promise<void> {
+  const goals = members.map(({ process }) => [process, process.acknowledgedCount + 5] as const);
+  await waitUntil(`transfers ${phase}`, () => goals.every(([process, goal]) => process.acknowledgedCount >= goal));
 }
 
 it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, {
@@ -146,7 +146,8 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
   let faults = 0;
   for (; faults < FAULTS || attachedBytes < MIN_ATTACHED_BYTES; faults++) {
     const { type, members: count } = FAULT_CYCLE[faults % FAULT_CYCLE.length] ?? FAULT_CYCLE[0];
-    if (faults > 0 && faults % REPORT_FAULTS === 0) console.info(`${faults} faults, ${acknowledged.size} transactions`);
+    if (faults > 0 && faults % FAULTS_PER_REPORT === 0)
+      console.info(`${faults} faults, ${acknowledgedIds.size} transactions`);
     const first = random.below(3);
     const victims = [...members, ...members].slice(first, first + count);
     await sleep(random.below(300));
@@ -171,8 +172,8 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
   const responses = await Promise.all(members.map(({ process }) => process.request('audit', 'audit')));
   const audits = responses.map((response) => (response as { readonly audit: Audit }).audit);
   for (const { ids, ...problems } of audits) {
-    const present = new Set(ids);
-    const lost = [...acknowledged].filter((id) => !present.has(id));
+    const presentIds = new Set(ids);
+    const lost = [...acknowledgedIds].filter((id) => !presentIds.has(id));
     // A transfer with an unknown outcome may commit between two audits.
     const isOrderEqual = ids.every((id, index) => id === (audits[0]?.ids[index] ?? id));
     expect({ lost, isOrderEqual, ...problems }, `seed ${SEED}`).toEqual({
@@ -185,6 +186,6 @@ it(`no acknowledged transaction is lost or duplicated across ${FAULTS} faults`, 
     });
   }
   expect(losses.walBytes, 'bytes of WAL that power losses destroyed').toBeGreaterThan(0);
-  const volume = `${acknowledged.size} transactions acknowledged, with ${Math.round(attachedBytes / 2 ** 20)} MiB`;
+  const volume = `${acknowledgedIds.size} transactions acknowledged, with ${Math.round(attachedBytes / 2 ** 20)} MiB`;
   console.info(`${faults} faults, ${volume}; destroyed ${losses.logBytes} bytes of log and ${losses.walBytes} of WAL`);
 });

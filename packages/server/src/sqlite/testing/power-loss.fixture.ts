@@ -43,16 +43,16 @@ export interface Losses {
 }
 
 /** Identifies a file by inode and creation time, because inode numbers are reused quickly. */
-const idOf = ({ ino, birthtimeMs }: fs.Stats): string => `${ino}@${birthtimeMs}`;
-const journalOf = (dataDirectory: string): string => `${dataDirectory}.syncs`;
-const statOf = (path: string): fs.Stats | undefined => fs.statSync(path, { throwIfNoEntry: false });
+const getFileId = ({ ino, birthtimeMs }: fs.Stats): string => `${ino}@${birthtimeMs}`;
+const getJournalPath = (dataDirectory: string): string => `${dataDirectory}.syncs`;
+const statIfExists = (path: string): fs.Stats | undefined => fs.statSync(path, { throwIfNoEntry: false });
 
 /**
  * Records this process's fsyncs in a journal next to the data directory. The journal survives a kill, because the page
  * cache outlives the process. Must be called before the member's modules are loaded.
  */
 export async function recordSyncs(dataDirectory: string): Promise<void> {
-  const journal = fs.openSync(journalOf(dataDirectory), 'a');
+  const journal = fs.openSync(getJournalPath(dataDirectory), 'a');
   const begin = (fd: number): (() => void) => {
     // The leading newline separates this record from an earlier record that a kill may have truncated.
     const line = `\n${JSON.stringify(describeSync(fd, dataDirectory))}`;
@@ -73,7 +73,7 @@ export async function recordSyncs(dataDirectory: string): Promise<void> {
       end();
     });
   }
-  const handle = await fs.promises.open(journalOf(dataDirectory));
+  const handle = await fs.promises.open(getJournalPath(dataDirectory));
   const prototype = Object.getPrototypeOf(handle) as object;
   await handle.close();
   for (const name of ['sync', 'datasync']) {
@@ -88,9 +88,9 @@ export async function recordSyncs(dataDirectory: string): Promise<void> {
 
 function describeSync(fd: number, dataDirectory: string): SyncRecord {
   const stats = fs.fstatSync(fd);
-  const record = { id: idOf(stats), bytes: stats.size };
+  const record = { id: getFileId(stats), bytes: stats.size };
   if (stats.isDirectory()) {
-    return stats.ino === statOf(dataDirectory)?.ino ? { ...record, entries: listEntries(dataDirectory) } : record;
+    return stats.ino === statIfExists(dataDirectory)?.ino ? { ...record, entries: listEntries(dataDirectory) } : record;
   }
   const header = Buffer.alloc(WAL.headerBytes);
   try {
@@ -105,24 +105,24 @@ function describeSync(fd: number, dataDirectory: string): SyncRecord {
 
 function listEntries(directory: string): string[] {
   return fs.readdirSync(directory).flatMap((name) => {
-    const stats = statOf(join(directory, name));
-    return stats === undefined ? [] : [name, idOf(stats)];
+    const stats = statIfExists(join(directory, name));
+    return stats === undefined ? [] : [name, getFileId(stats)];
   });
 }
 
 /** Damages the files of a member whose process has exited, and adds the amounts to `losses`. */
 export function losePower(dataDirectory: string, random: SeededRandom, losses: Losses): void {
-  const synced = readJournal(dataDirectory);
-  const entries = synced.get(idOf(fs.statSync(dataDirectory)))?.entries ?? [];
+  const syncRecords = readJournal(dataDirectory);
+  const entries = syncRecords.get(getFileId(fs.statSync(dataDirectory)))?.entries ?? [];
   const files = listFiles(dataDirectory);
   // Damage the replica's WAL first, because that step needs an intact wal-index.
   for (const path of files.filter((each) => basename(each) === `${REPLICA}-wal`)) {
-    const durableBytes = durableWalBytes(path, synced.get(idOf(fs.statSync(path))));
+    const durableBytes = durableWalBytes(path, syncRecords.get(getFileId(fs.statSync(path))));
     losses.walBytes += (random.chance(0.5) ? loseTail : loseSectors)(path, durableBytes, random);
   }
   for (const path of files.filter((each) => ![REPLICA, `${REPLICA}-wal`].includes(basename(each)))) {
-    const id = idOf(fs.statSync(path));
-    const durableBytes = synced.get(id)?.bytes ?? 0;
+    const id = getFileId(fs.statSync(path));
+    const durableBytes = syncRecords.get(id)?.bytes ?? 0;
     if (dirname(path) !== dataDirectory) loseSectors(path, durableBytes, random);
     else if (!entries.includes(id) && !entries.includes(basename(path)) && random.chance(0.5)) fs.rmSync(path);
     else losses.logBytes += loseTail(path, durableBytes, random);
@@ -130,7 +130,9 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
   // What has survived is durable now. Scratch files are exempt, because they are overwritten in place.
   const survivors = listFiles(dataDirectory).filter(
     (path) =>
-      dirname(path) === dataDirectory || basename(path) === `${REPLICA}-wal` || synced.has(idOf(fs.statSync(path))),
+      dirname(path) === dataDirectory ||
+      basename(path) === `${REPLICA}-wal` ||
+      syncRecords.has(getFileId(fs.statSync(path))),
   );
   const records = [dataDirectory, ...survivors].map((path) => {
     const fd = fs.openSync(path, 'r');
@@ -138,12 +140,12 @@ export function losePower(dataDirectory: string, random: SeededRandom, losses: L
     fs.closeSync(fd);
     return JSON.stringify(record);
   });
-  fs.writeFileSync(journalOf(dataDirectory), records.join('\n'));
+  fs.writeFileSync(getJournalPath(dataDirectory), records.join('\n'));
 }
 
 /** Returns the last record of each file. */
 function readJournal(dataDirectory: string): Map<string, SyncRecord> {
-  const lines = fs.readFileSync(journalOf(dataDirectory), 'utf8').split('\n');
+  const lines = fs.readFileSync(getJournalPath(dataDirectory), 'utf8').split('\n');
   const records = lines.filter((line) => line.endsWith('}')).map((line) => JSON.parse(line) as SyncRecord);
   return new Map(records.map((record) => [record.id, record]));
 }
@@ -162,7 +164,7 @@ function readHead(path: string, length: number): Buffer {
   return bytes;
 }
 
-function durableWalBytes(path: string, synced: SyncRecord | undefined): number {
+function durableWalBytes(path: string, syncRecord: SyncRecord | undefined): number {
   const header = readHead(path, WAL.headerBytes);
   const index = readHead(path.replace(/-wal$/, '-shm'), WAL_INDEX.headerBytes);
   const salts = header.toString('hex', WAL.salts, WAL.salts + SALTS_BYTES);
@@ -171,8 +173,8 @@ function durableWalBytes(path: string, synced: SyncRecord | undefined): number {
   // The index is in the machine's byte order.
   const frames = new Uint32Array(Uint8Array.from(index).buffer)[WAL_INDEX.backfillAttempted / 4] ?? 0;
   const checkpointedBytes = WAL.headerBytes + frames * (WAL.frameHeaderBytes + header.readUInt32BE(WAL.pageSize));
-  if (synced === undefined || (synced.salts ?? salts) !== salts) return checkpointedBytes;
-  return Math.max(checkpointedBytes, synced.bytes);
+  if (syncRecord === undefined || (syncRecord.salts ?? salts) !== salts) return checkpointedBytes;
+  return Math.max(checkpointedBytes, syncRecord.bytes);
 }
 
 /** Returns the number of bytes lost. */

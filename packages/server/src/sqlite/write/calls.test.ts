@@ -4,10 +4,15 @@ import { type Call, encodeValue } from './call.ts';
 import { PendingTransactions } from './calls.ts';
 
 async function startCall() {
-  const sent = Promise.withResolvers<Call>();
-  const calls = new PendingTransactions({ member: 1, boot: async () => 2, send: sent.resolve, hasOutcome: () => true });
+  const sentCall = Promise.withResolvers<Call>();
+  const calls = new PendingTransactions({
+    member: 1,
+    boot: async () => 2,
+    send: sentCall.resolve,
+    hasOutcome: () => true,
+  });
   const result = calls.call('book', [], {});
-  const { id } = await sent.promise;
+  const { id } = await sentCall.promise;
   await nextTick();
   return { calls, result, id };
 }

@@ -11,7 +11,7 @@ import {
   stoppingError,
   timeoutError,
 } from '../../base/errors.ts';
-import { type CallOptions, timerMs } from '../../host/calls.ts';
+import { type CallOptions, clampTimerMs } from '../../host/calls.ts';
 import type { Outcome } from '../machine/commands.ts';
 import type { ErrorFields } from '../sql/error-fields.ts';
 import { restoreError } from '../sql/errors.ts';
@@ -71,15 +71,15 @@ export class PendingTransactions {
     const args = encodeArguments(values);
     if (this.#pendingBytes + args.length > MAX_PENDING_BYTES) throw rejectionError('Overloaded', null);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    const timer = setTimeout(() => reject(timeoutError()), timerMs(timeoutMs));
+    const timer = setTimeout(() => reject(timeoutError()), clampTimerMs(timeoutMs));
     const onAbort = (): void => reject(abortError(signal as AbortSignal, true));
     signal?.addEventListener('abort', onAbort, { once: true });
-    const [sequence, waiting] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
-    this.#pendingCalls.set(sequence, waiting);
+    const [sequence, pendingCall] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
+    this.#pendingCalls.set(sequence, pendingCall);
     this.#pendingBytes += args.length;
     try {
       if (this.#incarnation === 0) void this.#acquireIncarnation();
-      else this.#send(sequence, waiting);
+      else this.#send(sequence, pendingCall);
       this.#timer ??= setInterval(() => this.retry(), RETRY_MS).unref();
       return await promise;
     } finally {
@@ -101,21 +101,22 @@ export class PendingTransactions {
     this.retry();
   }
 
-  #send(sequence: number, waiting: PendingCall): void {
-    if (waiting.call === null) {
+  #send(sequence: number, pendingCall: PendingCall): void {
+    if (pendingCall.call === null) {
       const [oldest = sequence] = this.#pendingCalls.keys();
       const id = { member: this.#options.member, boot: this.#incarnation, sequence, acknowledgedThrough: oldest - 1 };
-      waiting.call = { id, definition: waiting.definition, args: waiting.args };
+      pendingCall.call = { id, definition: pendingCall.definition, args: pendingCall.args };
     }
-    this.#options.send(waiting.call);
+    this.#options.send(pendingCall.call);
   }
 
   /** Retransmits all pending calls, after a leader change or a timeout. */
   retry(): void {
     if (this.#incarnation === 0) return;
-    for (const [sequence, waiting] of this.#pendingCalls) {
-      if (waiting.call === null || !this.#options.hasOutcome(waiting.call.id)) this.#send(sequence, waiting);
-      else waiting.reject(resultLostError('this member was too far behind'));
+    for (const [sequence, pendingCall] of this.#pendingCalls) {
+      if (pendingCall.call === null || !this.#options.hasOutcome(pendingCall.call.id))
+        this.#send(sequence, pendingCall);
+      else pendingCall.reject(resultLostError('this member was too far behind'));
     }
   }
 
@@ -131,13 +132,13 @@ export class PendingTransactions {
    * earlier incarnations.
    */
   settle({ id, threw, value }: Outcome): void {
-    const waiting = this.find(id) === null ? undefined : this.#pendingCalls.get(id.sequence);
-    if (waiting === undefined) return;
+    const pendingCall = this.find(id) === null ? undefined : this.#pendingCalls.get(id.sequence);
+    if (pendingCall === undefined) return;
     try {
-      if (threw) waiting.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
-      else waiting.resolve(decodeValue(value));
+      if (threw) pendingCall.reject(restoreError(decodeValue(value) as ErrorFields, 'TransactionFailed'));
+      else pendingCall.resolve(decodeValue(value));
     } catch {
-      waiting.reject(resultLostError("this member cannot decode what the leader's newer Node version has encoded"));
+      pendingCall.reject(resultLostError("this member cannot decode what the leader's newer Node version has encoded"));
     }
   }
 

@@ -155,7 +155,7 @@ export class BatchExecutor {
 
   async #runCalls(runner: TransactionRunner, dedupTable: SessionTable): Promise<Outcome[]> {
     const calls = cloneCalls(dedupTable);
-    const endMs = performance.now() + BATCH_MS;
+    const deadlineMs = performance.now() + BATCH_MS;
     const outcomes: Outcome[] = [];
     let resultBytes = 0;
     for (const [key, { call, run }] of this.#queuedCalls) {
@@ -163,11 +163,16 @@ export class BatchExecutor {
         this.#queuedCalls.delete(key);
         continue;
       }
-      const running = runner.run(call, run);
-      const outcome = running instanceof Promise ? await running : running;
+      const outcomeOrPromise = runner.run(call, run);
+      const outcome = outcomeOrPromise instanceof Promise ? await outcomeOrPromise : outcomeOrPromise;
       outcomes.push(outcome);
       resultBytes += outcome.value.length;
-      if (runner.isTainted || runner.hasStorageError || resultBytes > BATCH_RESULT_BYTES || performance.now() > endMs)
+      if (
+        runner.isTainted ||
+        runner.hasStorageError ||
+        resultBytes > BATCH_RESULT_BYTES ||
+        performance.now() > deadlineMs
+      )
         break;
     }
     return outcomes;
@@ -182,11 +187,14 @@ function cloneCalls(calls: SessionTable): SessionTable {
 }
 
 function tooLargeOutcome(id: CallId, bytes: number): Outcome {
-  const what = `The transaction changes ${bytes} bytes of pages, and at most 256 MiB are allowed. Nothing was changed`;
+  const problem = `The transaction changes ${bytes} bytes of pages, and at most 256 MiB are allowed. Nothing was changed`;
   return {
     id,
     threw: true,
-    value: encodeValue({ code: 'TransactionTooLarge', message: `${what}. Split the transaction, or use a migration.` }),
+    value: encodeValue({
+      code: 'TransactionTooLarge',
+      message: `${problem}. Split the transaction, or use a migration.`,
+    }),
   };
 }
 

@@ -9,7 +9,7 @@ import type { Outcome } from '../machine/commands.ts';
 import { Connection, Scope } from '../sql/connection.ts';
 import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
 import { describeError } from '../sql/error-fields.ts';
-import { createOwnTables, guardOwnTables, isOwnName, STORE_SEQUENCE } from '../sql/own-tables.ts';
+import { createOwnTables, guardOwnTables, isReservedName, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { tokenize } from '../sql/tokens.ts';
 import type { Sql } from '../sql/types.ts';
 import { type Call, decodeValue, encodeValue } from './call.ts';
@@ -77,8 +77,8 @@ export class TransactionRunner {
     if (scope.rollbackError !== null) throw scope.rollbackError;
     const value = encodeValue(result);
     if (value.length > MAX_RESULT_BYTES) {
-      const what = `The transaction's result has ${value.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
-      throw new PolderError('ResultTooLarge', `${what}. Read large results with db.read or db.query.`);
+      const problem = `The transaction's result has ${value.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
+      throw new PolderError('ResultTooLarge', `${problem}. Read large results with db.read or db.query.`);
     }
     if (scope.kinds.has('schema')) this.#endTemporaryObjects();
     this.#statements.commit.run();
@@ -90,12 +90,12 @@ export class TransactionRunner {
     for (const { type, name } of this.database
       .prepare('select type, lower(name) as name from sqlite_temp_schema')
       .all()) {
-      if (isOwnName(String(name))) continue;
+      if (isReservedName(String(name))) continue;
       if (type === 'trigger') {
-        const what = `The temporary trigger ${String(name)} would not fire in later transactions. Nothing was changed`;
+        const problem = `The temporary trigger ${String(name)} would not fire in later transactions. Nothing was changed`;
         throw new PolderError(
           'StatementRefused',
-          `${what}. Drop it before the transaction ends, or make it permanent.`,
+          `${problem}. Drop it before the transaction ends, or make it permanent.`,
         );
       }
       if (this.#endedTemporaryTables.size >= MAX_ENDED_TEMPORARY_TABLES) this.#endedTemporaryTables.clear();
@@ -147,11 +147,11 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
     if (isSettled) return;
     // A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks.
     if (ticks > 0) return queueMicrotask(() => process.nextTick(countDown, ticks - 1));
-    const what = 'The transaction waited for something other than its own statements. Nothing was changed';
+    const problem = 'The transaction waited for something other than its own statements. Nothing was changed';
     reject(
       new PolderError(
         'NotSynchronous',
-        `${what}. Do other asynchronous work before the call, and pass its result as an argument.`,
+        `${problem}. Do other asynchronous work before the call, and pass its result as an argument.`,
       ),
     );
   };

@@ -35,7 +35,10 @@ describe('a transaction that fails changes nothing, and does not affect the rest
   const throwValue = (value: unknown) => () => {
     throw value;
   };
-  const refusalMatching = (message: RegExp) => ({ code: 'StatementRefused', message: expect.stringMatching(message) });
+  const rejectionMatching = (message: RegExp) => ({
+    code: 'StatementRefused',
+    message: expect.stringMatching(message),
+  });
 
   it.each<[string, (sql: Sql) => unknown, object]>([
     ['a unique index', (sql) => add(sql, 'before'), { code: 'ERR_SQLITE_ERROR', errcode: 2067 }],
@@ -51,36 +54,36 @@ describe('a transaction that fails changes nothing, and does not affect the rest
     ['a result above the limit', () => new Uint8Array(65 * 2 ** 20), { code: 'ResultTooLarge' }],
     ['a timer', () => sleep(0), { code: 'NotSynchronous' }],
     ['a promise that never settles', () => new Promise(() => undefined), { code: 'NotSynchronous' }],
-    ['COMMIT', runSql('/* now */ commit'), refusalMatching(/db\.transaction/)],
-    ['ATTACH', runSql("attach ':memory:' as other"), refusalMatching(/ATTACH/)],
-    ['VACUUM', runSql('vacuum'), refusalMatching(/db\.vacuum/)],
-    ['a storage pragma', runSql('explain pragma main."journal_mode" = off'), refusalMatching(/journal_mode/)],
+    ['COMMIT', runSql('/* now */ commit'), rejectionMatching(/db\.transaction/)],
+    ['ATTACH', runSql("attach ':memory:' as other"), rejectionMatching(/ATTACH/)],
+    ['VACUUM', runSql('vacuum'), rejectionMatching(/db\.vacuum/)],
+    ['a storage pragma', runSql('explain pragma main."journal_mode" = off'), rejectionMatching(/journal_mode/)],
     [
       'a temporary trigger',
       runSql('create temp trigger t after delete on notes begin select 1; end'),
-      refusalMatching(/temporary/),
+      rejectionMatching(/temporary/),
     ],
     [
       "a change to Polder's rows",
       runSql('delete from polder_migrations'),
       { message: expect.stringMatching(/tables of Polder/) },
     ],
-    ["a change to Polder's tables", runSql('drop table [POLDER_STATE]'), refusalMatching(/tables of Polder/)],
+    ["a change to Polder's tables", runSql('drop table [POLDER_STATE]'), rejectionMatching(/tables of Polder/)],
   ])('%s', async (_, run, error) => {
-    const { db, add: addAlone, readTexts } = await start();
+    const { db, add: addNote, readTexts } = await start();
     const failing = db.transaction('failing', (sql) => {
       add(sql, 'undone');
       return run(sql);
     });
-    const outcomes = await Promise.allSettled([addAlone('before'), failing(), addAlone('after')]);
+    const outcomes = await Promise.allSettled([addNote('before'), failing(), addNote('after')]);
     expect(outcomes[1]).toMatchObject({ status: 'rejected', reason: { outcome: 'notApplied', ...error } });
     expect(await readTexts()).toEqual(['before', 'after']);
   });
 
   it('a transaction whose changes exceed the size limit', async () => {
-    const { db, add: addAlone, readTexts } = await start();
-    const huge = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
-    await Promise.all([expect(huge).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addAlone('after')]);
+    const { db, add: addNote, readTexts } = await start();
+    const hugeInsert = db.execute('insert into notes values (99, null), (98, zeroblob(14e7))');
+    await Promise.all([expect(hugeInsert).rejects.toMatchObject({ code: 'TransactionTooLarge' }), addNote('after')]);
     expect(await readTexts()).toEqual(['after']);
   });
 });
@@ -97,9 +100,9 @@ it('an asynchronous transaction may wait for its own statements', async () => {
 });
 
 it('a transaction that calls another one fails, and neither has an effect', async () => {
-  const { db, add: addAlone, readTexts } = await start();
+  const { db, add: addNote, readTexts } = await start();
   const nested = [
-    db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addAlone('inner').catch(() => undefined)]),
+    db.transaction('unawaited', (sql) => void [add(sql, 'outer'), addNote('inner').catch(() => undefined)]),
     db.transaction('swallowed', async (sql) => {
       await Promise.resolve(add(sql, 'outer'));
       await db.execute("insert into notes (text) values ('inner')").catch(() => undefined);
@@ -107,28 +110,28 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
   ];
   for (const call of nested)
     await expect(call()).rejects.toMatchObject({ code: 'StatementRefused', outcome: 'notApplied' });
-  await addAlone('after');
+  await addNote('after');
   expect(await readTexts()).toEqual(['after']);
 });
 
 it('a statement throws after its transaction has ended, even inside the next transaction', async () => {
   const { db, readTexts } = await start();
   let leakedStatement: Statement | undefined;
-  const keep = db.transaction('keep', (sql) => {
+  const reuseStatement = db.transaction('keep', (sql) => {
     leakedStatement ??= sql.prepare('insert into notes (text) values (random())');
     leakedStatement.run();
   });
-  await keep();
+  await reuseStatement();
   expect(() => leakedStatement?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
-  await expect(keep()).rejects.toMatchObject({ code: 'TransactionEnded' });
+  await expect(reuseStatement()).rejects.toMatchObject({ code: 'TransactionEnded' });
   expect(await readTexts()).toHaveLength(1);
 });
 
 it('a forgotten await is a warning, while another unhandled rejection still ends the process', () => {
-  const run = (late: string) => {
+  const run = (lateCode: string) => {
     const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
       const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
-      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${late}; sql.prepare('select 1'); }))();
+      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${lateCode}; sql.prepare('select 1'); }))();
       await db.close();`;
     return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   };
@@ -158,8 +161,8 @@ it('pragmas and temporary tables end with their transaction', async () => {
 });
 
 it('a statement can be used while an iterator over the same SQL is open', async () => {
-  const { db, add: addAlone } = await start();
-  await Promise.all(['a', 'b'].map((text) => addAlone(text)));
+  const { db, add: addNote } = await start();
+  await Promise.all(['a', 'b'].map((text) => addNote(text)));
   const pairs = db.transaction('pairs', (sql) => {
     const text = 'select text from notes';
     return Array.from(

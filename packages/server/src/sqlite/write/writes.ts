@@ -19,8 +19,8 @@ import type { TransactionFunction } from './transaction-runner.ts';
 import { LockGrantor, WriteLock } from './write-lock.ts';
 
 /** The id of the built-in transaction that every member has. Its argument is a list of statements. */
-export const STATEMENTS = 'statements';
-const DEFINITION_LENGTH = 16;
+export const STATEMENTS_TRANSACTION_ID = 'statements';
+const DEFINITION_ID_LENGTH = 16;
 
 /** Returns the function's source text. A bound function has none, so it gets a version that no other member has. */
 export function defaultVersion(run: (...args: never[]) => unknown): string {
@@ -37,7 +37,10 @@ export class WriteRouter {
   readonly #grantor = new LockGrantor((to, frame) => this.#send(to, frame));
   readonly #names = new Set<string>();
   readonly #definitions = new Map<string, TransactionFunction>([
-    [STATEMENTS, (sql, statements: BoundStatement[]) => statements.map((each) => executeStatement(sql, each))],
+    [
+      STATEMENTS_TRANSACTION_ID,
+      (sql, statements: BoundStatement[]) => statements.map((each) => executeStatement(sql, each)),
+    ],
   ]);
   #writerSqliteVersion = sqliteVersion();
 
@@ -76,7 +79,7 @@ export class WriteRouter {
     const definition = createHash('sha256')
       .update(JSON.stringify([name, version]))
       .digest('base64')
-      .slice(0, DEFINITION_LENGTH);
+      .slice(0, DEFINITION_ID_LENGTH);
     this.#names.add(name);
     this.#definitions.set(definition, run);
     return definition;

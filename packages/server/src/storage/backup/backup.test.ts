@@ -13,25 +13,25 @@ beforeAll(() => {
 const makeSnapshot = (length: number): Uint8Array => new Uint8Array(length).map((_, i) => i % 251);
 
 async function makeBackup(snapshot: Uint8Array): Promise<Buffer> {
-  let at = 0;
-  const readBackupBytes = (sizeMax: number): Uint8Array => {
-    const piece = snapshot.subarray(at, at + sizeMax);
-    at += piece.length;
-    return piece;
+  let offset = 0;
+  const readSnapshotChunk = (maxBytes: number): Uint8Array => {
+    const chunk = snapshot.subarray(offset, offset + maxBytes);
+    offset += chunk.length;
+    return chunk;
   };
-  const backup = new Backup({ read: readBackupBytes, close: () => undefined });
-  const pieces: Uint8Array[] = [];
-  while (!backup.isComplete) pieces.push(await backup.read());
+  const backup = new Backup({ read: readSnapshotChunk, close: () => undefined });
+  const chunks: Uint8Array[] = [];
+  while (!backup.isComplete) chunks.push(await backup.read());
   expect(await backup.read()).toHaveLength(0);
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 async function readBackupBytes(bytes: Uint8Array): Promise<Buffer> {
   const path = join(directory, 'backup');
   await writeFile(path, bytes);
-  const pieces: Uint8Array[] = [];
-  for await (const piece of readBackup(path)) pieces.push(piece);
-  return Buffer.concat(pieces);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of readBackup(path)) chunks.push(chunk);
+  return Buffer.concat(chunks);
 }
 
 it('a backup has a size that etcdctl accepts, and contains the snapshot', async () => {
@@ -44,8 +44,8 @@ it('a backup has a size that etcdctl accepts, and contains the snapshot', async 
 
 it('an incomplete or damaged backup, or an unrelated file, is rejected', async () => {
   const backup = await makeBackup(makeSnapshot(700));
-  const damagedAt = (at: number): Uint8Array => backup.map((byte, i) => (i === at ? byte ^ 1 : byte));
-  const damaged = [0, 699, 700, 1_000, 1_016, 1_024, backup.length - 1].map(damagedAt);
+  const flipBitAt = (offset: number): Uint8Array => backup.map((byte, i) => (i === offset ? byte ^ 1 : byte));
+  const damaged = [0, 699, 700, 1_000, 1_016, 1_024, backup.length - 1].map(flipBitAt);
   const truncated = [0, 39, 544, backup.length - 1].map((length) => backup.subarray(0, length));
   for (const bytes of [...damaged, ...truncated, makeSnapshot(1_056)]) {
     await expect(readBackupBytes(bytes)).rejects.toMatchObject({ code: 'MalformedBytes' });
@@ -54,14 +54,14 @@ it('an incomplete or damaged backup, or an unrelated file, is rejected', async (
 
 it('a backup in the old format, which has no trailer, is not reported as damaged', async () => {
   const snapshot = Buffer.concat([Buffer.from('PLDS'), makeSnapshot(700)]);
-  const end = Buffer.alloc(4);
-  end.writeUInt32LE(crc32c(snapshot));
-  const whole = Buffer.concat([snapshot, end]);
-  await expect(readBackupBytes(whole)).rejects.toMatchObject({
+  const checksum = Buffer.alloc(4);
+  checksum.writeUInt32LE(crc32c(snapshot));
+  const oldBackup = Buffer.concat([snapshot, checksum]);
+  await expect(readBackupBytes(oldBackup)).rejects.toMatchObject({
     code: 'UnknownFormat',
     message: expect.stringContaining('with the version that wrote it'),
   });
-  await expect(readBackupBytes(whole.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
+  await expect(readBackupBytes(oldBackup.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
 it('backups yield to the event loop after each chunk, however fast they are read', async () => {

@@ -17,7 +17,7 @@ import { olderBackupError } from '../unknown-format.ts';
 const SECTOR_BYTES = 512;
 const LENGTH_BYTES = 8;
 const HASH_BYTES = 32;
-const PIECE_BYTES = 256 * 1024;
+const FILE_READ_BYTES = 256 * 1024;
 /** Size of one chunk. Producing it takes about a millisecond if the keys are small. */
 const CHUNK_BYTES = 64 * 1024;
 const EMPTY_BYTES = new Uint8Array(0);
@@ -49,10 +49,10 @@ export class Backup {
   async read(): Promise<Uint8Array> {
     await yieldToEventLoop();
     if (this.isComplete || this.#isClosed) return EMPTY_BYTES;
-    const piece = this.#snapshot.read(CHUNK_BYTES);
-    this.#snapshotBytes += piece.length;
-    this.#hash.update(piece);
-    if (piece.length > 0) return piece;
+    const chunk = this.#snapshot.read(CHUNK_BYTES);
+    this.#snapshotBytes += chunk.length;
+    this.#hash.update(chunk);
+    if (chunk.length > 0) return chunk;
     this.isComplete = true;
     return this.#encodeTrailer();
   }
@@ -63,13 +63,13 @@ export class Backup {
   }
 
   #encodeTrailer(): Uint8Array {
-    const end = Buffer.alloc(backupFileBytes(this.#snapshotBytes) - this.#snapshotBytes);
-    end.writeBigUInt64LE(BigInt(this.#snapshotBytes), end.length - HASH_BYTES - LENGTH_BYTES);
+    const trailer = Buffer.alloc(backupFileBytes(this.#snapshotBytes) - this.#snapshotBytes);
+    trailer.writeBigUInt64LE(BigInt(this.#snapshotBytes), trailer.length - HASH_BYTES - LENGTH_BYTES);
     this.#hash
-      .update(end.subarray(0, -HASH_BYTES))
+      .update(trailer.subarray(0, -HASH_BYTES))
       .digest()
-      .copy(end, end.length - HASH_BYTES);
-    return end;
+      .copy(trailer, trailer.length - HASH_BYTES);
+    return trailer;
   }
 }
 
@@ -84,12 +84,12 @@ export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void
     const { size } = await file.stat();
     let remaining = await readSnapshotLength(file, size);
     const hash = createHash('sha256');
-    for (let at = 0; at < size - HASH_BYTES; ) {
-      const piece = await readAt(file, at, Math.min(PIECE_BYTES, size - HASH_BYTES - at));
-      at += piece.length;
-      hash.update(piece);
-      if (remaining > 0) yield piece.subarray(0, remaining);
-      remaining -= piece.length;
+    for (let offset = 0; offset < size - HASH_BYTES; ) {
+      const chunk = await readAt(file, offset, Math.min(FILE_READ_BYTES, size - HASH_BYTES - offset));
+      offset += chunk.length;
+      hash.update(chunk);
+      if (remaining > 0) yield chunk.subarray(0, remaining);
+      remaining -= chunk.length;
     }
     if (!hash.digest().equals(await readAt(file, size - HASH_BYTES, HASH_BYTES))) throw corruptBackupError();
   } finally {
@@ -111,9 +111,9 @@ export async function checksumOfBackup(path: string): Promise<number> {
 
 /** Returns the length of the snapshot in the file. Throws if the file does not end with a valid trailer. */
 async function readSnapshotLength(file: FileHandle, size: number): Promise<number> {
-  const at = size - HASH_BYTES - LENGTH_BYTES;
-  if (at < 0) throw await invalidBackupError(file, size);
-  const length = Buffer.from(await readAt(file, at, LENGTH_BYTES)).readBigUInt64LE();
+  const offset = size - HASH_BYTES - LENGTH_BYTES;
+  if (offset < 0) throw await invalidBackupError(file, size);
+  const length = Buffer.from(await readAt(file, offset, LENGTH_BYTES)).readBigUInt64LE();
   if (length >= size || backupFileBytes(Number(length)) !== size) throw await invalidBackupError(file, size);
   return Number(length);
 }
@@ -126,13 +126,13 @@ async function invalidBackupError(file: FileHandle, size: number): Promise<Polde
     return new PolderError('MalformedBytes', message);
   }
   let crc = 0;
-  for (let at = 0; at < size - CRC_BYTES; ) {
-    const piece = await readAt(file, at, Math.min(PIECE_BYTES, size - CRC_BYTES - at));
-    crc = crc32c(piece, 0, piece.length, crc);
-    at += piece.length;
+  for (let offset = 0; offset < size - CRC_BYTES; ) {
+    const chunk = await readAt(file, offset, Math.min(FILE_READ_BYTES, size - CRC_BYTES - offset));
+    crc = crc32c(chunk, 0, chunk.length, crc);
+    offset += chunk.length;
   }
-  const written = Buffer.from(await readAt(file, Math.max(0, size - CRC_BYTES), Math.min(size, CRC_BYTES)));
-  if (written.length < CRC_BYTES || written.readUInt32LE() !== crc) return corruptBackupError();
+  const storedCrc = Buffer.from(await readAt(file, Math.max(0, size - CRC_BYTES), Math.min(size, CRC_BYTES)));
+  if (storedCrc.length < CRC_BYTES || storedCrc.readUInt32LE() !== crc) return corruptBackupError();
   return olderBackupError();
 }
 
@@ -140,8 +140,8 @@ function backupFileBytes(snapshotBytes: number): number {
   return Math.ceil((snapshotBytes + LENGTH_BYTES) / SECTOR_BYTES) * SECTOR_BYTES + HASH_BYTES;
 }
 
-async function readAt(file: FileHandle, at: number, length: number): Promise<Uint8Array> {
-  const { buffer, bytesRead } = await file.read(new Uint8Array(length), 0, length, at);
+async function readAt(file: FileHandle, offset: number, length: number): Promise<Uint8Array> {
+  const { buffer, bytesRead } = await file.read(new Uint8Array(length), 0, length, offset);
   // The file was truncated while it was being read.
   if (bytesRead < length) throw corruptBackupError();
   return buffer;

@@ -75,9 +75,9 @@ export class BoltFile {
     const head = Buffer.alloc(items.length * ITEM_BYTES);
     let position = head.length;
     items.forEach(({ key, value }, i) => {
-      const at = i * ITEM_BYTES;
-      for (const [field, number] of [flags, position - at, key.length, value.length].entries()) {
-        head.writeUInt32LE(number, at + 4 * field);
+      const offset = i * ITEM_BYTES;
+      for (const [field, number] of [flags, position - offset, key.length, value.length].entries()) {
+        head.writeUInt32LE(number, offset + 4 * field);
       }
       position += key.length + value.length;
     });
@@ -89,10 +89,10 @@ export class BoltFile {
     const head = Buffer.alloc(children.length * ITEM_BYTES);
     let position = head.length;
     children.forEach(({ key, page }, i) => {
-      const at = i * ITEM_BYTES;
-      head.writeUInt32LE(position - at, at);
-      head.writeUInt32LE(key.length, at + 4);
-      head.writeBigUInt64LE(BigInt(page), at + 8);
+      const offset = i * ITEM_BYTES;
+      head.writeUInt32LE(position - offset, offset);
+      head.writeUInt32LE(key.length, offset + 4);
+      head.writeBigUInt64LE(BigInt(page), offset + 8);
       position += key.length;
     });
     return this.#writeNext(BRANCH, Buffer.concat([head, ...children.map(({ key }) => key)]), children.length);
@@ -138,8 +138,8 @@ function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => num
 
 /** Rebalances the last two branches so that each has at least two children, as bbolt requires. */
 function rebalanceLastBranch(branches: Child[][]): Child[][] {
-  const [before, last] = branches.slice(-2);
-  const moved = last?.length === 1 ? before?.pop() : undefined;
+  const [secondLast, last] = branches.slice(-2);
+  const moved = last?.length === 1 ? secondLast?.pop() : undefined;
   if (moved !== undefined) last?.unshift(moved);
   return branches;
 }

@@ -23,9 +23,9 @@ beforeEach(() => {
 async function exportToEtcd(...requests: readonly KvRequest[]): Promise<string> {
   const store = new MemoryStore();
   for (const request of requests) await store.propose(request);
-  const pieces: Uint8Array[] = [];
-  for (const backup = new Backup(store.snapshot()); !backup.isComplete; ) pieces.push(await backup.read());
-  writeFileSync(join(directory, 'backup'), Buffer.concat(pieces));
+  const chunks: Uint8Array[] = [];
+  for (const backup = new Backup(store.snapshot()); !backup.isComplete; ) chunks.push(await backup.read());
+  writeFileSync(join(directory, 'backup'), Buffer.concat(chunks));
   const path = join(directory, 'etcd.db');
   await writeEtcdFile(join(directory, 'backup'), path);
   return path;
@@ -36,12 +36,15 @@ function readLeaves(file: Buffer, page: number): [Buffer, Buffer][] {
   const start = page * PAGE_BYTES;
   const items = Array.from({ length: file.readUInt16LE(start + 10) }, (_, i) => start + 16 + 16 * i);
   if (file.readUInt16LE(start + 8) === 1) {
-    return items.flatMap((at) => readLeaves(file, Number(file.readBigUInt64LE(at + 8))));
+    return items.flatMap((offset) => readLeaves(file, Number(file.readBigUInt64LE(offset + 8))));
   }
-  return items.map((at) => {
-    const key = at + file.readUInt32LE(at + 4);
-    const value = key + file.readUInt32LE(at + 8);
-    return [file.subarray(key, value), file.subarray(value, value + file.readUInt32LE(at + 12))];
+  return items.map((offset) => {
+    const keyOffset = offset + file.readUInt32LE(offset + 4);
+    const valueOffset = keyOffset + file.readUInt32LE(offset + 8);
+    return [
+      file.subarray(keyOffset, valueOffset),
+      file.subarray(valueOffset, valueOffset + file.readUInt32LE(offset + 12)),
+    ];
   });
 }
 
@@ -79,12 +82,12 @@ describe('a backup converted to an etcd database', () => {
   });
 
   it('an exported backup spans several pages, and large values use overflow pages', async () => {
-    const requests = Array.from({ length: 600 }, (_, each) =>
-      put(`k${each}`, 'x'.repeat(each % 100 === 0 ? 9_000 : 900)),
+    const requests = Array.from({ length: 600 }, (_, index) =>
+      put(`k${index}`, 'x'.repeat(index % 100 === 0 ? 9_000 : 900)),
     );
-    const found = readKeys(await exportToEtcd(...requests));
-    expect(found.map(({ key, value }) => [key, value.length])).toEqual(
-      requests.map((_, each) => [`k${each}`, each % 100 === 0 ? 9_000 : 900]),
+    const versions = readKeys(await exportToEtcd(...requests));
+    expect(versions.map(({ key, value }) => [key, value.length])).toEqual(
+      requests.map((_, index) => [`k${index}`, index % 100 === 0 ? 9_000 : 900]),
     );
   });
 
@@ -92,7 +95,7 @@ describe('a backup converted to an etcd database', () => {
     const lease: KvRequest = { type: 'leaseGrant', id: 7n, ttlSeconds: 60 };
     const compaction: KvRequest = { type: 'compact', revision: 3 };
     const path = await exportToEtcd(lease, put('a', '1'), put('a', '2'), put('b', '3'), deletion('b'), compaction);
-    const etcdctl = (...words: string[]) => spawnSync('etcdctl', words, { env: environment, encoding: 'utf8' });
+    const etcdctl = (...args: string[]) => spawnSync('etcdctl', args, { env: environment, encoding: 'utf8' });
     const { stdout } = etcdctl('snapshot', 'status', path, '--write-out=json');
     expect(JSON.parse(stdout)).toMatchObject({ revision: 5 });
     const restored = etcdctl('snapshot', 'restore', path, '--data-dir', join(directory, 'restored'));

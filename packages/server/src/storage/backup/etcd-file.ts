@@ -39,13 +39,13 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
   checkArgument(TEXT, backup, 'backup', usage);
   checkArgument(TEXT, to, 'to', usage);
   const versionsPath = `${to}.versions`;
-  const versions = openSync(versionsPath, 'wx+', 0o600);
+  const versionsFile = openSync(versionsPath, 'wx+', 0o600);
   try {
-    const { locations, leases, summary } = await spoolVersions(backup, versions);
+    const { locations, leases, summary } = await spoolVersions(backup, versionsFile);
     const file = openSync(to, 'wx', 0o600);
     try {
       writeBuckets(new BoltFile((bytes, offset) => writeSync(file, bytes, 0, bytes.length, offset)), {
-        keys: readItems(locations, versions),
+        keys: readItems(locations, versionsFile),
         leases,
         compactRevision: summary.compactRevision,
       });
@@ -54,17 +54,17 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     }
     // etcdctl uses this hash to check that the file is complete.
     const hash = createHash('sha256');
-    for await (const piece of createReadStream(to)) hash.update(piece as Uint8Array);
+    for await (const chunk of createReadStream(to)) hash.update(chunk as Uint8Array);
     await appendFile(to, hash.digest(), { flush: true });
     await syncDirectory(dirname(to));
     return summary;
   } finally {
-    closeSync(versions);
+    closeSync(versionsFile);
     rmSync(versionsPath, { force: true });
   }
 }
 
-async function spoolVersions(backup: string, versions: number) {
+async function spoolVersions(backup: string, versionsFile: number) {
   const locations: VersionLocation[] = [];
   const leases: Lease[] = [];
   let offset = 0;
@@ -72,14 +72,14 @@ async function spoolVersions(backup: string, versions: number) {
     onLease: (lease) => void leases.push(lease),
     onVersion: (version) => {
       const bytes = encodeVersion(version);
-      writeSync(versions, bytes, 0, bytes.length, offset);
+      writeSync(versionsFile, bytes, 0, bytes.length, offset);
       const { modRevision: main, sub, value } = version;
       locations.push({ main, sub, offset, length: bytes.length, isTombstone: value === null });
       offset += bytes.length;
     },
   });
   const decoder = new SnapshotDecoder(inspector);
-  for await (const piece of readBackup(backup)) decoder.write(piece);
+  for await (const chunk of readBackup(backup)) decoder.write(chunk);
   decoder.end();
   locations.sort((a, b) => a.main - b.main || a.sub - b.sub);
   return { locations, leases, summary: inspector.summary() };
@@ -92,10 +92,10 @@ function encodeVersion({ key, createRevision, modRevision, version, value, lease
   return KeyValue.encode(value === null ? { ...keyValue, modRevision: 0n } : keyValue).finish();
 }
 
-function* readItems(locations: readonly VersionLocation[], versions: number): Generator<BoltItem, void, void> {
+function* readItems(locations: readonly VersionLocation[], versionsFile: number): Generator<BoltItem, void, void> {
   for (const { main, sub, offset, length, isTombstone } of locations) {
     const value = new Uint8Array(length);
-    readSync(versions, value, 0, length, offset);
+    readSync(versionsFile, value, 0, length, offset);
     yield { key: revisionKey(main, sub, isTombstone), value };
   }
 }
@@ -115,10 +115,13 @@ function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: Content
     leases.map(leaseItem).sort((a, b) => Buffer.compare(a.key, b.key)),
   );
   for (const name of ['members', 'members_removed']) file.addBucket(name, []);
-  const compacted = revisionKey(compactRevision, 0, false);
+  const compactRevisionKey = revisionKey(compactRevision, 0, false);
   const names = compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
   const consistentIndex = { key: Buffer.from('consistent_index'), value: Buffer.alloc(8) };
-  file.addBucket('meta', [consistentIndex, ...names.map((name) => ({ key: Buffer.from(name), value: compacted }))]);
+  file.addBucket('meta', [
+    consistentIndex,
+    ...names.map((name) => ({ key: Buffer.from(name), value: compactRevisionKey })),
+  ]);
   file.end();
 }
 

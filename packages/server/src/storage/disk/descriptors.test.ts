@@ -35,18 +35,18 @@ async function openDisk(onOpen: (name: string, file: OpenFile, mode: string) => 
 }
 
 test('the least recently used files are closed, but never one with unsynced writes', async () => {
-  const closed: string[] = [];
+  const closedFiles: string[] = [];
   const { run } = await openDisk((name, file, mode) => {
     if (mode !== 'append') return;
     const close = file.close.bind(file);
-    file.close = () => close().then(() => void closed.push(name));
+    file.close = () => close().then(() => void closedFiles.push(name));
   });
   await run(append('unsynced'));
-  for (let index = 0; closed.length < 2 && index < 1_000; index++) {
+  for (let index = 0; closedFiles.length < 2 && index < 1_000; index++) {
     await run(append(`file-${index}`));
     await run({ type: 'sync', file: `file-${index}` });
   }
-  expect(closed).toEqual(['file-0', 'file-1']);
+  expect(closedFiles).toEqual(['file-0', 'file-1']);
   await run(append('file-0'));
   expect(await run({ type: 'size', file: 'file-0' })).toEqual({ type: 'size', sizeBytes: 2 });
 });

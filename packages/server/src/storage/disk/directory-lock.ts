@@ -8,13 +8,13 @@ import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { assert, PolderError, text, utf8 } from '@polder/core';
 import type { FileSystem, OpenFile } from './file-system.ts';
-import { type SocketLock, takeSocketLock } from './socket-lock.ts';
+import { acquireSocketLock, type SocketLock } from './socket-lock.ts';
 
 export const LOCK_FILE = 'lock';
 
 export class DirectoryLock {
   readonly #release: () => Promise<void>;
-  #held = true;
+  #isHeld = true;
 
   private constructor(release: () => Promise<void>) {
     this.#release = release;
@@ -27,8 +27,8 @@ export class DirectoryLock {
   }
 
   async release(): Promise<void> {
-    assert(this.#held, 'a lock is released once');
-    this.#held = false;
+    assert(this.#isHeld, 'a lock is released once');
+    this.#isHeld = false;
     await this.#release();
   }
 }
@@ -89,7 +89,7 @@ async function writePid(file: OpenFile): Promise<void> {
 async function lockForContainers(directory: string): Promise<SocketLock | null> {
   let lock: SocketLock | null;
   try {
-    lock = await takeSocketLock(directory);
+    lock = await acquireSocketLock(directory);
   } catch {
     return null; // Some network file systems do not support sockets.
   }

@@ -84,8 +84,11 @@ export class DirectoryWatch {
   }
 
   async #hasChanged(name: string, expected: Promise<Inode>): Promise<boolean> {
-    const [before, now] = [await expected, await this.#statInode(name)];
-    return now === null || (before !== undefined && now !== undefined && now !== before);
+    const [originalInode, currentInode] = [await expected, await this.#statInode(name)];
+    return (
+      currentInode === null ||
+      (originalInode !== undefined && currentInode !== undefined && currentInode !== originalInode)
+    );
   }
 
   #statInode(name: string): Promise<Inode> {
@@ -96,7 +99,7 @@ export class DirectoryWatch {
   }
 
   #lostError(name: string): PolderError {
-    const what = `${join(this.#directory, name)} was deleted, moved or replaced while the member was running`;
-    return new PolderError('DirectoryLost', `${what}. Put it back and start the member again. ${REPLACE_ADVICE}`);
+    const problem = `${join(this.#directory, name)} was deleted, moved or replaced while the member was running`;
+    return new PolderError('DirectoryLost', `${problem}. Put it back and start the member again. ${REPLACE_ADVICE}`);
   }
 }

@@ -18,7 +18,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, type OpenFile, realFileSystem } from './file-system.ts';
-import { takeSocketLock } from './socket-lock.ts';
+import { acquireSocketLock } from './socket-lock.ts';
 
 const OWNER = { cluster: 'test', member: 'a' };
 
@@ -45,16 +45,16 @@ async function openDisk(path = join(root, 'data'), fileSystem?: FileSystem): Pro
 function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<[number, DiskResult][]> {
   return new Promise((resolve) => {
     const results: [number, DiskResult][] = [];
-    let submitting = true;
+    let isSubmitting = true;
     disk.onComplete((token, result) => {
-      expect(submitting).toBe(false); // results are never delivered from inside submit
+      expect(isSubmitting).toBe(false); // results are never delivered from inside submit
       results.push([token, result]);
       if (results.length === operations.length) resolve(results);
     });
     operations.forEach((operation, token) => {
       disk.submit(token, operation);
     });
-    submitting = false;
+    isSubmitting = false;
   });
 }
 
@@ -122,7 +122,7 @@ class WatchedFileSystem implements FileSystem {
   writesUntilFull = Number.POSITIVE_INFINITY;
   onFull: () => void = () => {};
   onSynced: () => void = () => {};
-  holdSync: Promise<void> = Promise.resolve();
+  syncGate: Promise<void> = Promise.resolve();
   /** Maximum bytes that one `writeNow` call writes. With 0, files do not have that method. */
   maxWriteNowBytes = 0;
 
@@ -149,7 +149,7 @@ class WatchedFileSystem implements FileSystem {
       read: (bytes, offset, length, position) => file.read(bytes, offset, length, position),
       datasync: async () => {
         this.events.push(`sync begins ${name}`);
-        await this.holdSync;
+        await this.syncGate;
         if (this.syncError !== null) throw this.syncError;
         await file.datasync();
         this.events.push(`sync ends ${name}`);
@@ -177,17 +177,17 @@ test('a sync completes only after an fdatasync that started after all bytes were
   const disk = await openDisk(undefined, fileSystem);
   fileSystem.events.splice(0);
   let release = (): void => {};
-  fileSystem.holdSync = new Promise((resolve) => {
+  fileSystem.syncGate = new Promise((resolve) => {
     release = resolve;
   });
-  let finished = (): void => {};
+  let resolveDone = (): void => {};
   const done = new Promise<void>((resolve) => {
-    finished = resolve;
+    resolveDone = resolve;
   });
   disk.onComplete((token, result) => {
     fileSystem.events.push(`completed ${token} ${result.type}`);
     if (token === 3) release(); // an operation on another file, submitted after the blocked sync
-    if (token === 2) finished();
+    if (token === 2) resolveDone();
   });
   disk.submit(1, append('log', 'sixish'));
   disk.submit(2, { type: 'sync', file: 'log' });
@@ -250,12 +250,12 @@ test('a failed sync is reported, and the file is never synced again (R24)', asyn
   operations.push({ type: 'sync', file: 'log' }, append('log', 'y'));
   fileSystem.events.splice(0);
   const results = await run(disk, operations);
-  const failed = { type: 'error', code: 'EIO', message: 'sync of log failed: i/o error' };
+  const failure = { type: 'error', code: 'EIO', message: 'sync of log failed: i/o error' };
   expect(results).toEqual([
     [0, { type: 'done' }],
-    [1, failed],
-    [2, failed],
-    [3, failed],
+    [1, failure],
+    [2, failure],
+    [3, failure],
   ]);
   expect(fileSystem.events).toEqual(['written log', 'sync begins log']);
 });
@@ -408,12 +408,12 @@ test.skipIf(process.platform === 'win32')(
 
 test.runIf(process.platform === 'linux')('at most one of many contenders acquires a socket lock', async () => {
   for (let round = 0; round < 20; round++) {
-    const taken = (await Promise.all(Array.from({ length: 5 }, () => takeSocketLock(root)))).filter(
+    const acquiredLocks = (await Promise.all(Array.from({ length: 5 }, () => acquireSocketLock(root)))).filter(
       (lock) => lock !== null,
     );
-    expect(taken.length).toBeLessThan(2);
-    for (const lock of taken) await lock.release();
-    const next = await takeSocketLock(root);
+    expect(acquiredLocks.length).toBeLessThan(2);
+    for (const lock of acquiredLocks) await lock.release();
+    const next = await acquireSocketLock(root);
     expect(next).not.toBeNull();
     await next?.release();
   }
@@ -429,7 +429,7 @@ test('a second process is rejected while the first one holds the directory, and 
     message: expect.stringContaining(`in use by process ${child.pid}.`),
   });
   // Containers that share a volume have separate network and PID namespaces, and see only the socket.
-  if (process.platform === 'linux') expect(await takeSocketLock(path)).toBeNull();
+  if (process.platform === 'linux') expect(await acquireSocketLock(path)).toBeNull();
   child.kill('SIGKILL');
   await once(child, 'exit');
   expect(existsSync(join(path, 'lock'))).toBe(true); // the stale lock file remains

@@ -24,7 +24,7 @@ const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;
 /** Time between attempts to append while the disk is full. */
 const DISK_FULL_RETRY_MS = 100;
-const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
+const FILE_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
 const RESERVED_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
 const isReservedName = (name: string): boolean => RESERVED_FILES.has(name) || name.startsWith('lock-');
 
@@ -84,7 +84,7 @@ export class FileDisk implements Disk {
   #loss: PolderError | null = null;
   #reportLoss: (error: PolderError) => void = () => {};
   #waitsWhenFull = false;
-  #closed = false;
+  #isClosed = false;
 
   private constructor(
     directory: string,
@@ -136,7 +136,7 @@ export class FileDisk implements Disk {
 
   /** Like `updateIdentity`, but resolves with whether the update is durable. */
   updateIdentityDurably(update: IdentityUpdate): Promise<boolean> {
-    if (this.#loss !== null || this.#closed) return Promise.resolve(false);
+    if (this.#loss !== null || this.#isClosed) return Promise.resolve(false);
     const identity = { ...this.identity, ...update };
     this.identity = identity;
     const previousWrite = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
@@ -185,10 +185,10 @@ export class FileDisk implements Disk {
   }
 
   submit(token: number, operation: DiskOperation): void {
-    assert(!this.#closed, 'the disk is open');
+    assert(!this.#isClosed, 'the disk is open');
     assert(this.#deliver !== null, 'completions have a receiver');
     const names = affectedFiles(operation);
-    for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files have plain names');
+    for (const name of names) assert(FILE_NAME_PATTERN.test(name) && !isReservedName(name), 'files have plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
@@ -237,8 +237,8 @@ export class FileDisk implements Disk {
 
   /** Waits for current operations without delivering their results, and releases the directory. */
   async close(): Promise<void> {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#closeController.abort();
     this.#watch.stop();
     await Promise.allSettled(this.#tails.values());
@@ -255,23 +255,23 @@ export class FileDisk implements Disk {
 
   async #appendAfter(predecessors: Predecessors, token: number, operation: Append): Promise<void> {
     const { file, bytes } = operation;
-    const written = this.#writeNow(predecessors, operation);
+    const writtenBytes = this.#writeNow(predecessors, operation);
     // An empty append must still create the file.
-    const isWritten = written > 0 && written === bytes.length;
+    const isWritten = writtenBytes > 0 && writtenBytes === bytes.length;
     const coalescable: CoalescableAppend = { syncTokens: [], isWritten, syncResult: null };
     this.#coalescableAppends.set(file, coalescable);
     await Promise.all(predecessors);
     if (this.#coalescableAppends.get(file) === coalescable) this.#coalescableAppends.delete(file);
-    const rest = { ...operation, bytes: bytes.subarray(written) };
+    const rest = { ...operation, bytes: bytes.subarray(writtenBytes) };
     const result: DiskResult = isWritten ? { type: 'done' } : await this.#runOrFail(rest);
     if (coalescable.syncTokens.length === 0) return this.#complete(token, result);
-    const synced = await (coalescable.syncResult ?? this.#runOrFail({ type: 'sync', file }));
+    const syncResult = await (coalescable.syncResult ?? this.#runOrFail({ type: 'sync', file }));
     this.#complete(token, result);
-    for (const each of coalescable.syncTokens) this.#complete(each, synced);
+    for (const each of coalescable.syncTokens) this.#complete(each, syncResult);
   }
 
   #complete(token: number, result: DiskResult): void {
-    if (!this.#closed) this.#deliver?.(token, result);
+    if (!this.#isClosed) this.#deliver?.(token, result);
   }
 
   async #runOrFail(operation: DiskOperation): Promise<DiskResult> {
@@ -280,11 +280,11 @@ export class FileDisk implements Disk {
     try {
       return await this.#run(operation);
     } catch (error) {
-      const failed = asFailure(operation, error);
+      const newFailure = asFailure(operation, error);
       if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
-        if (failed.code !== 'ENOENT') this.#failedFiles.set(operation.file, failed);
-      } else if (operation.type === 'syncDirectory') this.#failedFiles.set('', failed);
-      return failed;
+        if (newFailure.code !== 'ENOENT') this.#failedFiles.set(operation.file, newFailure);
+      } else if (operation.type === 'syncDirectory') this.#failedFiles.set('', newFailure);
+      return newFailure;
     }
   }
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
-import { describeState, findStateKind, isSameState, type StateKind } from './state-kind.ts';
+import { areKindsCompatible, describeState, findStateKind, type StateKind } from './state-kind.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
@@ -72,8 +72,8 @@ export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem:
   const storedIdentity = await readIdentity(path, fileSystem);
   if (storedIdentity === null) return makeIdentity(path, owner, fileSystem);
   checkOwner(path, storedIdentity, owner);
-  const checked = await checkLogSegments(path, storedIdentity, fileSystem);
-  return owner.state === undefined ? checked : checkStateKind(path, checked, owner.state, fileSystem);
+  const checkedIdentity = await checkLogSegments(path, storedIdentity, fileSystem);
+  return owner.state === undefined ? checkedIdentity : checkStateKind(path, checkedIdentity, owner.state, fileSystem);
 }
 
 export function isLogSegment(name: string): boolean {
@@ -90,8 +90,8 @@ async function checkLogSegments(path: string, storedIdentity: Identity, fileSyst
   if (identity.number === undefined && lostSegment === undefined) return storedIdentity;
   const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
   if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
-    const what = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
-    throw new PolderError('CorruptLog', `${what} is missing. Put it back. ${REPLACE_ADVICE}`);
+    const subject = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
+    throw new PolderError('CorruptLog', `${subject} is missing. Put it back. ${REPLACE_ADVICE}`);
   }
   if (lostSegment !== undefined) await writeIdentity(path, identity, fileSystem);
   return identity;
@@ -125,9 +125,9 @@ async function checkStateKind(
   fileSystem: FileSystem,
 ): Promise<Identity> {
   const storedKind = storedIdentity.state ?? (await findStateKind(path, fileSystem)) ?? state;
-  if (!isSameState(storedKind, state)) {
-    const what = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
-    throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
+  if (!areKindsCompatible(storedKind, state)) {
+    const problem = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
+    throw new PolderError('WrongState', `${problem}. Nothing was changed. Choose another data directory.`);
   }
   // The kinds are compatible, so they differ only if one of them includes the state machine's name. Record the longer,
   // named kind.
@@ -173,9 +173,13 @@ function computeChecksums({ cluster, member, directory, consensus = RAFT, number
 function isIdentity(value: unknown): value is Identity {
   if (typeof value !== 'object' || value === null) return false;
   const { cluster, member, directory, formatVersion } = value as Record<string, unknown>;
-  const isDirectory = Number.isSafeInteger(directory) && (directory as number) > 0 && (directory as number) < 2 ** 48;
+  const isValidDirectoryId =
+    Number.isSafeInteger(directory) && (directory as number) > 0 && (directory as number) < 2 ** 48;
   return (
-    typeof cluster === 'string' && typeof member === 'string' && isDirectory && Number.isSafeInteger(formatVersion)
+    typeof cluster === 'string' &&
+    typeof member === 'string' &&
+    isValidDirectoryId &&
+    Number.isSafeInteger(formatVersion)
   );
 }
 
@@ -190,8 +194,8 @@ export async function makeIdentity(
   directory = newDirectoryId(),
 ): Promise<Identity> {
   if ((await fileSystem.readdir(path)).some(isLogSegment)) {
-    const what = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
-    throw new PolderError('CorruptIdentity', `${what}. Restore this file from a copy. ${REPLACE_ADVICE}`);
+    const problem = `${join(path, IDENTITY_FILE)} is missing, although the directory contains a log`;
+    throw new PolderError('CorruptIdentity', `${problem}. Restore this file from a copy. ${REPLACE_ADVICE}`);
   }
   const { cluster, member, consensus = RAFT, state, joins = false, replaces = false } = owner;
   const identity: Identity = {

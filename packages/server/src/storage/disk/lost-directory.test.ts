@@ -5,7 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, realFileSystem } from './file-system.ts';
-import { isSetAsideUnfinished, setAside } from './set-aside.ts';
+import { isQuarantineUnfinished, quarantineFiles } from './quarantine.ts';
 
 const OWNER = { cluster: 'test', member: 'a' };
 const append = (file: string): DiskOperation => ({ type: 'append', file, bytes: Uint8Array.of(1) });
@@ -23,8 +23,8 @@ async function openWithLog() {
     });
   for (const file of ['log-1.wal', 'log-2.wal']) await run(append(file));
   await run({ type: 'syncDirectory' });
-  const lost = new Promise<Error>((resolve) => disk.onLost(resolve));
-  return { path, disk, run, lost };
+  const lossError = new Promise<Error>((resolve) => disk.onLost(resolve));
+  return { path, disk, run, lost: lossError };
 }
 
 test.each<[string, (path: string) => void]>([
@@ -40,10 +40,10 @@ test.each<[string, (path: string) => void]>([
       for (const name of ['identity.json', 'log-1.wal', 'log-2.wal']) writeFileSync(join(path, name), '');
     },
   ],
-])('a disk reports the loss and accepts no more writes when %s', async (_, lose) => {
-  const { path, disk, run, lost } = await openWithLog();
-  lose(path);
-  expect(await lost).toMatchObject({ code: 'DirectoryLost' });
+])('a disk reports the loss and accepts no more writes when %s', async (_, causeLoss) => {
+  const { path, disk, run, lost: lossError } = await openWithLog();
+  causeLoss(path);
+  expect(await lossError).toMatchObject({ code: 'DirectoryLost' });
   expect(await run(append('log-2.wal'))).toMatchObject({ type: 'error', code: 'DirectoryLost' });
   await disk.close();
 });
@@ -58,11 +58,11 @@ test('the identity is never written into a directory that has replaced the origi
 });
 
 test('a directory opens again only when the segment that vanished is back', async () => {
-  const { path, disk, run, lost } = await openWithLog();
+  const { path, disk, run, lost: lossError } = await openWithLog();
   await run({ type: 'remove', file: 'log-1.wal' });
   await run(append('log-3.wal'));
   renameSync(join(path, 'log-3.wal'), `${path}.wal`);
-  expect((await lost).message).toContain('log-3.wal');
+  expect((await lossError).message).toContain('log-3.wal');
   await disk.close();
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptLog' });
   renameSync(`${path}.wal`, join(path, 'log-3.wal'));
@@ -100,14 +100,14 @@ test('quarantining loses no file, wherever it is interrupted', async () => {
     await disk.close();
     writeFileSync(join(path, 'peer.crt'), '');
     let renames = 0;
-    const failing: FileSystem = {
+    const failingFileSystem: FileSystem = {
       ...realFileSystem,
       rename: (from, to) =>
         ++renames === failAt ? Promise.reject(new Error('crash')) : realFileSystem.rename(from, to),
     };
-    isInterrupted = (await setAside(path, OWNER, failing).catch(() => null)) === null;
-    expect(await isSetAsideUnfinished(path, realFileSystem)).toBe(isInterrupted);
-    if (isInterrupted) await setAside(path, OWNER, realFileSystem);
+    isInterrupted = (await quarantineFiles(path, OWNER, failingFileSystem).catch(() => null)) === null;
+    expect(await isQuarantineUnfinished(path, realFileSystem)).toBe(isInterrupted);
+    if (isInterrupted) await quarantineFiles(path, OWNER, realFileSystem);
     const readIdentity = (...folder: string[]) =>
       JSON.parse(readFileSync(join(path, ...folder, 'identity.json'), 'utf8'));
     expect(

@@ -8,7 +8,7 @@ import { chmod, type FileHandle, link, open, readdir, unlink } from 'node:fs/pro
 import { connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 
-const NAME = /^lock-(\d{1,15})\.sock$/;
+const SOCKET_NAME_PATTERN = /^lock-(\d{1,15})\.sock$/;
 /** Maximum attempts while other processes contend for the lock. */
 const ATTEMPTS = 10;
 
@@ -19,7 +19,7 @@ export interface SocketLock {
 /**
  * Acquires the lock, or returns null if a live process holds it. Throws if the file system does not support sockets.
  */
-export async function takeSocketLock(directory: string): Promise<SocketLock | null> {
+export async function acquireSocketLock(directory: string): Promise<SocketLock | null> {
   const handle = await open(directory, 'r');
   try {
     return await new Candidate(directory, handle).acquire();
@@ -64,9 +64,9 @@ class Candidate {
   /** Links the socket under the next free number. Returns null if another process's socket is alive. */
   async #claimNumber(): Promise<number | null> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const before = await this.#listNumbers();
-      if (await this.#isHeldByOther(before, 0)) return null;
-      const ownNumber = Math.max(0, ...before) + 1;
+      const numbersBefore = await this.#listNumbers();
+      if (await this.#isHeldByOther(numbersBefore, 0)) return null;
+      const ownNumber = Math.max(0, ...numbersBefore) + 1;
       try {
         await link(join(this.#directory, this.#tempName), this.#path(ownNumber));
       } catch (error) {
@@ -74,12 +74,13 @@ class Candidate {
         throw error;
       }
       // Another process may have read the directory before this socket had its number.
-      const after = await this.#listNumbers();
-      if (await this.#isHeldByOther(after, ownNumber)) {
+      const numbersAfter = await this.#listNumbers();
+      if (await this.#isHeldByOther(numbersAfter, ownNumber)) {
         await unlink(this.#path(ownNumber));
         return null;
       }
-      for (const dead of after) if (dead !== ownNumber) await unlink(this.#path(dead)).catch(() => undefined);
+      for (const staleNumber of numbersAfter)
+        if (staleNumber !== ownNumber) await unlink(this.#path(staleNumber)).catch(() => undefined);
       return ownNumber;
     }
     return null;
@@ -105,7 +106,7 @@ class Candidate {
 
   async #listNumbers(): Promise<number[]> {
     const names = await readdir(this.#directory);
-    return names.flatMap((name) => NAME.exec(name)?.[1] ?? []).map(Number);
+    return names.flatMap((name) => SOCKET_NAME_PATTERN.exec(name)?.[1] ?? []).map(Number);
   }
 
   #path(number: number): string {

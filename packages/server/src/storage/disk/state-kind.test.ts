@@ -43,7 +43,7 @@ describe('a data directory', () => {
     ['a store on disk', () => writeStore('lmdb', 1)],
     ['an in-memory store with only a log', () => writeStore('memory', 1)],
     ['an in-memory store with a snapshot', () => writeStore('memory', 9)],
-  ])('a state machine rejects the directory of %s, and leaves it unchanged', async (_, populate) => {
+  ])('a state machine rejects the directory of %s, and leaves it unchanged', async (label, populate) => {
     await populate();
     for (const prepareIdentity of [async () => {}, removeRecordedKind]) {
       await prepareIdentity();
@@ -51,7 +51,7 @@ describe('a data directory', () => {
         code: 'WrongState',
       });
     }
-    const storage = _.includes('memory') ? 'memory' : 'lmdb';
+    const storage = label.includes('memory') ? 'memory' : 'lmdb';
     const store = await startMember({ dataDirectory, storage });
     expect(await store.get('order')).not.toBeNull();
     await store.close();
@@ -79,7 +79,7 @@ describe('a data directory', () => {
 
 it('a member with a state machine instead of a store is rejected by the others, which continue', async () => {
   const network = new LocalNetwork();
-  const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+  const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const timing = { electionTimeoutUs: 100_000, heartbeatUs: 10_000 };
   const stores = await Promise.all(members.map(({ name }) => startMember({ name, members, network, timing })));
   await stores[0]?.put('order', 'paid');

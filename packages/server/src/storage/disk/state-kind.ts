@@ -26,7 +26,7 @@ export function machineKind(name = ''): StateKind {
  * Whether two kinds are compatible. An unnamed state machine matches any state machine, because it may be given a name
  * later.
  */
-export function isSameState(one: string, other: string): boolean {
+export function areKindsCompatible(one: string, other: string): boolean {
   if (one === other) return true;
   return [one, other].includes(MACHINE) && [one, other].every((kind) => kind.startsWith(MACHINE));
 }

@@ -79,10 +79,10 @@ test('a file is replaced or removed as soon as a virus scanner has closed it', a
   for (const path of [from, to]) await (await open(path, 'w')).close();
   for (const change of [() => rename(from, to), () => unlink(to)]) {
     const scanner = await windows.calls.open(to, 0);
-    const changed = change();
+    const pendingChange = change();
     await expect.poll(() => windows.rejectedCalls.length).toBeGreaterThan(0);
     await scanner.close();
-    await changed;
+    await pendingChange;
     windows.rejectedCalls.length = 0;
   }
   expect([existsSync(from), existsSync(to)]).toEqual([false, false]);
@@ -94,13 +94,13 @@ test('a member keeps its data across restarts and snapshots', async () => {
     sizes: { snapshotEntries: 20, trailingEntries: 5, segmentBytes: 4_096 },
   };
   const options = { dataDirectory: join(root, 'data'), storage: 'memory' } as const;
-  for (const [start, values] of [
+  for (const [start, end] of [
     [0, 100],
     [100, 150],
   ] as const) {
     const member = await startMember(options, environment);
     for (let n = 0; n < start; n++) expect(text((await member.get(`k${n}`))?.value ?? utf8(''))).toBe(`${n}`);
-    for (let n = start; n < values; n++) await member.put(`k${n}`, `${n}`);
+    for (let n = start; n < end; n++) await member.put(`k${n}`, `${n}`);
     await member.close();
   }
   expect([windows.rejectedCalls, windows.openFiles.size]).toEqual([[], 0]);

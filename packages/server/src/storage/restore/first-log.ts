@@ -36,7 +36,7 @@ export async function recordInLog(
     () => log.state !== 'opening' || log.failure !== null,
     () => log.open(),
   );
-  throwFailure(log);
+  throwIfFailed(log);
   await completions.runUntil(
     (token, result) => log.onDisk(token, result),
     () => !log.busy,
@@ -49,12 +49,12 @@ export async function recordInLog(
         1,
       ),
   );
-  throwFailure(log);
+  throwIfFailed(log);
   assert(log.persisted === 1, 'what was written is durable');
 }
 
 /** Throws the log's failure (`CorruptLog` or `DiskError`), if it has one. */
-function throwFailure({ failure }: Log): void {
+function throwIfFailed({ failure }: Log): void {
   if (failure !== null) throw failure;
 }
 
@@ -76,8 +76,8 @@ export class Completions {
   async runOne(begin: (token: number) => void): Promise<DiskResult> {
     const token = this.#nextToken++;
     return new Promise((resolve) => {
-      this.#receive = (completed, result) => {
-        if (completed === token) resolve(result);
+      this.#receive = (completedToken, result) => {
+        if (completedToken === token) resolve(result);
       };
       begin(token);
     });

@@ -14,19 +14,19 @@ const MEMBERS = [
 const CALL_OPTIONS = { timeoutMs: 30_000 };
 
 let directory = '';
-let running: Member[] = [];
+let runningMembers: Member[] = [];
 
 beforeEach(() => {
   directory = temporaryDirectory();
 });
 
 afterEach(async () => {
-  await Promise.all(running.map((member) => member.close({ handOver: false })));
-  running = [];
+  await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
+  runningMembers = [];
 });
 
 /** Creates a backup. Also returns `observedRevision`, a later revision that a client has seen. */
-async function createBackup(): Promise<{ file: string; seen: number }> {
+async function createBackup(): Promise<{ file: string; observedRevision: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');
   const member = await startMember({ name: 'm1', cluster: 'old', members, dataDirectory, logLevel: 'silent' });
@@ -34,9 +34,9 @@ async function createBackup(): Promise<{ file: string; seen: number }> {
   const file = join(directory, 'backup');
   const response = await fetch(`${member.clientUrl}/polder/snapshot`);
   await writeFile(file, Buffer.from(await response.arrayBuffer()));
-  const { revision: seen } = await member.put('dike', 'leaks');
+  const { revision: observedRevision } = await member.put('dike', 'leaks');
   await member.close();
-  return { file, seen };
+  return { file, observedRevision };
 }
 
 async function restoreCluster(file: string, bumps: readonly (number | undefined)[]): Promise<Member[]> {
@@ -54,19 +54,22 @@ async function restoreCluster(file: string, bumps: readonly (number | undefined)
       dataDirectory,
       logLevel: 'silent',
     });
-    running.push(started);
+    runningMembers.push(started);
     return started;
   });
   return Promise.all(members);
 }
 
 it('after a restore, a watch from a revision later than the backup fails with Compacted on every member', async () => {
-  const { file, seen } = await createBackup();
+  const { file, observedRevision } = await createBackup();
   const members = await restoreCluster(file, []);
   const { revision } = await (members[0] as Member).put('lock', 'shut', CALL_OPTIONS);
   expect(revision).toBeGreaterThan(1_000_000_000);
   for (const member of members) {
-    const watch = member.watch('dike', { fromRevision: seen + 1, signal: AbortSignal.timeout(CALL_OPTIONS.timeoutMs) });
+    const watch = member.watch('dike', {
+      fromRevision: observedRevision + 1,
+      signal: AbortSignal.timeout(CALL_OPTIONS.timeoutMs),
+    });
     await expect(watch.next()).rejects.toMatchObject({ code: 'Compacted' });
     expect((await member.get('dike', CALL_OPTIONS))?.value).toEqual(utf8('holds'));
   }

@@ -1,6 +1,6 @@
 /** Creates the data directory of a new cluster's member from a backup file. */
 import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
-import { DurableKvStateMachine, KvSnapshotFounder } from '@polder/core/kv';
+import { DurableKvStateMachine, KvSnapshotRestorer } from '@polder/core/kv';
 import { COUNT, checkArgument, fields, oneOf, TEXT } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { FileDisk } from '../disk/file-disk.ts';
@@ -84,9 +84,9 @@ async function fillStore(
   };
   await runStoreOperation((token) => machine.open(token, 'store-0-0'));
   await runStoreOperation((token) => machine.stage(token, firstStoreName(term)));
-  const decoder = new SnapshotDecoder(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
-  for await (const piece of readBackup(file)) {
-    decoder.write(piece);
+  const decoder = new SnapshotDecoder(new KvSnapshotRestorer(machine.staging, { skippedRevisions }));
+  for await (const chunk of readBackup(file)) {
+    decoder.write(chunk);
     if (machine.stagedBytes >= STAGED_BYTES_MAX) await runStoreOperation((token) => machine.flushStage(token));
   }
   decoder.end();

@@ -58,7 +58,8 @@ function corruptBalance(path: string): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(BALANCE)).toBe(true);
   const file = openSync(path, 'r+');
-  for (let at = bytes.indexOf(BALANCE); at >= 0; at = bytes.indexOf(BALANCE, at + 1)) writeSync(file, '9', at + 7);
+  for (let offset = bytes.indexOf(BALANCE); offset >= 0; offset = bytes.indexOf(BALANCE, offset + 1))
+    writeSync(file, '9', offset + 7);
   closeSync(file);
 }
 
@@ -149,16 +150,16 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   await m3.close();
   // Restart m3 with the default sizes, so that it takes no further snapshot and its log shows that it is the only
   // member.
-  const last = await start('m3', {}, {});
+  const lastMember = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
     const removeAndList = async (): Promise<string[]> => {
-      await last.membership.remove(name).catch(() => undefined);
-      return last.membership.list().map((member) => member.name);
+      await lastMember.membership.remove(name).catch(() => undefined);
+      return lastMember.membership.list().map((member) => member.name);
     };
     await expect.poll(removeAndList).not.toContain(name);
   }
-  await expectBalance(last);
-  await last.close();
+  await expectBalance(lastMember);
+  await lastMember.close();
   for (const name of readdirSync(directory)) if (/^snapshot-\d/.test(name)) corruptBalance(join(directory, name));
   await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptSnapshot' });
   expect(readdirSync(directory)).not.toContain('replaced-1');
@@ -167,14 +168,14 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
 test('a member that has reached its quota stays full while it is repaired', async () => {
   const { m1, m2, m3, start, store } = await startCluster({});
   await m3.close();
-  const full = await start('m3', { quotaBytes: 100 });
-  await expectBalance(full);
+  const fullMember = await start('m3', { quotaBytes: 100 });
+  await expectBalance(fullMember);
   await Promise.all([m1, m2].map((member) => member.close({ handOver: false })));
-  await post(full, 'maintenance/defragment');
+  await post(fullMember, 'maintenance/defragment');
   corruptBalance(store());
-  await expect(full.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
-  await expect.poll(() => fetchMetrics(full)).toContain('polder_store_repairing 1');
-  expect(await (await post(full, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
+  await expect(fullMember.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
+  await expect.poll(() => fetchMetrics(fullMember)).toContain('polder_store_repairing 1');
+  expect(await (await post(fullMember, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
 });
 
 test('a member without peers does not wait for a repair, even if its log no longer shows that it is alone', async () => {

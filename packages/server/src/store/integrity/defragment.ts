@@ -7,14 +7,14 @@ import type { KvHost } from '../member-store.ts';
 const POLL_MS = 20;
 const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this long the file is rewritten even if a compaction is not on disk yet. */
-const SETTLE_MS = 60_000;
+const COMPACTION_TIMEOUT_MS = 60_000;
 
 /** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
 export async function defragmentStore({ machine, options }: KvHost, signal: AbortSignal): Promise<void> {
   const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
   if (store === null || !(store.engine instanceof LmdbEngine)) return;
   const { engine } = store;
-  await waitForDurableCompaction(store, AbortSignal.any([signal, AbortSignal.timeout(SETTLE_MS)]));
+  await waitForDurableCompaction(store, AbortSignal.any([signal, AbortSignal.timeout(COMPACTION_TIMEOUT_MS)]));
   try {
     if (store.damage !== null) throw store.damage;
     for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {

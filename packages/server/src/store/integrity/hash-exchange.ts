@@ -55,7 +55,7 @@ export interface CollectedHashes extends HashTarget {
 
 interface Round extends HashTarget {
   readonly hashes: Map<number, number>;
-  readonly awaited: Set<number>;
+  readonly pendingPeers: Set<number>;
   readonly onComplete: () => void;
 }
 
@@ -85,12 +85,12 @@ export class HashExchange {
       revision,
       compacted,
       hashes: new Map<number, number>(),
-      awaited: new Set(peers),
+      pendingPeers: new Set(peers),
       onComplete: () => completion.abort(),
     };
     this.#round = round;
     const request = (): void => {
-      for (const peer of round.awaited) this.#send(peer, MESSAGE.request, round, 0);
+      for (const peer of round.pendingPeers) this.#send(peer, MESSAGE.request, round, 0);
     };
     const retransmission = setInterval(request, RETRANSMIT_MS).unref();
     try {
@@ -101,7 +101,7 @@ export class HashExchange {
       round.hashes.set(self, ownHash);
       const limitMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
       const options = { signal: AbortSignal.any([signal, completion.signal]), ref: false };
-      if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
+      if (round.pendingPeers.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
       return round;
     } finally {
       clearInterval(retransmission);
@@ -122,9 +122,9 @@ export class HashExchange {
     if (message.type === MESSAGE.request) return void this.#serve(from, message);
     const round = this.#round;
     if (round?.revision !== message.revision || round.compacted !== message.compacted) return;
-    if (!round.awaited.delete(from)) return;
+    if (!round.pendingPeers.delete(from)) return;
     if (message.type === MESSAGE.hash) round.hashes.set(from, message.hash);
-    if (round.awaited.size === 0) round.onComplete();
+    if (round.pendingPeers.size === 0) round.onComplete();
   }
 
   async #serve(peer: number, target: HashTarget): Promise<void> {

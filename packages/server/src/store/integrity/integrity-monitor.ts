@@ -38,7 +38,7 @@ const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, waitMs: 50 } as const;
  */
 const COMPARE = { firstMs: 3_000, firstMsPerByte: 1e-3, everyMs: 300_000, restFactor: 50, retryMs: 1_000 } as const;
 /** Errors that only mean that the store was replaced or closed during a step. */
-const INTERRUPTIONS: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
+const INTERRUPTION_CODES: readonly unknown[] = ['StateReplaced', 'ABORT_ERR'];
 
 /** Whether the member has evidence that its own store is damaged, or is replacing that store. */
 export function isDamaged(host: KvHost): boolean {
@@ -153,7 +153,7 @@ export class IntegrityMonitor {
    * entry must be reported here.
    */
   #onError(error: unknown, store: OpenStore | null): void {
-    if (this.#stopped.signal.aborted || INTERRUPTIONS.includes((error as { code?: unknown }).code)) return;
+    if (this.#stopped.signal.aborted || INTERRUPTION_CODES.includes((error as { code?: unknown }).code)) return;
     const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';
     const damage = isMalformed && store !== null ? corruptStore(store.name, 'an entry is malformed', error) : error;
     if (isCorruptStore(damage)) store?.reportDamage(damage);

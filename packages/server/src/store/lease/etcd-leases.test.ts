@@ -58,10 +58,10 @@ describe('etcd’s Lease service', () => {
     expect(await grant(100n, ID)).toMatchObject({ ID, TTL: 100n, error: '' });
     await member.put('on it', '', { lease: { id: ID } });
     expect(await keepAlive(ID)).toMatchObject({ ID, TTL: 100n });
-    const shown = await timeToLive(ID, true);
-    expect(shown).toMatchObject({ ID, grantedTTL: 100n });
-    expect([99n, 100n]).toContain(shown.TTL);
-    expect(shown.keys.map((key) => new TextDecoder().decode(key))).toEqual(['on it']);
+    const leaseInfo = await timeToLive(ID, true);
+    expect(leaseInfo).toMatchObject({ ID, grantedTTL: 100n });
+    expect([99n, 100n]).toContain(leaseInfo.TTL);
+    expect(leaseInfo.keys.map((key) => new TextDecoder().decode(key))).toEqual(['on it']);
     expect((await timeToLive(ID)).keys).toEqual([]);
     const listed = rpc.LeaseLeasesResponse.decode(await call('LeaseLeases', new Uint8Array(0)));
     expect(listed.leases).toEqual([{ ID }]);

@@ -7,7 +7,7 @@ import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 const LONG_TIMEOUT = { timeoutMs: 200_000 };
 
 function createFollower() {
-  const sent: { readonly to: number; readonly number: number }[] = [];
+  const sent: { readonly to: number; readonly requestId: number }[] = [];
   const status = { role: 'follower', leader: 2 };
   let receive: (from: number, directory: number, frame: Uint8Array) => void;
   let close: () => Promise<void>;
@@ -19,7 +19,7 @@ function createFollower() {
     openChannel: (_: number, listener: typeof receive) => {
       receive = listener;
       return {
-        send: (to: number, frame: Uint8Array) => sent.push({ to, number: decodeLeaseFrame(frame)?.number ?? 0 }),
+        send: (to: number, frame: Uint8Array) => sent.push({ to, requestId: decodeLeaseFrame(frame)?.requestId ?? 0 }),
       };
     },
   };
@@ -30,7 +30,9 @@ function createFollower() {
     status,
     deliver,
     respond: (to: number, seconds: number) =>
-      deliver(encodeLeaseFrame({ type: 'answer', number: sent.find((each) => each.to === to)?.number ?? 0, seconds })),
+      deliver(
+        encodeLeaseFrame({ type: 'answer', requestId: sent.find((each) => each.to === to)?.requestId ?? 0, seconds }),
+      ),
     close: () => close(),
   };
 }

@@ -5,17 +5,22 @@ import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv';
 export type LeaseRequestType = 'keepAlive' | 'remaining';
 
 export type LeaseFrame =
-  | { readonly type: 'question'; readonly number: number; readonly question: LeaseRequestType; readonly id: LeaseId }
+  | {
+      readonly type: 'question';
+      readonly requestId: number;
+      readonly requestType: LeaseRequestType;
+      readonly id: LeaseId;
+    }
   /** The response. `seconds` is null if the request must be retried. */
-  | { readonly type: 'answer'; readonly number: number; readonly seconds: number | null };
+  | { readonly type: 'answer'; readonly requestId: number; readonly seconds: number | null };
 
 const RESPONSE = 0;
 const REQUEST_TYPES = ['keepAlive', 'remaining'] as const satisfies readonly LeaseRequestType[];
 
 export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
   const writer = new ByteWriter(32);
-  writer.u8(frame.type === 'answer' ? RESPONSE : 1 + REQUEST_TYPES.indexOf(frame.question));
-  writer.varint(frame.number);
+  writer.u8(frame.type === 'answer' ? RESPONSE : 1 + REQUEST_TYPES.indexOf(frame.requestType));
+  writer.varint(frame.requestId);
   if (frame.type === 'question') writeLeaseId(writer, frame.id);
   else writer.varint(frame.seconds === null ? 0 : 1 + frame.seconds);
   return writer.finish();
@@ -25,13 +30,11 @@ export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
 export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
-  const number = reader.varint();
+  const requestId = reader.varint();
   if (kind === RESPONSE) {
     const seconds = reader.varint();
-    return { type: 'answer', number, seconds: seconds === 0 ? null : seconds - 1 };
+    return { type: 'answer', requestId, seconds: seconds === 0 ? null : seconds - 1 };
   }
   const requestType = REQUEST_TYPES[kind - 1];
-  return requestType === undefined
-    ? null
-    : { type: 'question', number, question: requestType, id: readLeaseId(reader) };
+  return requestType === undefined ? null : { type: 'question', requestId, requestType, id: readLeaseId(reader) };
 }

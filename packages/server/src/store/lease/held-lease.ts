@@ -27,10 +27,10 @@ export class HeldLease implements AsyncDisposable {
       revoke: async () => void (await revoke()),
       closeMs: CLOSE_TIMEOUT_MS,
       signal: keeper.closed,
-      lossError: (why) => {
+      lossError: (reason) => {
         const name = BigInt.asUintN(64, id).toString(16);
         const advice = 'Grant another lease, and write its keys again.';
-        return new PolderError('LeaseLost', `Lease ${name} is lost: ${why}. ${advice}`);
+        return new PolderError('LeaseLost', `Lease ${name} is lost: ${reason}. ${advice}`);
       },
     });
   }

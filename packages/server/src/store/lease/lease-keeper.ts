@@ -101,11 +101,11 @@ export class LeaseKeeper {
 
   async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all earlier grants.
-    const found = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
-    if (found === null || !this.#lessor.leads) return null;
-    if (found.value.type === 'error') return 0;
+    const lookup = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
+    if (lookup === null || !this.#lessor.leads) return null;
+    if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
-    const { response } = found.value;
+    const { response } = lookup.value;
     // An expired lease is about to be revoked. Make the caller retry until the revocation is applied, so that a client
     // that learns of the expiry no longer finds any of the lease's keys.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
@@ -115,29 +115,30 @@ export class LeaseKeeper {
   // ── between members ─────────────────────────────────────────────────────────────────────────────────────────
 
   #forward(leader: number, requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
-    const number = this.#nextRequestId++;
+    const requestId = this.#nextRequestId++;
     return new Promise((resolve) => {
       const settle = (seconds: number | null): void => {
-        this.#pendingRequests.delete(number);
+        this.#pendingRequests.delete(requestId);
         clearTimeout(timer);
         resolve(seconds);
       };
       const timer = setTimeout(() => settle(null), timeoutMs);
-      this.#pendingRequests.set(number, settle);
-      this.#network.send(leader, encodeLeaseFrame({ type: 'question', number, question: requestType, id }));
+      this.#pendingRequests.set(requestId, settle);
+      this.#network.send(leader, encodeLeaseFrame({ type: 'question', requestId, requestType, id }));
     });
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {
     const frame = readFrame(bytes);
     if (frame === null) return;
-    const { number } = frame;
+    const { requestId } = frame;
     if (frame.type === 'answer') {
-      this.#pendingRequests.get(number)?.(frame.seconds);
+      this.#pendingRequests.get(requestId)?.(frame.seconds);
       return;
     }
-    void this.#serve(frame.question, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
-      if (!this.#closed.signal.aborted) this.#network.send(from, encodeLeaseFrame({ type: 'answer', number, seconds }));
+    void this.#serve(frame.requestType, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
+      if (!this.#closed.signal.aborted)
+        this.#network.send(from, encodeLeaseFrame({ type: 'answer', requestId, seconds }));
     });
   }
 

@@ -23,9 +23,9 @@ async function waitForLoss({ lost }: HeldLease): Promise<unknown> {
 describe('a held lease', () => {
   it('a held lease keeps its keys while an unrenewed lease expires, on any member', async () => {
     const { leader, followers } = await startCluster();
-    for (const [at, member] of [leader, ...followers].entries()) {
+    for (const [index, member] of [leader, ...followers].entries()) {
       const lease = await member.grantLease({ ttlSeconds: 1 });
-      await member.put(`held/${at}`, '', { lease });
+      await member.put(`held/${index}`, '', { lease });
     }
     await leader.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 1 }, {});
     await leader.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
@@ -59,12 +59,12 @@ describe('a held lease', () => {
 
   it('watches see the deletion of all of a lease’s keys at one revision', async () => {
     const { leader, followers } = await startCluster();
-    const watched = followers[0].watch({ prefix: 'service/' });
+    const watch = followers[0].watch({ prefix: 'service/' });
     const lease = await leader.grantLease({ ttlSeconds: 10 });
     for (const key of ['service/a', 'service/b']) await leader.put(key, '', { lease });
     await lease.close();
     const seen: string[] = [];
-    for await (const event of watched) {
+    for await (const event of watch) {
       seen.push(`${event.type} ${text(event.key)} ${event.revision}`);
       if (seen.length === 4) break;
     }
@@ -91,14 +91,14 @@ describe('a held lease', () => {
 
   it('a lease survives a leader failure', async () => {
     const { leader, followers } = await startCluster();
-    const [one, two] = followers;
-    const lease = await one.grantLease({ ttlSeconds: 2 });
-    await one.put('held', '', { lease });
+    const [holder, otherFollower] = followers;
+    const lease = await holder.grantLease({ ttlSeconds: 2 });
+    await holder.put('held', '', { lease });
     await leader.close({ handOver: false });
-    await two.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 3 }, {});
-    await two.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
-    await waitForDeletion(two, 'silent');
-    expect(await one.get('held')).not.toBeNull();
+    await otherFollower.propose({ type: 'leaseGrant', id: UNRENEWED_LEASE_ID, ttlSeconds: 3 }, {});
+    await otherFollower.put('silent', '', { lease: { id: UNRENEWED_LEASE_ID } });
+    await waitForDeletion(otherFollower, 'silent');
+    expect(await holder.get('held')).not.toBeNull();
     expect(lease.lost.aborted).toBe(false);
   });
 

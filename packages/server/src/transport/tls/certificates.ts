@@ -114,8 +114,8 @@ export class Certificates {
    */
   current(): Credentials {
     try {
-      const found = readCredentials(this.#files);
-      if (!isSame(found, this.#current)) this.#replace(found);
+      const credentials = readCredentials(this.#files);
+      if (!areCredentialsEqual(credentials, this.#current)) this.#replace(credentials);
       this.#loggedProblem = '';
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
@@ -140,9 +140,9 @@ export class Certificates {
     if (allowedCn === undefined && allowedHostname === undefined) return true;
     const certificate = new X509Certificate(raw);
     if (allowedHostname === undefined) return certificate.toLegacyObject().subject.CN === allowedCn;
-    const found =
+    const matchedName =
       isIP(allowedHostname) === 0 ? certificate.checkHost(allowedHostname) : certificate.checkIP(allowedHostname);
-    return found !== undefined;
+    return matchedName !== undefined;
   }
 
   /** Expiry of the revocation lists as a Unix time in seconds, or null if there are none or they do not expire. */
@@ -157,9 +157,9 @@ export class Certificates {
     return Date.parse(new X509Certificate(this.current().cert).validTo) / 1_000;
   }
 
-  #replace(found: Credentials): void {
-    validateCredentials(found, this.#files);
-    this.#current = found;
+  #replace(credentials: Credentials): void {
+    validateCredentials(credentials, this.#files);
+    this.#current = credentials;
     this.logger.info({ certFile: this.#files.certFile }, 'new certificates are in use');
     this.#warnOfExpiry();
   }
@@ -182,19 +182,19 @@ function readCredentials({ certFile, keyFile, trustedCaFile }: TlsFiles): Creden
     : { cert, key, ca: readPemFile(trustedCaFile, 'the CA’s certificate') };
 }
 
-function readPemFile(path: string, what: string): string {
+function readPemFile(path: string, description: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
     throw invalidCertificate(
-      `cannot read ${what} ${path} (${code}): name a file in PEM that this process may read`,
+      `cannot read ${description} ${path} (${code}): name a file in PEM that this process may read`,
       cause,
     );
   }
 }
 
-function isSame(one: Credentials, other: Credentials): boolean {
+function areCredentialsEqual(one: Credentials, other: Credentials): boolean {
   return one.cert === other.cert && one.key === other.key && one.ca === other.ca;
 }
 
@@ -214,12 +214,15 @@ function validateCredentials(
   );
 }
 
-function parseOrThrow<T>(path: string, what: string, parse: () => T): T {
+function parseOrThrow<T>(path: string, description: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw invalidCertificate(`${path} does not hold ${what} in PEM (${reason}): provide a valid PEM file`, cause);
+    throw invalidCertificate(
+      `${path} does not hold ${description} in PEM (${reason}): provide a valid PEM file`,
+      cause,
+    );
   }
 }
 

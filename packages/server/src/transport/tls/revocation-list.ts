@@ -62,15 +62,15 @@ export function normalizeSerial(hexadecimal: string): string {
 
 /** Reads the revoked serial numbers, one from the start of each entry. */
 function readSerials(der: Buffer, { contentStart, end }: Element): Set<string> {
-  const found = new Set<string>();
-  for (let at = contentStart; at < end; ) {
-    const entry = readElement(der, at);
+  const serials = new Set<string>();
+  for (let offset = contentStart; offset < end; ) {
+    const entry = readElement(der, offset);
     const serial = readElement(der, entry.contentStart);
     if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw new RangeError('an entry has no serial number');
-    found.add(normalizeSerial(der.toString('hex', serial.contentStart, serial.end)));
-    at = entry.end;
+    serials.add(normalizeSerial(der.toString('hex', serial.contentStart, serial.end)));
+    offset = entry.end;
   }
-  return found;
+  return serials;
 }
 
 /**
@@ -92,10 +92,10 @@ function isSignatureValid(data: Buffer, key: KeyObject, signature: Buffer): bool
 
 function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {
   if (parent?.tag !== tag) throw new RangeError('a DER element is missing or has the wrong tag');
-  const found: Element[] = [];
-  for (let at = parent.contentStart; at < parent.end; at = found.at(-1)?.end ?? parent.end)
-    found.push(readElement(der, at));
-  return found;
+  const children: Element[] = [];
+  for (let offset = parent.contentStart; offset < parent.end; offset = children.at(-1)?.end ?? parent.end)
+    children.push(readElement(der, offset));
+  return children;
 }
 
 function readContent(der: Buffer, element: Element | undefined, tag: number): Buffer {

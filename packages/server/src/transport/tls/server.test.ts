@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { Certificates } from './certificates.ts';
 import { createTlsServer } from './server.ts';
 
-describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (which) => {
+describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (generation) => {
   let authority: TestAuthority;
   let server: Server;
 
@@ -19,7 +19,7 @@ describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (wh
     const certificates = new Certificates(await authority.issue('m1'), logger);
     server = createTlsServer({ certificates, handshakeTimeoutMs: 200_000 }, (socket) => socket.resume());
     await once(server.listen(0, '127.0.0.1'), 'listening');
-    if (which === 'rotated') await authority.issue('m1');
+    if (generation === 'rotated') await authority.issue('m1');
   });
 
   afterAll(() => server[Symbol.asyncDispose]());

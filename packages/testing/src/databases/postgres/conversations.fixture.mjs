@@ -7,72 +7,87 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import postgres from 'postgres';
 
-const say = (...values) => console.log(JSON.stringify(values));
-const opened = [];
+const printJson = (...values) => console.log(JSON.stringify(values));
+const openClients = [];
 
 async function connect(options = {}) {
   const client = new pg.Client(options);
   client.on('error', () => {});
   await client.connect();
-  opened.push(client);
+  openClients.push(client);
   return client;
 }
 
-const two = async () => [await connect(), await connect()];
+const connectPair = async () => [await connect(), await connect()];
 
-function tagged(options = {}) {
+function connectPostgresJs(options = {}) {
   const sql = postgres({ onnotice: () => {}, ...options });
-  opened.push(sql);
+  openClients.push(sql);
   return sql;
 }
 
 /** Prints the result of a query, or its error. */
-async function show(client, ...query) {
+async function printQuery(client, ...query) {
   try {
-    for (const { command, rowCount, rows } of [await client.query(...query)].flat()) say(command, rowCount, rows);
+    for (const { command, rowCount, rows } of [await client.query(...query)].flat()) printJson(command, rowCount, rows);
   } catch ({ code, message }) {
-    say(code, message);
+    printJson(code, message);
   }
 }
 
-async function each(client, ...queries) {
-  for (const query of queries) await show(client, query);
+async function runAll(client, ...queries) {
+  for (const query of queries) await printQuery(client, query);
 }
 
 export const compared = {
   'values of many types, as text and as parameters': async () => {
     const a = await connect();
-    await each(
+    await runAll(
       a,
       `select 1::int2 a, 2::int8 b, 1.50::numeric c, 0.1::float8 d, true e, null f, 'ä😀' g, '\\x00ff'::bytea h`,
       `select '{"b":1,"a":[2]}'::jsonb a, array[1,2] b, '2024-02-29 12:00+02'::timestamptz c, '1 day'::interval d`,
       `select to_tsvector('english', 'the running dogs')::text a, md5('x') b, sum(n) c from generate_series(1, 99) n`,
       '',
     );
-    await show(a, 'select $1::text a, $2::int[] b, $3::bytea c, $4::json d', ["it's", [1], Buffer.of(0), { a: null }]);
-    say((await a.query('select $1::text a', ['x'.repeat(1_000_000)])).rows[0].a.length);
-    say((await a.query('select generate_series(1, 20000)')).rowCount);
+    await printQuery(a, 'select $1::text a, $2::int[] b, $3::bytea c, $4::json d', [
+      "it's",
+      [1],
+      Buffer.of(0),
+      { a: null },
+    ]);
+    printJson((await a.query('select $1::text a', ['x'.repeat(1_000_000)])).rows[0].a.length);
+    printJson((await a.query('select generate_series(1, 20000)')).rowCount);
   },
   'errors, and the statements after them': async () => {
     const a = await connect();
-    await each(a, 'create table t (id serial primary key, n int unique check (n > 0))', 'selec', 'select * from u');
-    for (const n of [1, 1, -1, 'x', 2]) await show(a, 'insert into t (n) values ($1) returning *', [n]);
-    await show(a, 'select nothing from t where n = $1', [1]);
-    await each(a, `do $$ begin raise exception 'no' using errcode = 'P0042'; end $$`, 'select 1/0', 'table t');
+    await runAll(a, 'create table t (id serial primary key, n int unique check (n > 0))', 'selec', 'select * from u');
+    for (const n of [1, 1, -1, 'x', 2]) await printQuery(a, 'insert into t (n) values ($1) returning *', [n]);
+    await printQuery(a, 'select nothing from t where n = $1', [1]);
+    await runAll(a, `do $$ begin raise exception 'no' using errcode = 'P0042'; end $$`, 'select 1/0', 'table t');
   },
   'transactions, savepoints and deferred constraints': async () => {
     const a = await connect();
-    await each(a, 'create table t (n int unique deferrable initially deferred)', 'begin', 'insert into t values (1)');
-    await each(a, 'savepoint s', 'select 1/0', 'select 1', 'rollback to s', 'commit', 'begin', 'select 1/0', 'commit');
-    await each(a, 'begin', 'insert into t values (1)', 'commit', 'insert into t values (2); select 1/0', 'table t');
-    await show(a, 'insert into t values ($1)', [1]);
-    await each(a, 'begin read only', 'delete from t', 'rollback', 'table t');
+    await runAll(a, 'create table t (n int unique deferrable initially deferred)', 'begin', 'insert into t values (1)');
+    await runAll(
+      a,
+      'savepoint s',
+      'select 1/0',
+      'select 1',
+      'rollback to s',
+      'commit',
+      'begin',
+      'select 1/0',
+      'commit',
+    );
+    await runAll(a, 'begin', 'insert into t values (1)', 'commit', 'insert into t values (2); select 1/0', 'table t');
+    await printQuery(a, 'insert into t values ($1)', [1]);
+    await runAll(a, 'begin read only', 'delete from t', 'rollback', 'table t');
   },
   'a lost connection rolls back its transaction': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t (n int)', 'begin', 'insert into t values (1)');
+    const [a, b] = await connectPair();
+    await runAll(a, 'create table t (n int)', 'begin', 'insert into t values (1)');
     a.connection.stream.destroy();
-    await show(b, 'table t');
+    await printQuery(b, 'table t');
     // Without Sync, the statement is never committed.
     const c = await connect();
     c.connection.parse({ text: 'insert into t values (2)' });
@@ -80,118 +95,129 @@ export const compared = {
     c.connection.execute({});
     c.connection.stream.end();
     await sleep(200);
-    await show(b, 'table t');
+    await printQuery(b, 'table t');
   },
   'concurrent transactions on a pool': async () => {
     const pool = new pg.Pool({ max: 4 });
-    opened.push(pool);
+    openClients.push(pool);
     await pool.query('create table t as select 0 n');
-    const add = async (_, at) => {
+    const add = async (_, index) => {
       const client = await pool.connect();
       await client.query('begin');
-      await client.query('update t set n = n + $1', [at]);
-      await client.query(at % 3 === 0 ? 'rollback' : 'commit');
+      await client.query('update t set n = n + $1', [index]);
+      await client.query(index % 3 === 0 ? 'rollback' : 'commit');
       client.release();
     };
     await Promise.all(Array.from({ length: 20 }, add));
-    await show(pool, 'table t');
+    await printQuery(pool, 'table t');
   },
   'each connection has its own settings': async () => {
-    const [a, b] = await two();
-    const look = `select current_setting('TimeZone') a, current_setting('work_mem') b, current_setting('search_path') c,
+    const [a, b] = await connectPair();
+    const stateQuery = `select current_setting('TimeZone') a, current_setting('work_mem') b, current_setting('search_path') c,
       nullif(current_setting('app.user', true), '') d, nullif(current_setting('app.tenant', true), '') e`;
-    await each(a, `set time zone 'Asia/Tokyo'`, `set work_mem = '9MB'`, `set app."user" = 'o''neil'`);
-    await show(b, 'select set_config($1, $2, false)', ['app.tenant', 'x\\y']);
-    await each(b, 'set search_path = "A b", public', 'begin', `set work_mem = '7MB'`, 'rollback', look);
-    await each(a, look, 'begin', `set local work_mem = '5MB'`, look, 'commit', 'reset timezone');
-    await each(b, look, 'reset all', look);
-    await each(a, look, `create function f() returns void language plpgsql as $$ begin set work_mem = '3MB'; end $$`);
+    await runAll(a, `set time zone 'Asia/Tokyo'`, `set work_mem = '9MB'`, `set app."user" = 'o''neil'`);
+    await printQuery(b, 'select set_config($1, $2, false)', ['app.tenant', 'x\\y']);
+    await runAll(b, 'set search_path = "A b", public', 'begin', `set work_mem = '7MB'`, 'rollback', stateQuery);
+    await runAll(a, stateQuery, 'begin', `set local work_mem = '5MB'`, stateQuery, 'commit', 'reset timezone');
+    await runAll(b, stateQuery, 'reset all', stateQuery);
+    await runAll(
+      a,
+      stateQuery,
+      `create function f() returns void language plpgsql as $$ begin set work_mem = '3MB'; end $$`,
+    );
     for (const [client, query] of [
       [b, 'select f()'],
-      [a, look],
-      [b, look],
+      [a, stateQuery],
+      [b, stateQuery],
     ])
-      await show(client, query);
+      await printQuery(client, query);
   },
   'startup parameters, role settings and privileges': async () => {
     const a = await connect({ application_name: 'shop', options: '-c work_mem=6MB --DateStyle=German' });
-    await each(a, 'show application_name', 'show datestyle', `set work_mem = '1MB'`, 'reset work_mem', 'show work_mem');
-    await each(a, 'create role clerk login', `alter role clerk set work_mem = '2MB'`, 'create table t (n int)');
+    await runAll(
+      a,
+      'show application_name',
+      'show datestyle',
+      `set work_mem = '1MB'`,
+      'reset work_mem',
+      'show work_mem',
+    );
+    await runAll(a, 'create role clerk login', `alter role clerk set work_mem = '2MB'`, 'create table t (n int)');
     const b = await connect({ user: 'clerk', database: 'postgres' });
-    await each(b, 'select current_user', 'show work_mem', 'table t', 'select pg_try_advisory_lock(1)');
-    await each(a, 'select current_user', 'table t', 'set role clerk');
-    await each(await connect(), 'select current_user', 'show application_name');
-    await each(a, 'select current_user, session_user', 'reset role', 'table t');
+    await runAll(b, 'select current_user', 'show work_mem', 'table t', 'select pg_try_advisory_lock(1)');
+    await runAll(a, 'select current_user', 'table t', 'set role clerk');
+    await runAll(await connect(), 'select current_user', 'show application_name');
+    await runAll(a, 'select current_user, session_user', 'reset role', 'table t');
   },
   'each connection has its own prepared statements': async () => {
-    const [a, b] = await two();
+    const [a, b] = await connectPair();
     for (const n of [1, 2]) {
-      await show(a, { name: 'same', text: 'select $1::int + 1 n', values: [n] });
-      await show(b, { name: 'same', text: 'select $1::int * 10 n', values: [n] });
+      await printQuery(a, { name: 'same', text: 'select $1::int + 1 n', values: [n] });
+      await printQuery(b, { name: 'same', text: 'select $1::int * 10 n', values: [n] });
     }
-    await show(a, { name: 'same', values: [] });
+    await printQuery(a, { name: 'same', values: [] });
     const c = await connect();
     c.connection.parsedStatements.same = 'select 1';
-    await show(c, { name: 'same', text: 'select 1' });
+    await printQuery(c, { name: 'same', text: 'select 1' });
   },
   'advisory locks belong to a connection, and end with it': async () => {
-    const [a, b] = await two();
-    b.on('notice', ({ message }) => say(message));
-    await each(
+    const [a, b] = await connectPair();
+    b.on('notice', ({ message }) => printJson(message));
+    await runAll(
       a,
       'select pg_advisory_lock(1)',
       'select pg_try_advisory_lock(1)',
       'select pg_advisory_lock_shared(1, 2)',
     );
-    await each(
+    await runAll(
       b,
       'select pg_try_advisory_lock(1)',
       'select pg_try_advisory_xact_lock(1)',
       'select pg_advisory_unlock(1)',
     );
-    await each(b, 'select pg_try_advisory_lock_shared(1, 2)', 'select pg_try_advisory_lock(1, 2)');
+    await runAll(b, 'select pg_try_advisory_lock_shared(1, 2)', 'select pg_try_advisory_lock(1, 2)');
     for (const _ of [1, 2]) {
-      await show(a, 'select pg_advisory_unlock(1)');
-      await show(b, 'select pg_try_advisory_lock(1)');
+      await printQuery(a, 'select pg_advisory_unlock(1)');
+      await printQuery(b, 'select pg_try_advisory_lock(1)');
     }
     await b.end();
-    await each(a, 'select pg_advisory_lock(1)', 'select pg_advisory_unlock_all()', 'select pg_advisory_lock(null)');
+    await runAll(a, 'select pg_advisory_lock(1)', 'select pg_advisory_unlock_all()', 'select pg_advisory_lock(null)');
   },
   'waiting for an advisory lock does not block its holder': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t (n int)', 'select pg_advisory_lock(7)');
-    await each(b, 'begin', 'insert into t values (1)');
+    const [a, b] = await connectPair();
+    await runAll(a, 'create table t (n int)', 'select pg_advisory_lock(7)');
+    await runAll(b, 'begin', 'insert into t values (1)');
     const waiting = b.query({ name: 'lock', text: 'select pg_advisory_xact_lock($1)', values: [7] });
     await sleep(100);
-    await each(a, 'insert into t values (2)', 'table t', 'select pg_advisory_unlock(7)');
-    say((await waiting).rows);
-    await each(b, 'commit', 'select n from t order by n');
+    await runAll(a, 'insert into t values (2)', 'table t', 'select pg_advisory_unlock(7)');
+    printJson((await waiting).rows);
+    await runAll(b, 'commit', 'select n from t order by n');
   },
   'a lock wait ends on timeout or cancellation': async () => {
-    const [a, b] = await two();
-    await show(a, 'select pg_advisory_lock(7)');
-    await each(b, 'begin', `set local lock_timeout = '50ms'`, 'select pg_advisory_lock(7)', 'select 1', 'rollback');
-    await each(b, 'set statement_timeout = 300', 'select pg_advisory_lock(7)', 'reset all');
+    const [a, b] = await connectPair();
+    await printQuery(a, 'select pg_advisory_lock(7)');
+    await runAll(b, 'begin', `set local lock_timeout = '50ms'`, 'select pg_advisory_lock(7)', 'select 1', 'rollback');
+    await runAll(b, 'set statement_timeout = 300', 'select pg_advisory_lock(7)', 'reset all');
     const waiting = b.query('select pg_advisory_lock(7)').catch(({ message }) => message);
     await sleep(300);
-    await show(a, 'select pg_cancel_backend($1)', [b.processID]);
-    say(await waiting);
-    const query = tagged()`select pg_advisory_lock(7)`.execute();
+    await printQuery(a, 'select pg_cancel_backend($1)', [b.processID]);
+    printJson(await waiting);
+    const query = connectPostgresJs()`select pg_advisory_lock(7)`.execute();
     await sleep(500);
     void query.cancel();
-    say(await query.catch(({ code }) => code));
+    printJson(await query.catch(({ code }) => code));
   },
   'notifications reach listeners after the commit': async () => {
-    const [a, b, c] = [...(await two()), await connect()];
-    const heard = [];
+    const [a, b, c] = [...(await connectPair()), await connect()];
+    const notifications = [];
     for (const [name, client] of Object.entries({ a, b, c })) {
-      client.on('notification', (it) =>
-        heard.push(`${name} ${it.channel} ${it.payload} ${it.processId === c.processID}`),
+      client.on('notification', (event) =>
+        notifications.push(`${name} ${event.channel} ${event.payload} ${event.processId === c.processID}`),
       );
     }
-    await each(a, 'listen Jobs', 'listen "Mixed"', 'select pg_listening_channels() order by 1');
-    await each(b, 'listen jobs', 'begin', 'listen other', 'rollback');
-    await each(
+    await runAll(a, 'listen Jobs', 'listen "Mixed"', 'select pg_listening_channels() order by 1');
+    await runAll(b, 'listen jobs', 'begin', 'listen other', 'rollback');
+    await runAll(
       c,
       `notify jobs, 'one'`,
       'begin',
@@ -199,52 +225,52 @@ export const compared = {
       'rollback',
       `select pg_notify('Mixed', 'two')`,
     );
-    await each(b, 'unlisten *');
-    await each(c, 'notify other', 'begin', `notify jobs, 'three'`, `notify jobs, 'three'`, 'commit');
-    await each(a, `notify jobs, 'own'`);
+    await runAll(b, 'unlisten *');
+    await runAll(c, 'notify other', 'begin', `notify jobs, 'three'`, `notify jobs, 'three'`, 'commit');
+    await runAll(a, `notify jobs, 'own'`);
     await sleep(300);
-    say(heard.sort((x, y) => (x < y ? -1 : 1)));
+    printJson(notifications.sort((x, y) => (x < y ? -1 : 1)));
   },
   'pg_sleep takes time, and does not block other connections': async () => {
-    const [a, b] = await two();
-    const began = Date.now();
+    const [a, b] = await connectPair();
+    const startMs = Date.now();
     const sleeping = a.query(`select pg_sleep(1), clock_timestamp() - now() >= '1 s' later`);
     await sleep(50);
-    await show(b, 'select 1');
-    say(Date.now() - began < 1_000, (await sleeping).rows, Date.now() - began >= 1_000);
-    await each(a, `select pg_sleep_for('10 ms')`, 'set statement_timeout = 300', 'select pg_sleep(100)');
+    await printQuery(b, 'select 1');
+    printJson(Date.now() - startMs < 1_000, (await sleeping).rows, Date.now() - startMs >= 1_000);
+    await runAll(a, `select pg_sleep_for('10 ms')`, 'set statement_timeout = 300', 'select pg_sleep(100)');
   },
   'the server terminates connections on request, and when idle in a transaction': async () => {
-    const [a, b] = await two();
-    say((await a.query('select pg_backend_pid() pid')).rows[0].pid === a.processID);
+    const [a, b] = await connectPair();
+    printJson((await a.query('select pg_backend_pid() pid')).rows[0].pid === a.processID);
     const ended = once(a, 'error');
-    await show(b, 'select pg_terminate_backend($1)', [a.processID]);
-    say((await ended)[0].code);
-    await show(b, 'select pg_terminate_backend(pg_backend_pid())');
+    await printQuery(b, 'select pg_terminate_backend($1)', [a.processID]);
+    printJson((await ended)[0].code);
+    await printQuery(b, 'select pg_terminate_backend(pg_backend_pid())');
     const c = await connect({ idle_in_transaction_session_timeout: 100 });
-    await show(c, 'begin');
-    say((await once(c, 'error'))[0].code);
+    await printQuery(c, 'begin');
+    printJson((await once(c, 'error'))[0].code);
   },
   'an update is lost between two transactions that have both read': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t as select 0 n', 'begin', 'table t');
-    await each(b, 'start transaction', 'select n from t', 'update t set n = 1', 'commit');
-    await each(a, 'table t', 'update t set n = 1', 'commit');
+    const [a, b] = await connectPair();
+    await runAll(a, 'create table t as select 0 n', 'begin', 'table t');
+    await runAll(b, 'start transaction', 'select n from t', 'update t set n = 1', 'commit');
+    await runAll(a, 'table t', 'update t set n = 1', 'commit');
   },
   'a transaction keeps its time, settings and notifications while others run': async () => {
-    const [a, b] = await two();
-    const heard = [];
-    b.on('notification', ({ payload }) => heard.push(payload));
-    await each(
+    const [a, b] = await connectPair();
+    const notifications = [];
+    b.on('notification', ({ payload }) => notifications.push(payload));
+    await runAll(
       b,
       'listen news',
       'create table t (id serial, key uuid default gen_random_uuid(), r float default random(), at timestamptz default now())',
       `create function hidden() returns void language plpgsql as $$ begin set local work_mem = '3MB'; end $$`,
     );
-    const look = `select current_setting('work_mem') a, nullif(current_setting('app.x', true), '') b, count(*) from t`;
+    const stateQuery = `select current_setting('work_mem') a, nullif(current_setting('app.x', true), '') b, count(*) from t`;
     await a.query({ text: 'begin', queryMode: 'extended' });
     const now = async () => (await a.query('select now()::text')).rows[0].now;
-    const began = await now();
+    const startTime = await now();
     for (const sql of [
       `set local work_mem = '2MB'; notify news, 'a'`,
       `select set_config('app.x', 'y', true), pg_notify('news', 'b')`,
@@ -255,87 +281,98 @@ export const compared = {
       'insert into t default values returning id',
       `insert into t default values returning id; notify news, 'd'`,
     ]) {
-      await show(a, sql);
-      await each(b, look, 'insert into t default values returning id');
-      await show(a, look);
+      await printQuery(a, sql);
+      await runAll(b, stateQuery, 'insert into t default values returning id');
+      await printQuery(a, stateQuery);
     }
-    say(began === (await now()), heard);
-    await each(a, 'select id from t where at = now()', 'commit', look);
-    await each(b, 'select count(distinct key) a, count(distinct r) b from t');
-    say(heard);
+    printJson(startTime === (await now()), notifications);
+    await runAll(a, 'select id from t where at = now()', 'commit', stateQuery);
+    await runAll(b, 'select count(distinct key) a, count(distinct r) b from t');
+    printJson(notifications);
   },
   'a migration stays open while others read and wait': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t (id serial)', 'create table u (id serial)', 'begin', 'insert into t default values');
-    await each(
+    const [a, b] = await connectPair();
+    await runAll(
+      a,
+      'create table t (id serial)',
+      'create table u (id serial)',
+      'begin',
+      'insert into t default values',
+    );
+    await runAll(
       a,
       'truncate t restart identity',
       'create table v (id serial)',
       'insert into v default values returning id',
     );
-    await each(b, 'insert into u default values returning id', 'table v', 'set lock_timeout = 200', 'table t');
-    await each(a, 'insert into t default values returning id', 'insert into v default values returning id', 'commit');
-    await each(a, 'begin', 'table u');
-    await each(b, 'table t', 'table v', 'drop table u', 'drop table t');
+    await runAll(b, 'insert into u default values returning id', 'table v', 'set lock_timeout = 200', 'table t');
+    await runAll(a, 'insert into t default values returning id', 'insert into v default values returning id', 'commit');
+    await runAll(a, 'begin', 'table u');
+    await runAll(b, 'table t', 'table v', 'drop table u', 'drop table t');
   },
   'a deadlock fails the transaction that has waited longest': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t as select generate_series(1, 2) n', 'begin', 'select from t where n = 1 for update');
-    await each(b, 'begin', 'select pg_advisory_xact_lock(1)');
-    const first = show(a, 'select pg_advisory_xact_lock(1)');
+    const [a, b] = await connectPair();
+    await runAll(
+      a,
+      'create table t as select generate_series(1, 2) n',
+      'begin',
+      'select from t where n = 1 for update',
+    );
+    await runAll(b, 'begin', 'select pg_advisory_xact_lock(1)');
+    const first = printQuery(a, 'select pg_advisory_xact_lock(1)');
     await sleep(100);
     const { rowCount } = await b.query('delete from t');
     await first;
-    say(rowCount);
-    await each(a, 'select 1', 'commit');
+    printJson(rowCount);
+    await runAll(a, 'select 1', 'commit');
   },
   'a busy transaction does not starve other connections': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t (n int)');
+    const [a, b] = await connectPair();
+    await runAll(a, 'create table t (n int)');
     for (const sql of ['select 1 n', 'insert into t values (2)']) {
-      await each(a, 'begin', 'insert into t values (1)');
+      await runAll(a, 'begin', 'insert into t values (1)');
       let isAnswered = false;
-      const other = show(b, sql).then(() => (isAnswered = true));
+      const other = printQuery(b, sql).then(() => (isAnswered = true));
       for (let round = 0; round < 500 && !isAnswered; round++) await sleep(3, await a.query('select'));
-      await each(a, 'commit');
+      await runAll(a, 'commit');
       await other;
     }
   },
   'the first SERIALIZABLE transaction to commit wins, and the retry of the other succeeds': async () => {
-    const [a, b] = await two();
+    const [a, b] = await connectPair();
     const work = ['begin isolation level serializable', 'insert into t select count(*) from t'];
-    await each(a, 'create table t (n int)');
+    await runAll(a, 'create table t (n int)');
     for (const [winner, loser] of [
       [a, b],
       [b, a],
     ]) {
-      await each(a, ...work);
-      await each(b, ...work);
-      await each(winner, 'commit');
-      await loser.query('commit').catch(({ code }) => say(code));
-      await each(loser, ...work, 'commit', 'table t order by n');
+      await runAll(a, ...work);
+      await runAll(b, ...work);
+      await runAll(winner, 'commit');
+      await loser.query('commit').catch(({ code }) => printJson(code));
+      await runAll(loser, ...work, 'commit', 'table t order by n');
     }
   },
   'a first query that waits for a lock keeps its snapshot': async () => {
-    const [a, b] = await two();
-    await each(a, 'create table t as select 1 n', 'begin', 'select from t for update', 'insert into t values (2)');
-    await each(b, 'begin isolation level repeatable read');
-    const waiting = show(b, 'select from t for update');
+    const [a, b] = await connectPair();
+    await runAll(a, 'create table t as select 1 n', 'begin', 'select from t for update', 'insert into t values (2)');
+    await runAll(b, 'begin isolation level repeatable read');
+    const waiting = printQuery(b, 'select from t for update');
     await sleep(500);
     await a.query('commit');
     await waiting;
-    await each(b, 'table t', 'commit');
+    await runAll(b, 'table t', 'commit');
   },
   'write skew fails under SERIALIZABLE, and not under REPEATABLE READ': async () => {
     for (const level of ['serializable', 'repeatable read']) {
-      const [a, b] = await two();
-      await each(
+      const [a, b] = await connectPair();
+      await runAll(
         a,
         'create table t as select generate_series(1, 2) n',
         `set default_transaction_isolation = '${level}'`,
       );
-      await each(a, 'begin', 'table t');
-      await each(
+      await runAll(a, 'begin', 'table t');
+      await runAll(
         b,
         'begin',
         `set transaction isolation level ${level}`,
@@ -343,55 +380,58 @@ export const compared = {
         'delete from t where n = 1',
         'commit',
       );
-      await each(a, 'table t', 'delete from t where n = 2', 'commit', 'table t', 'drop table t');
+      await runAll(a, 'table t', 'delete from t where n = 2', 'commit', 'table t', 'drop table t');
     }
   },
   'Postgres.js: the pool works while a transaction or cursor is open': async () => {
-    const sql = tagged({ max: 3 });
+    const sql = connectPostgresJs({ max: 3 });
     await sql`create table t (id serial primary key, n int)`;
     await sql.begin(async (inner) => {
       for (const n of [1, 2]) {
-        say(await Promise.all([inner`insert into t (n) values (${n}) returning id`, inner`select count(*) from t`]));
-        say(await sql`insert into t (n) values (${-n}) returning id`, await sql`select count(*) from t`);
+        printJson(
+          await Promise.all([inner`insert into t (n) values (${n}) returning id`, inner`select count(*) from t`]),
+        );
+        printJson(await sql`insert into t (n) values (${-n}) returning id`, await sql`select count(*) from t`);
       }
     });
-    for await (const [row] of sql`select * from t order by id`.cursor(1)) say(row, await sql`select ${row.n}::int n`);
+    for await (const [row] of sql`select * from t order by id`.cursor(1))
+      printJson(row, await sql`select ${row.n}::int n`);
   },
   'temporary tables and cursors within a transaction': async () => {
-    const [a, b] = await two();
-    await each(a, 'begin', 'create temp table t on commit drop as select generate_series(1, 3) n');
-    await each(a, 'declare c cursor for table t', 'fetch 2 c', 'commit');
-    await each(b, 'table t', 'create temp table u (n int)');
+    const [a, b] = await connectPair();
+    await runAll(a, 'begin', 'create temp table t on commit drop as select generate_series(1, 3) n');
+    await runAll(a, 'declare c cursor for table t', 'fetch 2 c', 'commit');
+    await runAll(b, 'table t', 'create temp table u (n int)');
     await b.end();
-    await each(a, 'table u', 'create sequence s', `select nextval('s'), currval('s')`);
+    await runAll(a, 'table u', 'create sequence s', `select nextval('s'), currval('s')`);
   },
   'Postgres.js: pipelines, transactions, cursors and listening': async () => {
     for (const prepare of [true, false]) {
-      const sql = tagged({ max: 3, prepare });
+      const sql = connectPostgresJs({ max: 3, prepare });
       await sql`create table t (id serial primary key, tags text[], data jsonb)`;
-      say(await sql`insert into t ${sql({ tags: ['a', 'b'], data: { a: 1 } })} returning *`);
-      say(await Promise.all(Array.from({ length: 12 }, (_, n) => sql`select ${n}::int * 2 n`)));
-      say(await Promise.all([0, 1, 0, 2].map((n) => sql`select 2 / ${n}::int n`.catch(({ code }) => code))));
+      printJson(await sql`insert into t ${sql({ tags: ['a', 'b'], data: { a: 1 } })} returning *`);
+      printJson(await Promise.all(Array.from({ length: 12 }, (_, n) => sql`select ${n}::int * 2 n`)));
+      printJson(await Promise.all([0, 1, 0, 2].map((n) => sql`select 2 / ${n}::int n`.catch(({ code }) => code))));
       await sql.begin(async (inner) => {
         await inner`insert into t default values`;
-        await inner.savepoint((point) => point`insert into t (id) values (1)`).catch(({ code }) => say(code));
+        await inner.savepoint((point) => point`insert into t (id) values (1)`).catch(({ code }) => printJson(code));
       });
-      for await (const rows of sql`select generate_series(1, 5) n`.cursor(2)) say(rows);
-      for await (const line of await sql`copy (select id from t) to stdout`.readable()) say(String(line));
-      const heard = Promise.withResolvers();
-      await sql.listen('news', heard.resolve);
+      for await (const rows of sql`select generate_series(1, 5) n`.cursor(2)) printJson(rows);
+      for await (const line of await sql`copy (select id from t) to stdout`.readable()) printJson(String(line));
+      const notification = Promise.withResolvers();
+      await sql.listen('news', notification.resolve);
       await sql.notify('news', 'hello');
-      say(await heard.promise);
+      printJson(await notification.promise);
       await sql`drop table t`;
     }
   },
 };
 
-const simulated = {
+const simulatorOnly = {
   /** Runs `SQL`, whose lines go to two connections in turn. */
   statements: async () => {
-    const clients = await two();
-    for (const [at, line] of process.env.SQL.split('\n').entries()) await show(clients[at % 2], line);
+    const clients = await connectPair();
+    for (const [index, line] of process.env.SQL.split('\n').entries()) await printQuery(clients[index % 2], line);
   },
   'a pool that waits for its own transaction': async () => {
     const pool = new pg.Pool();
@@ -401,52 +441,52 @@ const simulated = {
   },
   /** Runs the last line of `SQL` while another connection locks table `kept` for 50 ms. Earlier lines are setup. */
   'a short lock': async () => {
-    const [a, b] = await two();
+    const [a, b] = await connectPair();
     const lines = process.env.SQL.split('\n');
-    await each(b, ...lines.slice(0, -1));
+    await runAll(b, ...lines.slice(0, -1));
     await a.query('begin; select pg_advisory_xact_lock(1) from kept for update');
-    const probe = show(b, lines.at(-1));
+    const probe = printQuery(b, lines.at(-1));
     for (const end = Date.now() + 50; Date.now() < end; ) await sleep(3, await a.query('select'));
     await a.query('commit');
     await probe;
   },
   /** Two transactions begin with the lines of `SQL`, and book a seat if none is booked. Prints the number of bookings. */
   booking: async () => {
-    const clients = await two();
+    const clients = await connectPair();
     const book = async (client) => {
       for (const line of process.env.SQL.split('\n')) await client.query(line);
       if ((await client.query('table bookings')).rowCount === 0) await client.query('insert into bookings values (1)');
       await client.query('commit');
     };
     await Promise.all(clients.map(book));
-    say((await clients[0].query('table bookings')).rowCount);
+    printJson((await clients[0].query('table bookings')).rowCount);
   },
   encryption: async () => {
-    await show(await connect({ ssl: true }), 'select 1 n');
-    say(await tagged({ ssl: 'require' })`select 2 n`);
+    await printQuery(await connect({ ssl: true }), 'select 1 n');
+    printJson(await connectPostgresJs({ ssl: 'require' })`select 2 n`);
   },
   restart: async () => {
     const a = await connect();
-    await each(a, 'insert into kept values (2)', 'insert into scratch values (2)', 'select pg_advisory_lock(1)');
-    await each(a, 'begin', 'insert into kept values (3)');
-    await show(await connect(), 'table kept');
+    await runAll(a, 'insert into kept values (2)', 'insert into scratch values (2)', 'select pg_advisory_lock(1)');
+    await runAll(a, 'begin', 'insert into kept values (3)');
+    await printQuery(await connect(), 'table kept');
     await sleep(2_000);
-    await show(a, 'commit');
-    await each(await connect(), 'table kept', 'table scratch', 'select pg_try_advisory_lock(1)');
+    await printQuery(a, 'commit');
+    await runAll(await connect(), 'table kept', 'table scratch', 'select pg_try_advisory_lock(1)');
   },
   'lost commits': async () => {
     await sleep(500);
     const a = await connect();
     await a.query('table kept');
-    await each(a, ...process.env.SQL.split('\n'));
-    await show(await connect(), 'table kept');
+    await runAll(a, ...process.env.SQL.split('\n'));
+    await printQuery(await connect(), 'table kept');
   },
 };
 
-const chosen = { ...compared, ...simulated }[process.env.CONVERSATION];
-if (chosen !== undefined) {
+const conversation = { ...compared, ...simulatorOnly }[process.env.CONVERSATION];
+if (conversation !== undefined) {
   await sleep(10);
-  await chosen();
-  await Promise.all(opened.map((client) => client.end()));
-  say('done');
+  await conversation();
+  await Promise.all(openClients.map((client) => client.end()));
+  printJson('done');
 }

@@ -12,7 +12,7 @@ export interface ConversationOptions {
   readonly seed?: number;
   readonly faults?: readonly FaultSource[];
   /** Whether to return the lines of the run's story (its formatted report) instead of the program's output. */
-  readonly isTold?: boolean;
+  readonly returnsStory?: boolean;
 }
 
 /**
@@ -31,12 +31,12 @@ export async function createConversationRunner(
     env: () => ({ PGHOST: 'db', PGUSER: 'postgres', ...env }),
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
-  return async (title, { sql = '', seed = 1, faults = [], isTold = false } = {}) => {
+  return async (title, { sql = '', seed = 1, faults = [], returnsStory = false } = {}) => {
     lines = [];
     env = { CONVERSATION: title, SQL: sql };
     const budget = { damagedMembers: 1, driftPpm: 500 };
     const conversationScenario = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);
-    if (isTold) {
+    if (returnsStory) {
       const { story } = await tellRun(conversationScenario, seed);
       return formatStory(story, { members: 2, widthColumns: 2_000 }).split('\n');
     }

@@ -17,7 +17,7 @@ export interface EngineEnvironment {
   nowUs(): number;
   randomByte(): number;
   /** Handles a call to the SQL function `polder_ask`, through which SQL code calls the simulator. */
-  ask(request: string): string;
+  handleHostCall(request: string): string;
 }
 
 /** The parts of Emscripten's file system that the snapshot needs. */
@@ -64,7 +64,7 @@ const PACKAGE = '@electric-sql/pglite';
 export const HOST_CALL_PREFIX = '/polder/';
 const HOST_REPLY_FILE = '/tmp/answer';
 /** The clock value during schema creation. It precedes the start of every run. */
-const SCHEMA_US = Date.UTC(2020, 0) * 1_000;
+const SCHEMA_CREATION_US = Date.UTC(2020, 0) * 1_000;
 const PAGE_BYTES = 65_536;
 /** Small buffers keep the snapshot small. */
 const SETTINGS = [
@@ -83,7 +83,7 @@ export class Engine {
   #restore: (() => void) | null = null;
   #triedLoadAfterCheckpoint = false;
   #probe: LockProbe | null = null;
-  #awaited: AwaitedLock | null = null;
+  #awaitedLock: AwaitedLock | null = null;
 
   /** Starts PGlite with the given extensions from its `contrib` folder. */
   static async start(extensions: readonly string[]): Promise<Engine> {
@@ -122,13 +122,13 @@ export class Engine {
     const onRawData = (bytes: Uint8Array): void => void parts.push(bytes.slice());
     // The call completes synchronously. If PostgreSQL exits, the caller notices the missing response.
     this.#pglite.execProtocolRawStream(encodeMessages(messages), { syncToFs: false, onRawData }).catch(() => {});
-    this.#awaited = this.#probe?.takeAwaitedLock() ?? null;
+    this.#awaitedLock = this.#probe?.takeAwaitedLock() ?? null;
     return parseMessages(Buffer.concat(parts)).messages;
   }
 
   /** The lock that the last `exchange` would have waited for. Its statement was cancelled instead. */
   get awaitedLock(): AwaitedLock | null {
-    return this.#awaited;
+    return this.#awaitedLock;
   }
 
   writeFile(path: string, data: string): void {
@@ -139,7 +139,7 @@ export class Engine {
    * Whether PostgreSQL has tried to load a library after `checkpoint`. Such an attempt is made to fail, because `reset`
    * could not undo the load.
    */
-  get loadedLate(): boolean {
+  get triedLoadAfterCheckpoint(): boolean {
     return this.#triedLoadAfterCheckpoint;
   }
 
@@ -169,12 +169,12 @@ export class Engine {
     const overrides = {
       emscripten_date_now: nowMs,
       emscripten_get_now: () => this.environment.nowUs() / 1_000,
-      clock_time_get: (_clock: number, _precision: bigint, at: number) => {
-        new DataView(memory()).setBigInt64(at, BigInt(this.environment.nowUs()) * 1_000n, true);
+      clock_time_get: (_clock: number, _precision: bigint, pointer: number) => {
+        new DataView(memory()).setBigInt64(pointer, BigInt(this.environment.nowUs()) * 1_000n, true);
         return 0;
       },
-      random_get: (at: number, length: number) => {
-        new Uint8Array(memory(), at, length).set(Array.from({ length }, () => this.environment.randomByte()));
+      random_get: (pointer: number, length: number) => {
+        new Uint8Array(memory(), pointer, length).set(Array.from({ length }, () => this.environment.randomByte()));
         return 0;
       },
       // Statements take no virtual time, so none of PostgreSQL's own timeouts expire.
@@ -188,8 +188,8 @@ export class Engine {
       },
     };
     // Libraries take their imports from the same objects, and Emscripten needs the signature of each function.
-    for (const [name, replaced] of Object.entries(overrides)) {
-      for (const each of new Set([env, wasi])) each[name] = Object.assign(replaced, each[name]);
+    for (const [name, override] of Object.entries(overrides)) {
+      for (const each of new Set([env, wasi])) each[name] = Object.assign(override, each[name]);
     }
     return imports;
   }
@@ -205,7 +205,7 @@ export class Engine {
       if (typeof path !== 'string' || !path.startsWith(HOST_CALL_PREFIX)) return open(path, ...rest);
       files.writeFile(
         HOST_REPLY_FILE,
-        this.environment.ask(Buffer.from(path.slice(HOST_CALL_PREFIX.length), 'hex').toString()),
+        this.environment.handleHostCall(Buffer.from(path.slice(HOST_CALL_PREFIX.length), 'hex').toString()),
       );
       return open(HOST_REPLY_FILE, ...rest);
     };
@@ -217,11 +217,11 @@ function getMemory({ env = {} }: Imports): ArrayBuffer {
 }
 
 function fixedEnvironment(): EngineEnvironment {
-  let [nowUs, state] = [SCHEMA_US, 1];
+  let [nowUs, state] = [SCHEMA_CREATION_US, 1];
   return {
     nowUs: () => nowUs++,
     randomByte: () => (state = (state * 48_271) % 2_147_483_647) >>> 23,
-    ask: () => 't',
+    handleHostCall: () => 't',
   };
 }
 
@@ -249,10 +249,10 @@ async function loadEmptyDatabase({ PGlite }: Library, folder: string, pgliteWasm
   const file = join(folder, `../../../.cache/polder/pglite-${version}.tar`);
   const cached = await readFile(file).catch(() => null);
   if (cached !== null) return new Blob([cached]);
-  const first = await PGlite.create({ pgliteWasmModule, initDbStartParams: ['--wal-segsize=1'] });
-  await first.exec('checkpoint');
-  const bytes = await (await first.dumpDataDir('none')).bytes();
-  await first.close();
+  const initialInstance = await PGlite.create({ pgliteWasmModule, initDbStartParams: ['--wal-segsize=1'] });
+  await initialInstance.exec('checkpoint');
+  const bytes = await (await initialInstance.dumpDataDir('none')).bytes();
+  await initialInstance.close();
   const temporaryFile = `${file}.${process.pid}-${threadId}`;
   try {
     await mkdir(dirname(file), { recursive: true });
@@ -267,10 +267,10 @@ async function loadEmptyDatabase({ PGlite }: Library, folder: string, pgliteWasm
 /** Returns a function that restores the current content of the memory, which may have grown by then. */
 function snapshotMemory(memory: Uint8Array): (memory: Uint8Array) => void {
   const zeros = Buffer.alloc(PAGE_BYTES);
-  const getPage = (bytes: Uint8Array, at: number): Uint8Array => bytes.subarray(at, at + PAGE_BYTES);
-  let used = memory.length;
-  while (zeros.equals(getPage(memory, used - PAGE_BYTES))) used -= PAGE_BYTES;
-  const saved = memory.slice(0, used);
+  const getPage = (bytes: Uint8Array, offset: number): Uint8Array => bytes.subarray(offset, offset + PAGE_BYTES);
+  let usedBytes = memory.length;
+  while (zeros.equals(getPage(memory, usedBytes - PAGE_BYTES))) usedBytes -= PAGE_BYTES;
+  const saved = memory.slice(0, usedBytes);
   // Memory beyond the snapshot is unallocated, and `malloc` guarantees nothing about its content.
   return (currentMemory) => currentMemory.set(saved);
 }

@@ -20,13 +20,13 @@ export interface Execution {
 /** What these functions need from the server. */
 export interface Backends {
   readonly sessions: ReadonlySet<Session>;
-  readonly customNames: Set<string>;
+  readonly customSettingNames: Set<string>;
   /** Cancels another connection's statement, or terminates that connection. */
   signal(target: Session, isCancelOnly: boolean): void;
 }
 
-export function handleHostCall(words: readonly (string | null)[], execution: Execution, backends: Backends): string {
-  const [operation, first = '', second = '', ...rest] = words as readonly string[];
+export function handleHostCall(args: readonly (string | null)[], execution: Execution, backends: Backends): string {
+  const [operation, first = '', second = '', ...rest] = args as readonly string[];
   const { transaction, effects } = execution;
   const { session } = transaction;
   switch (operation) {
@@ -59,7 +59,7 @@ export function handleHostCall(words: readonly (string | null)[], execution: Exe
       effects.push(`select polder_set_config(${quote(first)}, ${quote(second)}, ${rest[0] === 'true'})`);
       if (rest[0] === 'true') return 't';
       transaction.changesSettings = true;
-      if (first?.includes('.')) backends.customNames.add(first);
+      if (first?.includes('.')) backends.customSettingNames.add(first);
       return 't';
     case 'notify':
       effects.push(`select pg_notify(${quote(first)}, ${quote(second)})`);

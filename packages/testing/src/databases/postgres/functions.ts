@@ -24,14 +24,19 @@ function replaceFunction(name: string, parameters: string, result: string, body:
     ${['set_config', 'pg_notify'].includes(name) ? '' : 'strict'} as $$ begin ${body}; end $$`;
 }
 
-function replaceWithHostCall(name: string, parameters: string, result: string, words: string): string {
-  const ask = `polder_ask(${words})`;
-  return replaceFunction(name, parameters, result, result === 'void' ? `perform ${ask}` : `return ${ask}::${result}`);
+function replaceWithHostCall(name: string, parameters: string, result: string, args: string): string {
+  const hostCall = `polder_ask(${args})`;
+  return replaceFunction(
+    name,
+    parameters,
+    result,
+    result === 'void' ? `perform ${hostCall}` : `return ${hostCall}::${result}`,
+  );
 }
 
 const TIMEOUT_SETTINGS = `current_setting('statement_timeout'), current_setting('lock_timeout')`;
 
-const LOCKS = [
+const ADVISORY_LOCK_FUNCTIONS = [
   ['bigint', '$1::text'],
   ['integer, integer', `$1 || ' ' || $2`],
 ].flatMap(([parameters = '', key]) =>
@@ -57,15 +62,15 @@ const LOCKS = [
   }),
 );
 
-const defineHelper = (head: string, body: string): string =>
-  `create function pg_catalog.polder_${head} language plpgsql security definer set search_path = pg_catalog as $$ ${body} $$`;
+const defineHelper = (signature: string, body: string): string =>
+  `create function pg_catalog.polder_${signature} language plpgsql security definer set search_path = pg_catalog as $$ ${body} $$`;
 /** The locks that the running transaction holds on user relations. Locks of prepared transactions have no `pid`. */
 const OWN_LOCKS = `pg_lock_status() l join pg_class c on c.oid = l.relation where l.pid is not null and l.relation >= 16384`;
 const UNLOCKED_SEQUENCES = `pg_sequence where seqrelid not in (select relation from pg_lock_status()
   where relation is not null and mode like '%ExclusiveLock' and mode <> 'RowExclusiveLock')`;
 
 /** The helper functions that `Multiplexer` calls. */
-const MULTIPLEXING = [
+const MULTIPLEXER_HELPERS = [
   defineHelper(
     'inspect(out isolation text, out is_pinned boolean, out locks json)',
     `begin
@@ -161,7 +166,7 @@ const MULTIPLEXING = [
 /** The statements that install the functions. Each replaced function stays available with the prefix `polder_`. */
 export const FUNCTIONS = [
   HOST_CALL_FUNCTION,
-  ...LOCKS,
+  ...ADVISORY_LOCK_FUNCTIONS,
   replaceWithHostCall('pg_advisory_unlock_all', '', 'void', `'unlock all'`),
   replaceWithHostCall('pg_backend_pid', '', 'integer', `'pid'`),
   replaceWithHostCall('pg_cancel_backend', 'integer', 'boolean', `'cancel', $1::text`),
@@ -173,7 +178,7 @@ export const FUNCTIONS = [
     ['pg_sleep_for(interval)', 'extract(epoch from $1)'],
     ['pg_sleep_until(timestamptz)', 'extract(epoch from $1 - clock_timestamp())'],
   ].map(
-    ([head, seconds]) => `create or replace function pg_catalog.${head} returns void language plpgsql strict
+    ([signature, seconds]) => `create or replace function pg_catalog.${signature} returns void language plpgsql strict
       as $$ begin perform pg_sleep(${seconds}); end $$`,
   ),
   replaceFunction(
@@ -194,5 +199,5 @@ export const FUNCTIONS = [
     'void',
     `if polder_ask('notify', $1, $2) = 't' then perform polder_pg_notify($1, $2); end if`,
   ),
-  ...MULTIPLEXING,
+  ...MULTIPLEXER_HELPERS,
 ].join(';\n');

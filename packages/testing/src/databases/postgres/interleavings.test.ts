@@ -49,7 +49,7 @@ function generatePlan(seed: number): Statement[][] {
   let state = seed * 7_919;
   const randomInt = (bound: number): number => (state = (state * 48_271) % 2_147_483_647) % bound;
   const pick = <Item>(items: readonly Item[]): Item => items[randomInt(items.length)] as Item;
-  const query = (tx: string): string => {
+  const randomQuery = (tx: string): string => {
     const id = 1 + randomInt(3);
     return pick([
       ...Array(4).fill('select array_agg(n order by id) from accounts'),
@@ -69,10 +69,10 @@ function generatePlan(seed: number): Statement[][] {
       pick(['savepoint s', 'savepoint s', 'select 1 / 0', `lock names in ${pick(['share', 'access exclusive'])} mode`]),
     ]);
   };
-  const transaction = (tx: string): string[] => {
-    if (randomInt(4) === 0) return [query(`${tx} alone`)];
-    const body = Array.from({ length: 1 + randomInt(4) }, () => query(tx));
-    if (randomInt(3) === 0) body.splice(randomInt(body.length), 0, 'savepoint s', query(tx), 'rollback to s');
+  const randomTransaction = (tx: string): string[] => {
+    if (randomInt(4) === 0) return [randomQuery(`${tx} alone`)];
+    const body = Array.from({ length: 1 + randomInt(4) }, () => randomQuery(tx));
+    if (randomInt(3) === 0) body.splice(randomInt(body.length), 0, 'savepoint s', randomQuery(tx), 'rollback to s');
     return [pick(BEGIN_STATEMENTS), ...body, pick(['commit', 'commit', 'commit', 'rollback'])];
   };
   const pausesMs = pick([
@@ -82,7 +82,7 @@ function generatePlan(seed: number): Statement[][] {
   ]);
   return Array.from({ length: SESSIONS }, (_, session) =>
     [1, 2, 3, 4]
-      .flatMap((index) => transaction(`${session}-${index}`))
+      .flatMap((index) => randomTransaction(`${session}-${index}`))
       .map((sql, index) => ({
         id: `${session}.${index}`,
         text: `/* ${session}.${index} */ ${sql}`,
@@ -137,14 +137,14 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
   }, async () => {
     const simulate = await createSimulator();
     const seenOutcomes = new Set<string>();
-    let [rejected, waits] = [0, 0];
+    let [unsupportedRuns, waits] = [0, 0];
     for (const seed of new Set([...RARE_SEEDS, ...Array.from({ length: SEEDS }, (_, i) => i + 1)])) {
       const plan = generatePlan(seed);
       const { order, outcomes, violation, ...counts } = await simulate(plan, seed);
       waits += counts.waits;
       if (violation === null) expect(outcomes.has('done'), `seed ${seed} ends`).toBe(true);
       else expect(violation.sentence, `seed ${seed}`).toContain('NotSimulated');
-      if (violation !== null) rejected++;
+      if (violation !== null) unsupportedRuns++;
       for (const client of clients) await client.query('rollback');
       await clients[0]?.query(
         `set local lock_timeout = 0; drop schema public cascade; create schema public; ${SCHEMA}`,
@@ -167,7 +167,7 @@ describe.skipIf(!hasRealServer)('concurrent transactions (apt-get install postgr
       }
       expect(simulated, `seed ${seed}`).toEqual(expected);
     }
-    expect(rejected).toBeLessThan(SEEDS / 10);
+    expect(unsupportedRuns).toBeLessThan(SEEDS / 10);
     expect([...seenOutcomes]).toEqual(expect.arrayContaining(['23505', '25P02', '40001']));
     expect(waits).toBeGreaterThan(0);
   });

@@ -18,7 +18,8 @@ export function findAdvisoryHolders(sessions: Iterable<Session>, { key, mode }: 
 
 /** Whether the connection is part of a cycle in the wait-for graph. */
 export function isDeadlocked(session: Session): boolean {
-  const getBlockers = ({ pause, wait }: Session): readonly Session[] => (pause === 'lock' && wait?.holders()) || [];
+  const getBlockers = ({ pauseReason, wait }: Session): readonly Session[] =>
+    (pauseReason === 'lock' && wait?.holders()) || [];
   const reachableSessions = new Set(getBlockers(session));
   for (const holder of reachableSessions) for (const next of getBlockers(holder)) reachableSessions.add(next);
   return reachableSessions.has(session);

@@ -51,7 +51,7 @@ interface Suspension {
    * A checksum of the deleted rows, which a replay must reproduce. A function or trigger can delete rows without the
    * statement's result showing it.
    */
-  deleted: { readonly tables: string; readonly checksum: bigint } | null;
+  deletedRows: { readonly tables: string; readonly checksum: bigint } | null;
   /**
    * A description of state, such as a cursor, that a replay could not reproduce after another transaction writes. Null
    * if there is no such state.
@@ -71,7 +71,7 @@ const LOCK_CONFLICTS = ['8', '78', '5678', '45678', '34678', '345678', '2345678'
 export class Multiplexer {
   readonly #engine: Engine;
   readonly #routines: Routines;
-  readonly #drawSeed: () => number;
+  readonly #randomSeed: () => number;
   readonly #suspensions = new Map<Transaction, Suspension>();
   /** The settings currently applied to the engine, as returned by `Settings.apply`. Null if they have changed since. */
   #appliedSettings: string | null = null;
@@ -79,15 +79,16 @@ export class Multiplexer {
    * The sequence values, `random()` seed and log position at the moment when the running transaction acquired the
    * engine.
    */
-  #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly at: number } | null = null;
+  #checkpoint: { readonly sequences: Map<string, string>; readonly seed: number; readonly logIndex: number } | null =
+    null;
   #lastGid = 0;
   readonly #gids = new Map<number, string>();
 
   /** Discards the transactions of the server's previous incarnation. */
-  constructor(engine: Engine, routines: Routines, drawSeed: () => number) {
+  constructor(engine: Engine, routines: Routines, randomSeed: () => number) {
     this.#engine = engine;
     this.#routines = routines;
-    this.#drawSeed = drawSeed;
+    this.#randomSeed = randomSeed;
     this.rollBack();
     this.#becomeSuperuser();
     for (const [gid] of this.#query('select gid from pg_prepared_xacts')) this.#query(`rollback prepared '${gid}'`);
@@ -142,14 +143,15 @@ export class Multiplexer {
     const { log, status, hasCommitted, firstUnsyncedIndex } = transaction;
     if (status !== 'T' || hasCommitted || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
       return false;
-    const required = log
+    const requiredKeys = log
       .filter(isStep)
-      .map(({ text, answers }) =>
-        answers.some(({ type }) => type === 'E') ? null : getRequiredKeys(text, this.#routines),
+      .map(({ text, responses }) =>
+        responses.some(({ type }) => type === 'E') ? null : getRequiredKeys(text, this.#routines),
       );
-    if (required.includes(null) || String(this.#query('show transaction_isolation')) === 'serializable') return false;
+    if (requiredKeys.includes(null) || String(this.#query('show transaction_isolation')) === 'serializable')
+      return false;
     const keys = this.#query('select * from polder_keys()')[0]?.[0];
-    return keys != null && required.flat().every((key) => JSON.parse(keys).includes(key));
+    return keys != null && requiredKeys.flat().every((key) => JSON.parse(keys).includes(key));
   }
 
   /** Whether a write by another transaction would make this transaction impossible to resume. */
@@ -169,8 +171,8 @@ export class Multiplexer {
    * Suspends the running transaction. `abortedSql` is the SQL of a message that was aborted in the engine and is not in
    * the log. If `abortedSql` is set, returns the transaction's `statement_timeout` and `lock_timeout`.
    */
-  suspend(transaction: Transaction, aborted: string | null): string[] {
-    const isAborted = aborted !== null;
+  suspend(transaction: Transaction, abortedSql: string | null): string[] {
+    const isAborted = abortedSql !== null;
     const suspension = this.#getSuspension(transaction);
     const unsynced = transaction.log.splice(transaction.firstUnsyncedIndex);
     const hasFailed = transaction.status === 'E';
@@ -183,7 +185,7 @@ export class Multiplexer {
         sequences = this.#closeSegment(transaction);
         this.#replay(transaction, transaction.log);
         if (isAborted) timeouts = this.#query('show statement_timeout; show lock_timeout').flat() as string[];
-        if (isAborted && takesSnapshot(aborted)) this.#keepSnapshot(transaction);
+        if (isAborted && takesSnapshot(abortedSql)) this.#keepSnapshot(transaction);
       }
       if (transaction.log.some(isQuery)) this.#inspect(transaction);
       if (transaction.isPinned && transaction.log.some(isQuery)) this.#guard(transaction, suspension);
@@ -211,13 +213,13 @@ export class Multiplexer {
     // Other transactions' snapshots assume that no transaction ID below their horizon commits later.
     const isOlderThanHorizon = [...this.#suspensions.values()].some((other) => other !== suspension && other.horizon);
     const commitsGuard = ending === 'commit' && transaction.status === 'T' && isGuardComplete && !isOlderThanHorizon;
-    suspension.guard = this.#finish(guard, commitsGuard ? 'commit' : 'rollback');
-    suspension.tableGuard = this.#finish(suspension.tableGuard);
+    suspension.guard = this.#finishPrepared(guard, commitsGuard ? 'commit' : 'rollback');
+    suspension.tableGuard = this.#finishPrepared(suspension.tableGuard);
     if (commitsGuard || ending === 'rollback') this.#forgetWork(transaction);
     const { divergence } = suspension;
     Object.assign(suspension, { isGuardComplete: false, fragility: null, divergence: null });
-    const deleted = suspension.digest === null ? null : suspension.deleted;
-    const remaining = deleted && this.#checksumRowPositions(deleted.tables) - deleted.checksum;
+    const deleted = suspension.digest === null ? null : suspension.deletedRows;
+    const expectedChecksum = deleted && this.#checksumRowPositions(deleted.tables) - deleted.checksum;
     const sequences = transaction.isPinned ? this.#readSequences() : null;
     this.begin(transaction, sequences === null);
     try {
@@ -227,7 +229,7 @@ export class Multiplexer {
       if (suspension.digest !== null && horizon === null && suspension.digest !== this.#digest()) {
         throw new Divergence('it writes different rows when the simulator replays it');
       }
-      if (deleted !== null && this.#checksumRowPositions(deleted.tables) !== remaining) {
+      if (deleted !== null && this.#checksumRowPositions(deleted.tables) !== expectedChecksum) {
         throw new Divergence('it deletes different rows when the simulator replays it');
       }
       if (sequences !== null) this.#startSegment(transaction, sequences);
@@ -249,7 +251,8 @@ export class Multiplexer {
   release(transaction: Transaction): void {
     const suspension = this.#suspensions.get(transaction);
     this.#suspensions.delete(transaction);
-    for (const xid of [suspension?.guard, suspension?.tableGuard, suspension?.horizon]) this.#finish(xid ?? null);
+    for (const xid of [suspension?.guard, suspension?.tableGuard, suspension?.horizon])
+      this.#finishPrepared(xid ?? null);
   }
 
   /** Whether other transactions have table locks that the engine does not know of. */
@@ -297,7 +300,7 @@ export class Multiplexer {
       advancedSequences: new Set(),
       isolation: READ_COMMITTED,
       digest: null,
-      deleted: null,
+      deletedRows: null,
       fragility: null,
       divergence: null,
     };
@@ -307,7 +310,10 @@ export class Multiplexer {
 
   #findUnguarded(except: Transaction): Suspension[] {
     return [...this.#suspensions]
-      .filter(([transaction, it]) => transaction !== except && it.tableLocks.size > 0 && it.tableGuard === null)
+      .filter(
+        ([transaction, suspension]) =>
+          transaction !== except && suspension.tableLocks.size > 0 && suspension.tableGuard === null,
+      )
       .map(([, suspension]) => suspension);
   }
 
@@ -331,8 +337,8 @@ export class Multiplexer {
     if (transaction.status !== 'T' || transaction.log.some(isQuery)) return;
     if (String(this.#query('show transaction_isolation')).startsWith('read ')) return;
     const query = message('Q', 'select');
-    const answers = this.#engine.exchange([query]);
-    const step = { message: query, definition: undefined, text: '', mayWrite: false, answers };
+    const responses = this.#engine.exchange([query]);
+    const step = { message: query, definition: undefined, text: '', mayWrite: false, responses };
     transaction.log.push({ ...step, tape: emptyTape(), effects: [] });
   }
 
@@ -342,10 +348,11 @@ export class Multiplexer {
     const isSerializable = suspension.isolation === 'serializable';
     suspension.digest = isStrict ? null : this.#digest();
     const tables = isStrict ? null : String(this.#query('select polder_written()'));
-    const remaining = tables === null ? 0n : this.#checksumRowPositions(tables);
+    const checksumAfterDeletes = tables === null ? 0n : this.#checksumRowPositions(tables);
     if (isSerializable) this.rollBack();
     else suspension.guard = this.#prepare();
-    suspension.deleted = tables === null ? null : { tables, checksum: this.#checksumRowPositions(tables) - remaining };
+    suspension.deletedRows =
+      tables === null ? null : { tables, checksum: this.#checksumRowPositions(tables) - checksumAfterDeletes };
     suspension.isGuardComplete = suspension.guard !== null && !transaction.changesSettings;
     const sequences = this.#closeSegment(transaction);
     if (isStrict && suspension.horizon === null) {
@@ -366,20 +373,22 @@ export class Multiplexer {
    */
   #prepare(): number | null {
     const gid = `polder ${++this.#lastGid}`;
-    const answers = this.#engine.exchange([message('Q', `select pg_current_xact_id(); prepare transaction '${gid}'`)]);
-    if (answers.some(({ type }) => type === 'E')) {
+    const responses = this.#engine.exchange([
+      message('Q', `select pg_current_xact_id(); prepare transaction '${gid}'`),
+    ]);
+    if (responses.some(({ type }) => type === 'E')) {
       this.rollBack();
       return null;
     }
-    const xid = Number(answers.find(({ type }) => type === 'D')?.body.toString('latin1', 6));
+    const xid = Number(responses.find(({ type }) => type === 'D')?.body.toString('latin1', 6));
     this.#gids.set(xid, gid);
     return xid;
   }
 
-  #finish(xid: number | null, how: 'commit' | 'rollback' = 'rollback'): null {
+  #finishPrepared(xid: number | null, action: 'commit' | 'rollback' = 'rollback'): null {
     if (xid === null) return null;
     this.#becomeSuperuser();
-    this.#query(`${how} prepared '${this.#gids.get(xid)}'`);
+    this.#query(`${action} prepared '${this.#gids.get(xid)}'`);
     this.#gids.delete(xid);
     return null;
   }
@@ -390,7 +399,7 @@ export class Multiplexer {
     transaction.log = transaction.hasBegun ? [{ sql: 'begin', kind: 'control' }] : [];
     transaction.isPinned = false;
     suspension.tableLocks.clear();
-    Object.assign(suspension, { horizon: this.#finish(suspension.horizon), digest: null, divergence: null });
+    Object.assign(suspension, { horizon: this.#finishPrepared(suspension.horizon), digest: null, divergence: null });
     this.#checkpoint = null;
   }
 
@@ -406,12 +415,12 @@ export class Multiplexer {
     const failed = transaction.log.splice(from);
     transaction.log.push(...pruneQueries(failed));
     const savepoint = failed.findLastIndex(
-      (entry) => isStep(entry) && getCommandTags(entry.answers).includes('SAVEPOINT'),
+      (entry) => isStep(entry) && getCommandTags(entry.responses).includes('SAVEPOINT'),
     );
-    const lost = failed
+    const lostWrite = failed
       .slice(0, savepoint + 1)
-      .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.answers).length > 0);
-    if (lost !== undefined && isStep(lost)) throw Divergence.forStatement(lost.text);
+      .find((entry) => isStep(entry) && entry.mayWrite && getCommandTags(entry.responses).length > 0);
+    if (lostWrite !== undefined && isStep(lostWrite)) throw Divergence.forStatement(lostWrite.text);
   }
 
   #noteDivergence(suspension: Suspension, error: unknown): void {
@@ -424,19 +433,19 @@ export class Multiplexer {
    * Replays log entries, starting at the beginning of the transaction. `isLockOnly` is set if the replay only rebuilds
    * the guard.
    */
-  #replay(transaction: Transaction, entries: readonly LogEntry[], isMuted = false): void {
-    const { horizon, isolation: asked } = this.#getSuspension(transaction);
-    const isolation = isMuted ? 'repeatable read' : asked;
+  #replay(transaction: Transaction, entries: readonly LogEntry[], isLockOnly = false): void {
+    const { horizon, isolation: requestedIsolation } = this.#getSuspension(transaction);
+    const isolation = isLockOnly ? 'repeatable read' : requestedIsolation;
     const [first] = entries;
     // A rewind takes a snapshot, after which `SET TRANSACTION` would fail, so the first rewind runs before `BEGIN`.
-    const rewinds = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;
-    const options = { ...this.#replayOptions(transaction), isMuted };
-    replay(this.#engine, entries.slice(0, rewinds), options);
+    const rewindCount = first !== undefined && !isStep(first) && first.kind === 'rewind' ? 1 : 0;
+    const options = { ...this.#replayOptions(transaction), isLockOnly };
+    replay(this.#engine, entries.slice(0, rewindCount), options);
     if (horizon !== null) {
       const sql = `begin isolation level ${isolation}; set transaction snapshot '${this.#writeSnapshot(horizon, isolation === 'serializable')}'`;
       replay(this.#engine, [{ sql, kind: 'control' }], options);
     }
-    replay(this.#engine, entries.slice(rewinds), options);
+    replay(this.#engine, entries.slice(rewindCount), options);
   }
 
   #replayOptions(transaction: Transaction) {
@@ -453,10 +462,16 @@ export class Multiplexer {
    * exporter must still be running, so the file names the engine's next transaction, which imports it.
    */
   #writeSnapshot(horizon: number, isSerializable: boolean): string {
-    const [folder, database, backend, last] = this.#query('select * from polder_backend()')[0] as string[];
+    const [folder, database, backend, lastLocalXid] = this.#query('select * from polder_backend()')[0] as string[];
     const running = [...this.#gids.keys()].filter((xid) => xid < horizon);
     const lines = [
-      ...[`vxid:${backend}/${Number(last) + 1}`, 'pid:1', `dbid:${database}`, `iso:${isSerializable ? 3 : 2}`, 'ro:0'],
+      ...[
+        `vxid:${backend}/${Number(lastLocalXid) + 1}`,
+        'pid:1',
+        `dbid:${database}`,
+        `iso:${isSerializable ? 3 : 2}`,
+        'ro:0',
+      ],
       ...[`xmin:${Math.min(horizon, ...running)}`, `xmax:${horizon}`, `xcnt:${running.length}`],
       ...[...running.map((xid) => `xip:${xid}`), 'sof:1', 'sxcnt:0', 'rec:0', ''],
     ];
@@ -467,14 +482,14 @@ export class Multiplexer {
   /** Resets the sequences and reseeds `random()` for the next steps, and records that state as the checkpoint. */
   #startSegment(transaction: Transaction, sequences: Map<string, string>): void {
     const seed = this.#restoreSequences(transaction, sequences);
-    this.#checkpoint = { sequences, seed, at: transaction.isPinned ? transaction.firstUnsyncedIndex : 0 };
+    this.#checkpoint = { sequences, seed, logIndex: transaction.isPinned ? transaction.firstUnsyncedIndex : 0 };
   }
 
   /** Undoes the rewinds of a replay, and returns the new seed of `random()`. */
   #restoreSequences(transaction: Transaction, sequences: ReadonlyMap<string, string>): number {
-    const seed = this.#drawSeed();
-    const drawn = this.#suspensions.get(transaction)?.advancedSequences;
-    this.#query(rewindSql(new Map([...sequences].filter(([oid]) => drawn?.has(oid))), seed));
+    const seed = this.#randomSeed();
+    const advancedOids = this.#suspensions.get(transaction)?.advancedSequences;
+    this.#query(rewindSql(new Map([...sequences].filter(([oid]) => advancedOids?.has(oid))), seed));
     return seed;
   }
 
@@ -484,10 +499,12 @@ export class Multiplexer {
   #closeSegment(transaction: Transaction): Map<string, string> {
     const current = this.#readSequences();
     if (this.#checkpoint === null) return current;
-    const { sequences, seed, at } = this.#checkpoint;
-    const drawn = new Map([...sequences].filter(([oid, next]) => current.has(oid) && current.get(oid) !== next));
-    for (const oid of drawn.keys()) this.#getSuspension(transaction).advancedSequences.add(oid);
-    transaction.log.splice(at, 0, { sql: rewindSql(drawn, seed), kind: 'rewind' });
+    const { sequences, seed, logIndex } = this.#checkpoint;
+    const advancedSequences = new Map(
+      [...sequences].filter(([oid, next]) => current.has(oid) && current.get(oid) !== next),
+    );
+    for (const oid of advancedSequences.keys()) this.#getSuspension(transaction).advancedSequences.add(oid);
+    transaction.log.splice(logIndex, 0, { sql: rewindSql(advancedSequences, seed), kind: 'rewind' });
     this.#checkpoint = null;
     return current;
   }
@@ -517,8 +534,8 @@ export class Multiplexer {
 }
 
 /** Whether the message is an SSI serialization failure, which any statement of a transaction can raise. */
-export function isSerializationFailure(answer: Message | undefined): answer is Message {
-  const { C: code, F: file } = answer === undefined ? ({} as Record<string, string>) : parseErrorFields(answer);
+export function isSerializationFailure(response: Message | undefined): response is Message {
+  const { C: code, F: file } = response === undefined ? ({} as Record<string, string>) : parseErrorFields(response);
   return code === SERIALIZATION_FAILURE && file === 'predicate.c';
 }
 
@@ -528,7 +545,7 @@ function rewindSql(sequences: ReadonlyMap<string, string>, seed: number): string
 
 /** A cursor or a suspended portal keeps the snapshot of its query. */
 function hasCursor(log: readonly LogEntry[]): boolean {
-  const opens = ({ type, body }: Message): boolean =>
+  const opensCursor = ({ type, body }: Message): boolean =>
     type === 's' || (type === 'C' && readCString(body)[0] === 'DECLARE CURSOR');
-  return log.some((entry) => isStep(entry) && entry.answers.some(opens));
+  return log.some((entry) => isStep(entry) && entry.responses.some(opensCursor));
 }

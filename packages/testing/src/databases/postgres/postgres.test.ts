@@ -29,8 +29,8 @@ beforeAll(async () => {
 
 /** Returns a fault source that injects these steps once, at the first opportunity. */
 function injectOnce(steps: ReturnType<FaultSource['plan']>): FaultSource[] {
-  const left = [steps];
-  return [{ name: 'once', weight: 1, plan: () => left.pop() ?? [] }];
+  const pendingPlans = [steps];
+  return [{ name: 'once', weight: 1, plan: () => pendingPlans.pop() ?? [] }];
 }
 
 const rows = (...numbers: number[]): string => JSON.stringify(['SELECT', numbers.length, numbers.map((n) => ({ n }))]);
@@ -95,11 +95,11 @@ describe.each(['begin\ninsert into kept values (2)\ncommit', 'insert into kept v
     it.each([
       ['before', 0, rows(1)],
       ['after', 1, rows(1, 2)],
-    ])('resets the connection %s the commit takes effect', async (_moment, randomValue, kept) => {
+    ])('resets the connection %s the commit takes effect', async (_moment, randomValue, expectedRows) => {
       const faults = injectOnce(db.lostCommit().plan(null as never, () => randomValue));
       expect((await runConversation('lost commits', { sql, faults })).slice(-3, -1)).toEqual([
         '["ECONNRESET","read ECONNRESET"]',
-        kept,
+        expectedRows,
       ]);
     });
   },
@@ -138,12 +138,12 @@ it.each([
   ],
   ['begin; do $$ begin delete from kept; end $$', 'deletes different rows'],
   ['begin; declare c cursor for table kept', 'it has a cursor'],
-])('rejects %j with a reason if a concurrent write changes its replay', async (first, why) => {
-  const last = (await runConversation('statements', { sql: `${first}\ninsert into kept values (7)\ntable kept` })).at(
-    -1,
-  );
+])('rejects %j with a reason if a concurrent write changes its replay', async (firstSql, reason) => {
+  const last = (
+    await runConversation('statements', { sql: `${firstSql}\ninsert into kept values (7)\ntable kept` })
+  ).at(-1);
   expect(last).toContain('NotSimulated: A transaction that stays open while other connections work');
-  expect(last).toContain(why);
+  expect(last).toContain(reason);
 });
 
 it('rejects a DO block that commits and then waits for a lock, instead of running it twice', async () => {
@@ -207,7 +207,7 @@ describe('two transactions that book the last seat', () => {
 });
 
 it('reports the line that waits for a lock', async () => {
-  const story = (await runConversation('a pool that waits for its own transaction', { isTold: true })).join('\n');
+  const story = (await runConversation('a pool that waits for its own transaction', { returnsStory: true })).join('\n');
   const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(story).not.toMatch(/bytes|\\0/);
@@ -227,6 +227,10 @@ it('rejects invalid options with a descriptive error', async () => {
   await expect(createConversationRunner(postgres({ schema: 'select 1;\ncreate tabel t ()' }))).rejects.toThrow(
     'line 2 of the string: syntax error at or near "tabel"',
   );
-  const twice = program(CONVERSATIONS, { members: 1, hosts: { a: db, b: db }, operation: () => null });
-  await expect(twice).rejects.toThrow('cannot be member 3');
+  const programWithDuplicateHost = program(CONVERSATIONS, {
+    members: 1,
+    hosts: { a: db, b: db },
+    operation: () => null,
+  });
+  await expect(programWithDuplicateHost).rejects.toThrow('cannot be member 3');
 });

@@ -10,7 +10,7 @@ import { quoteLiteral } from './messages.ts';
 import { findCreatedExtensions, readScripts, runScript, type SchemaSource } from './schema.ts';
 import { type CommitMoment, type Database, Server } from './server.ts';
 import { queryRows, readReportedSettings } from './settings.ts';
-import { findCustomSettingNames, hidesSet, Routines } from './sql-text.ts';
+import { containsSetInRoutine, findCustomSettingNames, Routines } from './sql-text.ts';
 
 /** Options of `postgres`. */
 export interface PostgresOptions {
@@ -69,13 +69,13 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   return {
     reliable,
     blindSpots: [BLIND_SPOT],
-    prepare: async (number) => {
-      if (member !== 0 && member !== number) {
+    prepare: async (memberId) => {
+      if (member !== 0 && member !== memberId) {
         throwInvalidOptions(
-          `This PostgreSQL is member ${member}, and cannot be member ${number}, too. Call postgres() for each.`,
+          `This PostgreSQL is member ${member}, and cannot be member ${memberId}, too. Call postgres() for each.`,
         );
       }
-      member = number;
+      member = memberId;
       preparation ??= prepareDatabase(schema, extensions);
       resetDatabase = await preparation;
     },
@@ -85,11 +85,11 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       const server = new Server(host, current.database);
       onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.loseNextCommit(LOST_COMMIT_COMMANDS[type]));
       const { createServer } = load('node:net') as typeof net;
-      const secure = (plainSocket: net.Socket): tls.TLSSocket => {
+      const upgradeToTls = (plainSocket: net.Socket): tls.TLSSocket => {
         const { TLSSocket } = load('node:tls') as typeof tls;
         return new TLSSocket(plainSocket, { isServer: true });
       };
-      createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, secure)).listen(port);
+      createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, upgradeToTls)).listen(port);
     },
     lostCommit: () => ({
       name: 'lostCommit',
@@ -128,7 +128,7 @@ async function prepareDatabase(
   for (const script of scripts) runScript(engine, script);
   queryRows(engine, 'discard all');
   const sql = scripts.flatMap(({ statements }) => statements.map(({ text }) => text)).join(';\n');
-  const setsInRoutines = scripts.some(({ statements }) => statements.some(({ text }) => hidesSet(text)));
+  const hasSetInRoutine = scripts.some(({ statements }) => statements.some(({ text }) => containsSetInRoutine(text)));
   const routines = new Routines();
   routines.addDefinitions(sql);
   const reportedSettings = readReportedSettings(engine);
@@ -139,8 +139,8 @@ async function prepareDatabase(
       engine,
       reportedSettings,
       routines: routines.copy(),
-      customNames: new Set(findCustomSettingNames(sql)),
-      hidesSet: setsInRoutines,
+      customSettingNames: new Set(findCustomSettingNames(sql)),
+      hasSetInRoutine,
       lastPid: 0,
     };
   };

@@ -13,15 +13,15 @@ export class Divergence extends Error {
   /** The error of the replayed statement, if it had one. */
   readonly errorResponse: Message | undefined;
 
-  constructor(reason: string, answer?: Message) {
+  constructor(reason: string, response?: Message) {
     super(reason);
-    this.errorResponse = answer;
+    this.errorResponse = response;
   }
 
-  static forStatement(sql: string, answer?: Message): Divergence {
+  static forStatement(sql: string, response?: Message): Divergence {
     const subject = sql === '' ? 'a statement' : `\`${sql}\``;
-    const result = answer === undefined ? 'has a different result' : `fails (${parseErrorFields(answer)['M']})`;
-    return new Divergence(`${subject} ${result} when the simulator replays the transaction`, answer);
+    const result = response === undefined ? 'has a different result' : `fails (${parseErrorFields(response)['M']})`;
+    return new Divergence(`${subject} ${result} when the simulator replays the transaction`, response);
   }
 }
 
@@ -47,7 +47,7 @@ export interface ReplayOptions {
    * Whether the replay only has to take the locks. Such a replay skips `NOTIFY` and `LISTEN`, which `PREPARE
    * TRANSACTION` rejects, and uses REPEATABLE READ instead of SERIALIZABLE.
    */
-  readonly isMuted?: boolean;
+  readonly isLockOnly?: boolean;
   /** Whether a statement can be skipped if it affected no rows. */
   readonly isSkippable: (sql: string) => boolean;
 }
@@ -70,7 +70,7 @@ export function replay(engine: Engine, entries: readonly LogEntry[], options: Re
 function replayEntry(
   engine: Engine,
   entry: LogEntry,
-  { startUs, isMuted: isLockOnly = false, isSkippable }: ReplayOptions,
+  { startUs, isLockOnly = false, isSkippable }: ReplayOptions,
 ): void {
   const send = (outgoingMessage: Message, tape = emptyTape()): Message[] =>
     sendWithTape(engine, outgoingMessage, tape, startUs, isLockOnly);
@@ -84,7 +84,7 @@ function replayEntry(
   } else if (!isStep(entry)) {
     const error = findError(send(message('Q', sql)));
     if (error !== undefined && entry.kind === 'control') throw Divergence.forStatement(sql, error);
-  } else if (!(NO_ROWS.test(getCommandTags(entry.answers).join()) && isSkippable(sql))) replayStep(entry, send);
+  } else if (!(NO_ROWS.test(getCommandTags(entry.responses).join()) && isSkippable(sql))) replayStep(entry, send);
   else if (entry.message.type === 'Q') {
     // Parsing takes the statement's table locks. In the extended protocol its `Bind` has done that.
     send(message('P', '', sql, NO_PARAMETERS));
@@ -105,12 +105,12 @@ function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) =>
     responses = send(step.message, step.tape);
   }
   const error = findError(responses);
-  if (findError(step.answers) !== undefined) {
+  if (findError(step.responses) !== undefined) {
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE);
   } else if (
     error !== undefined ||
     ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) &&
-      !encodeResult(responses).equals(encodeResult(step.answers)))
+      !encodeResult(responses).equals(encodeResult(step.responses)))
   ) {
     throw Divergence.forStatement(step.text, error);
   }
@@ -128,13 +128,13 @@ function sendWithTape(
   isLockOnly: boolean,
 ): Message[] {
   const liveEnvironment = engine.environment;
-  let [clock, random, reply] = [0, 0, 0];
+  let [clockIndex, randomIndex, replyIndex] = [0, 0, 0];
   const notifications: string[] = [];
   engine.environment = {
-    nowUs: () => tape.clockUs[clock++] ?? tape.clockUs.at(-1) ?? startUs,
-    randomByte: () => tape.randomBytes[random++] ?? liveEnvironment.randomByte(),
-    ask: (request) => {
-      const recorded = tape.replies[reply++] ?? 't';
+    nowUs: () => tape.clockUs[clockIndex++] ?? tape.clockUs.at(-1) ?? startUs,
+    randomByte: () => tape.randomBytes[randomIndex++] ?? liveEnvironment.randomByte(),
+    handleHostCall: (request) => {
+      const recorded = tape.replies[replyIndex++] ?? 't';
       if (isNotification(request)) notifications.push(request);
       return isLockOnly && isNotification(request) ? 'f' : recorded;
     },

@@ -111,12 +111,12 @@ export class Scheduler {
     if (this.#queue.size === 0) return Number.POSITIVE_INFINITY;
     const engineHolder = running === null || this.#multiplexer.canYield(running) ? null : running;
     if (engineHolder !== null) this.#classify(engineHolder);
-    const obstacles = [...this.#transactions.values()].filter(
-      (transaction) => transaction === engineHolder || (transaction !== running && this.#isObstacle(transaction)),
+    const blockers = [...this.#transactions.values()].filter(
+      (transaction) => transaction === engineHolder || (transaction !== running && this.#blocksWrites(transaction)),
     );
     let delayUs = Number.POSITIVE_INFINITY;
     for (const [session, request] of this.#queue) {
-      const others = obstacles.filter(
+      const others = blockers.filter(
         (transaction) =>
           transaction.session !== session &&
           (request.mayWrite || transaction === engineHolder) &&
@@ -124,7 +124,7 @@ export class Scheduler {
       );
       const dueUs = Math.max(
         0,
-        ...others.map((transaction) => this.#overtakableAtUs(transaction, request, transaction === running)),
+        ...others.map((transaction) => this.#preemptibleAtUs(transaction, request, transaction === running)),
       );
       if (dueUs <= this.#host.nowUs()) return session;
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
@@ -169,11 +169,13 @@ export class Scheduler {
    * Whether a suspended transaction delays other connections' writes. A transaction that is waiting for a lock does
    * not, because the lock holder must be able to proceed.
    */
-  #isObstacle(transaction: Transaction): boolean {
-    return (transaction.isPinned || this.#multiplexer.isFragile(transaction)) && transaction.session.pause !== 'lock';
+  #blocksWrites(transaction: Transaction): boolean {
+    return (
+      (transaction.isPinned || this.#multiplexer.isFragile(transaction)) && transaction.session.pauseReason !== 'lock'
+    );
   }
 
-  #overtakableAtUs(transaction: Transaction, { sinceUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
+  #preemptibleAtUs(transaction: Transaction, { sinceUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
     const { lastActiveUs, preemptedBy, log } = transaction;
     if (transaction.hasCommitted || (mayWrite && this.#multiplexer.isFragile(transaction))) {
       return Math.min(lastActiveUs + FRAGILE_STALL_US, sinceUs + FRAGILE_MAX_WAIT_US);

@@ -59,9 +59,9 @@ export function runScript(engine: Engine, script: Script): void {
       } catch (cause) {
         if (!(cause instanceof SqlError)) throw cause;
         const line = script.sql.slice(0, statement.offset).split('\n').length;
-        const sentence = `PostgreSQL rejects the \`schema\` at line ${line} of ${script.name}: ${cause.message} (${cause.code})`;
+        const problem = `PostgreSQL rejects the \`schema\` at line ${line} of ${script.name}: ${cause.message} (${cause.code})`;
         const advice = 'Correct it; it must be plain SQL or the output of pg_dump.';
-        throw new PolderError('InvalidArgument', `${sentence}. ${advice}`, { cause });
+        throw new PolderError('InvalidArgument', `${problem}. ${advice}`, { cause });
       }
     }
   }

@@ -22,14 +22,14 @@ import {
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { FAILING_MESSAGE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
-import { getCommandTags, type Received, Session, type Statement, toStoryAction } from './session.ts';
+import { type ClientMessage, getCommandTags, Session, type Statement, toStoryAction } from './session.ts';
 import { queryRows, Settings, SqlError } from './settings.ts';
 import {
   applyListenStatements,
   beginsTransaction,
+  containsSetInRoutine,
   findCustomSettingNames,
   findUnsupported,
-  hidesSet,
   mayLockTables,
   parseTransactionEnd,
   type Routines,
@@ -44,9 +44,9 @@ export interface Database {
   readonly reportedSettings: ReadonlyMap<string, string>;
   readonly routines: Routines;
   /** The names of the custom settings (those containing a dot) that statements have mentioned. */
-  readonly customNames: Set<string>;
+  readonly customSettingNames: Set<string>;
   /** Whether some SQL function contains a `SET`, in which case any statement may change settings. */
-  hidesSet: boolean;
+  hasSetInRoutine: boolean;
   lastPid: number;
 }
 
@@ -86,28 +86,28 @@ export class Server {
   constructor(host: Host, database: Database) {
     this.#host = host;
     this.#database = database;
-    const { engine, routines, customNames } = database;
-    const signal: Backends['signal'] = (target, onlyCancels) =>
-      this.#deferred.push(() => (onlyCancels ? this.#cancel(target) : this.#close(target, [TERMINATED])));
-    this.#backends = { sessions: this.#sessions, customNames, signal };
+    const { engine, routines, customSettingNames } = database;
+    const signal: Backends['signal'] = (target, isCancelOnly) =>
+      this.#deferred.push(() => (isCancelOnly ? this.#cancel(target) : this.#close(target, [TERMINATED])));
+    this.#backends = { sessions: this.#sessions, customSettingNames, signal };
     engine.environment = {
       nowUs: () => recordOnTape(this.#execution?.tape.clockUs, this.#nowUs()),
       randomByte: () => recordOnTape(this.#execution?.tape.randomBytes, host.draw(256)),
-      ask: (question) => {
+      handleHostCall: (request) => {
         // Deferred triggers also run when the multiplexer prepares a transaction.
         if (this.#execution === null) return 't';
-        if (isNotification(question)) this.#execution.tape.notifications.push(question);
+        if (isNotification(request)) this.#execution.tape.notifications.push(request);
         return recordOnTape(
           this.#execution.tape.replies,
-          handleHostCall(JSON.parse(question), this.#execution, this.#backends),
+          handleHostCall(JSON.parse(request), this.#execution, this.#backends),
         );
       },
     };
-    const drawSeed = (): number => host.draw(2 ** 30) / 2 ** 30;
-    this.#multiplexer = new Multiplexer(engine, routines, drawSeed);
+    const randomSeed = (): number => host.draw(2 ** 30) / 2 ** 30;
+    this.#multiplexer = new Multiplexer(engine, routines, randomSeed);
     this.#scheduler = new Scheduler(this.#transactions, this.#multiplexer, routines, host);
     this.#query('discard all');
-    this.#query(`select setseed(${drawSeed()})`);
+    this.#query(`select setseed(${randomSeed()})`);
     const unlogged = this.#query(`select oid::regclass from pg_class where relpersistence = 'u' and relkind = 'r'`);
     // A crash truncates unlogged tables. The first incarnation keeps the rows that the schema inserted.
     if (database.lastPid > 0 && unlogged.length > 0) this.#query(`truncate ${unlogged.join(', ')}`);
@@ -129,7 +129,7 @@ export class Server {
       onStartup: (...startup) => this.#open(...startup),
       onCancel: (pid) => {
         this.#cancel([...this.#sessions].find((session) => session.pid === pid));
-        this.#work();
+        this.#runUntilIdle();
       },
     });
   }
@@ -153,26 +153,26 @@ export class Server {
       session.cancelIdleTimeout?.();
       session.receive(bytes, this.#host.here());
       this.#enqueue(session);
-      this.#work();
+      this.#runUntilIdle();
     };
     socket.on('data', receive).on('end', () => receive(encodeMessages([message('X')])));
     socket.on('close', () => {
       this.#close(session, null);
-      this.#work();
+      this.#runUntilIdle();
     });
     receive(rest);
   }
 
   #enqueue(session: Session): void {
-    if (session.isClosed || session.pause !== null || session === this.#running?.session) return;
+    if (session.isClosed || session.pauseReason !== null || session === this.#running?.session) return;
     if (session.inbox[0]?.type === 'X') this.#close(session, []);
     else if (session.hasRequest) this.#scheduler.add(session);
   }
 
-  #close(session: Session, last: readonly Message[] | null): void {
+  #close(session: Session, finalMessages: readonly Message[] | null): void {
     if (!this.#sessions.delete(session)) return;
     this.#scheduler.remove(session);
-    session.close(last);
+    session.close(finalMessages);
     session.lockReleaseCount++;
     const transaction = this.#transactions.get(session);
     this.#transactions.delete(session);
@@ -191,25 +191,25 @@ export class Server {
   }
 
   #cancel(session: Session | undefined): void {
-    if (session?.pause === 'sleep')
+    if (session?.pauseReason === 'sleep')
       this.#failNotSimulated('Cancelling `pg_sleep`', 'its statement has run when the sleep begins');
-    else if (session?.pause === 'lock') this.#endWait(session, CANCELLED);
+    else if (session?.pauseReason === 'lock') this.#endWait(session, CANCELLED);
   }
 
   // ── Transactions ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Runs the engine until every connection is waiting for its client, a timer or a lock. */
-  #work(): void {
+  #runUntilIdle(): void {
     this.#cancelWakeUp?.();
     for (;;) {
       const running = this.#running;
-      if (running?.session.pause === null && running.session.hasRequest) {
+      if (running?.session.pauseReason === null && running.session.hasRequest) {
         this.#serveRequest(running);
         continue;
       }
       if (running === null) for (const task of this.#deferred.splice(0)) task();
       for (const session of this.#sessions) {
-        if (session.pause === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
+        if (session.pauseReason === 'lock' && session.wait?.holders().length === 0) this.#endWait(session, null);
       }
       const next = this.#scheduler.next(running);
       if (typeof next === 'number') {
@@ -230,13 +230,16 @@ export class Server {
     const transaction = suspended ?? new Transaction(session);
     const { texts, isSynced } = session.peekStatements();
     if (texts.some(mayLockTables)) this.#multiplexer.guardTables(transaction);
-    transaction.changesSettings ||= this.#database.hidesSet;
+    transaction.changesSettings ||= this.#database.hasSetInRoutine;
     transaction.writeCountAtStart = this.#pendingCommitFault === 'after' ? this.#countWriteTransactions() : null;
     this.#transactions.set(session, transaction);
     this.#running = transaction;
     if (suspended !== undefined) {
-      const runs = isSynced && session.inbox.find(({ type }) => 'QES'.includes(type))?.type !== 'S';
-      return this.#resume(transaction, runs && texts.length === 1 ? parseTransactionEnd(texts[0] as string) : null);
+      const executesStatement = isSynced && session.inbox.find(({ type }) => 'QES'.includes(type))?.type !== 'S';
+      return this.#resume(
+        transaction,
+        executesStatement && texts.length === 1 ? parseTransactionEnd(texts[0] as string) : null,
+      );
     }
     try {
       this.#multiplexer.begin(transaction, !isSynced || texts.some(beginsTransaction));
@@ -247,8 +250,8 @@ export class Server {
   }
 
   #resume(transaction: Transaction, ending: 'commit' | 'rollback' | null): void {
-    const isCut = ending === 'commit' && this.#pendingCommitFault === 'before';
-    const divergence = this.#multiplexer.resume(transaction, isCut ? 'rollback' : ending);
+    const isCommitLost = ending === 'commit' && this.#pendingCommitFault === 'before';
+    const divergence = this.#multiplexer.resume(transaction, isCommitLost ? 'rollback' : ending);
     if (divergence === null) return;
     if (isSerializationFailure(divergence.errorResponse)) transaction.pendingFailure = divergence.errorResponse;
     else {
@@ -258,7 +261,7 @@ export class Server {
   }
 
   /** See `Multiplexer.suspend`. */
-  #suspend(transaction: Transaction, aborted: string | null): string[] {
+  #suspend(transaction: Transaction, abortedSql: string | null): string[] {
     if (transaction.hasCommitted) {
       this.#failNotSimulated(
         'A procedure or a transaction that may have committed in the same query, and then waits,',
@@ -267,24 +270,24 @@ export class Server {
       this.#close(transaction.session, null);
       return [];
     }
-    const timeouts = this.#multiplexer.suspend(transaction, aborted);
+    const timeouts = this.#multiplexer.suspend(transaction, abortedSql);
     this.#running = null;
     return timeouts;
   }
 
   /** Clears the previous connection's session state from the engine, so that the next connection cannot see it. */
-  #clearSessionState(last: Session | null): void {
-    if (last === null) return;
-    last.wasDisplaced = true;
+  #clearSessionState(previousSession: Session | null): void {
+    if (previousSession === null) return;
+    previousSession.wasDisplaced = true;
     this.#query('discard sequences');
     if (!this.#mayHaveLeftovers) return;
     this.#mayHaveLeftovers = false;
-    const [left] = this.#query(
+    const [leftover] = this.#query(
       `select 'The temporary table ' || relname from pg_class where relnamespace = pg_my_temp_schema() and relkind <> 'i'
        union all select 'The cursor ' || name || ' WITH HOLD' from pg_cursors where is_holdable`,
     );
-    if (left !== undefined && !last.isClosed)
-      this.#failNotSimulated(`${left[0]}, which outlives its transaction,`, SHARED_SESSION_REASON);
+    if (leftover !== undefined && !previousSession.isClosed)
+      this.#failNotSimulated(`${leftover[0]}, which outlives its transaction,`, SHARED_SESSION_REASON);
     this.#query('close all; discard temp');
   }
 
@@ -298,33 +301,33 @@ export class Server {
     }
     let isReady = false;
     while (!isReady && session.hasRequest) {
-      isReady = this.#handle(transaction, session.inbox.shift() as Received);
+      isReady = this.#handle(transaction, session.inbox.shift() as ClientMessage);
       if (this.#running !== transaction) return;
     }
-    const isOver = isReady && transaction.status === 'I';
+    const hasEnded = isReady && transaction.status === 'I';
     const { sleptUs, writeCountAtStart, hasFailed } = transaction;
-    const commits =
-      isOver &&
+    const didCommit =
+      hasEnded &&
       !hasFailed &&
       (transaction.isCommitting ||
         (writeCountAtStart !== null && writeCountAtStart !== this.#countWriteTransactions()));
     transaction.sleptUs = 0;
     transaction.lastActiveUs = this.#host.nowUs();
-    if (isOver) this.#end(transaction);
-    if (commits && this.#pendingCommitFault === 'after') return this.#injectLostCommit(session, 'after');
-    const answer = (): void => {
-      session.pause = null;
+    if (hasEnded) this.#end(transaction);
+    if (didCommit && this.#pendingCommitFault === 'after') return this.#injectLostCommit(session, 'after');
+    const respond = (): void => {
+      session.pauseReason = null;
       session.flush();
-      if (isReady && !isOver) this.#startIdleTimeout(session);
+      if (isReady && !hasEnded) this.#startIdleTimeout(session);
       this.#enqueue(session);
     };
-    if (sleptUs === 0 && !commits) return answer();
-    session.pause = sleptUs > 0 ? 'sleep' : 'commit';
-    this.#schedule(sleptUs + (commits ? COMMIT_US : 0), answer);
+    if (sleptUs === 0 && !didCommit) return respond();
+    session.pauseReason = sleptUs > 0 ? 'sleep' : 'commit';
+    this.#schedule(sleptUs + (didCommit ? COMMIT_US : 0), respond);
   }
 
   /** Returns whether the connection is ready for a new query after this message. */
-  #handle(transaction: Transaction, request: Received): boolean {
+  #handle(transaction: Transaction, request: ClientMessage): boolean {
     const { session } = transaction;
     const statement = session.getStatement(request);
     const text = (request.type === 'Q' || request.type === 'E' ? statement?.text : undefined) ?? '';
@@ -336,57 +339,57 @@ export class Server {
     const mayWrite = text !== '' && this.#database.routines.mayWrite(text);
     if (mayWrite) this.#multiplexer.onWrite(transaction);
     const execution: Execution = { transaction, tape: emptyTape(), effects: [], blockedOn: null };
-    const all = this.#execute(execution, request, text);
-    if (all === null) return false;
-    const answers = all.filter(({ type }) => type !== 'A');
-    transaction.notifications.push(...all.filter(({ type }) => type === 'A'));
+    const engineMessages = this.#execute(execution, request, text);
+    if (engineMessages === null) return false;
+    const responses = engineMessages.filter(({ type }) => type !== 'A');
+    transaction.notifications.push(...engineMessages.filter(({ type }) => type === 'A'));
     const { tape, effects } = execution;
     transaction.record({
       message: request,
       definition: session.getDefinition(request),
       text,
       mayWrite,
-      answers,
+      responses,
       tape,
       effects,
     });
-    const isReady = answers.some(({ type }) => type === 'Z');
+    const isReady = responses.some(({ type }) => type === 'Z');
     if ('QS'.includes(request.type) && !isReady)
       this.#failNotSimulated('A statement that ends PGlite', statement?.text);
-    if (statement !== null) this.#afterStatement(transaction, statement, answers);
+    if (statement !== null) this.#afterStatement(transaction, statement, responses);
     session.clearWait();
-    session.queueResponses(answers);
-    if (statement !== null && (text !== '' || answers.some(({ type }) => type === 'E'))) {
-      request.did?.(toStoryAction(statement, answers));
+    session.queueResponses(responses);
+    if (statement !== null && (text !== '' || responses.some(({ type }) => type === 'E'))) {
+      request.reportAction?.(toStoryAction(statement, responses));
     }
     return isReady;
   }
 
   /** Returns the engine's responses to a message, or null if the message blocks on a lock or closed its connection. */
-  #execute(execution: Execution, request: Received, text: string): Message[] | null {
+  #execute(execution: Execution, request: ClientMessage, text: string): Message[] | null {
     const { transaction } = execution;
-    const { session, pendingFailure: doom } = transaction;
+    const { session, pendingFailure } = transaction;
     const { engine } = this.#database;
-    if (doom !== null && 'QPBE'.includes(request.type)) {
+    if (pendingFailure !== null && 'QPBE'.includes(request.type)) {
       transaction.pendingFailure = null;
       // A `COMMIT` that fails ends its transaction.
       if (parseTransactionEnd(session.getStatement(request)?.text ?? '') === 'commit') this.#multiplexer.rollBack();
-      return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), doom);
+      return replaceError(engine.exchange([request.type === 'Q' ? FAILING_QUERY : FAILING_MESSAGE]), pendingFailure);
     }
     const { locks } = session;
     this.#execution = execution;
-    const answers = session.perform(request, (messages) => engine.exchange(messages));
+    const responses = session.perform(request, (messages) => engine.exchange(messages));
     this.#execution = null;
     if (transaction.terminatesItself) {
       this.#close(session, [TERMINATED]);
       return null;
     }
-    if (execution.blockedOn === null && engine.awaitedLock === null) return answers;
+    if (execution.blockedOn === null && engine.awaitedLock === null) return responses;
     const error = session.wait?.error;
-    if (error != null) return replaceError(answers, errorResponse(error.slice(0, 5), error.slice(5)));
+    if (error != null) return replaceError(responses, errorResponse(error.slice(0, 5), error.slice(5)));
     session.locks = locks;
     transaction.sleptUs = 0;
-    transaction.hasCommitted ||= getCommandTags(answers).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    transaction.hasCommitted ||= getCommandTags(responses).includes('COMMIT') || /\bconcurrently\b/i.test(text);
     // Outside of a transaction block, a procedure may have committed a part of its work.
     transaction.hasCommitted ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
     this.#block(execution, request);
@@ -394,7 +397,7 @@ export class Server {
   }
 
   /** Runs before a statement: rejects unsupported features, and injects a pending lost-commit fault. */
-  #beforeStatement(transaction: Transaction, statement: Statement, { did }: Received): void {
+  #beforeStatement(transaction: Transaction, statement: Statement, { reportAction }: ClientMessage): void {
     const unsupported = findUnsupported(statement.text, this.#multiplexer.hasGuards);
     if (unsupported !== undefined) {
       this.#failNotSimulated(unsupported, SHARED_SESSION_REASON);
@@ -402,20 +405,20 @@ export class Server {
     }
     transaction.isCommitting = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
     if (!transaction.isCommitting || this.#pendingCommitFault !== 'before') return;
-    did?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
+    reportAction?.({ ...toStoryAction(statement, []), error: 'a lost connection' });
     this.#injectLostCommit(transaction.session, 'before');
   }
 
   /** Runs after a statement: records its effects on the session, and rejects unsupported features. */
-  #afterStatement(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
+  #afterStatement(transaction: Transaction, { text }: Statement, responses: readonly Message[]): void {
     const database = this.#database;
-    const tags = getCommandTags(answers);
+    const tags = getCommandTags(responses);
     const unsupported = tags.find((tag) => UNSUPPORTED_TAGS.test(tag));
     if (unsupported !== undefined) this.#failNotSimulated(`\`${unsupported}\``, SHARED_SESSION_REASON);
-    if (database.engine.loadedLate) {
+    if (database.engine.triedLoadAfterCheckpoint) {
       this.#failNotSimulated(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');
     }
-    const error = answers.find(({ type }) => type === 'E');
+    const error = responses.find(({ type }) => type === 'E');
     if (
       transaction.session.wasDisplaced &&
       /^(?:currval|lastval).* not yet defined/.test((error && parseErrorFields(error)['M']) ?? '')
@@ -426,11 +429,12 @@ export class Server {
     if (tags.length === 0) return;
     database.routines.addDefinitions(text);
     transaction.isPinned ||= database.routines.hasHiddenEffects(text);
-    database.hidesSet ||= hidesSet(text);
-    const sets = tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
-    if (sets || database.hidesSet) {
+    database.hasSetInRoutine ||= containsSetInRoutine(text);
+    const setsSessionVariable =
+      tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
+    if (setsSessionVariable || database.hasSetInRoutine) {
       transaction.changesSettings = true;
-      for (const name of findCustomSettingNames(text)) database.customNames.add(name);
+      for (const name of findCustomSettingNames(text)) database.customSettingNames.add(name);
     }
     this.#mayHaveLeftovers ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
     if (tags.some((tag) => tag.endsWith('LISTEN')))
@@ -449,7 +453,7 @@ export class Server {
       this.#query(channels.map((channel) => `listen ${quoteIdentifier(channel)}`).join(';'));
     }
     if (transaction.changesSettings) {
-      session.settings.read(this.#database.customNames);
+      session.settings.read(this.#database.customSettingNames);
       this.#multiplexer.forgetSettings();
     }
     this.#multiplexer.release(transaction);
@@ -458,7 +462,7 @@ export class Server {
       for (const listener of this.#sessions) {
         if (!listener.channels.has(channel)) continue;
         listener.queueResponses([message('A', session.pid, body.subarray(4))]);
-        if (listener.pause === null && listener !== session) listener.flush();
+        if (listener.pauseReason === null && listener !== session) listener.flush();
       }
     }
   }
@@ -482,17 +486,17 @@ export class Server {
    * Starts a lock wait. The engine cannot pause mid-statement, so the statement was cancelled and is retried
    * afterwards.
    */
-  #block({ transaction, blockedOn }: Execution, request: Received): void {
+  #block({ transaction, blockedOn }: Execution, request: ClientMessage): void {
     const { session } = transaction;
     const { awaitedLock } = this.#database.engine;
     const statement = session.getStatement(request) ?? { text: 'COMMIT', values: [] };
     const timeouts = this.#suspend(transaction, statement.text);
     if (session.isClosed) return;
     session.inbox.unshift(request);
-    session.pause = 'lock';
+    session.pauseReason = 'lock';
     session.flush();
     if (session.wait === null) {
-      request.did?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
+      request.reportAction?.({ ...toStoryAction(statement, []), result: 'nothing yet: the lock is taken' });
       const limit = getWaitTimeout(blockedOn?.timeouts ?? timeouts);
       const cancelTimers =
         limit === null ? [] : [this.#schedule(1_000 * limit.ms, () => this.#endWait(session, limit.error))];
@@ -508,8 +512,9 @@ export class Server {
         this.#failNotSimulated('A wait for this kind of lock', SHARED_SESSION_REASON);
         return this.#close(session, null);
       }
-      const releases = holders.map((holder) => holder.lockReleaseCount);
-      session.wait.holders = () => holders.filter((it, at) => !it.isClosed && it.lockReleaseCount === releases[at]);
+      const releaseCounts = holders.map((holder) => holder.lockReleaseCount);
+      session.wait.holders = () =>
+        holders.filter((holder, index) => !holder.isClosed && holder.lockReleaseCount === releaseCounts[index]);
     }
     const checkDeadlock = (): void => void (isDeadlocked(session) && this.#endWait(session, DEADLOCK));
     session.wait.cancelTimers.push(this.#schedule(DEADLOCK_TIMEOUT_US, checkDeadlock));
@@ -517,7 +522,7 @@ export class Server {
 
   #endWait(session: Session, error: string | null): void {
     if (session.wait !== null) session.wait.error ??= error;
-    if (session.pause === 'lock') session.pause = null;
+    if (session.pauseReason === 'lock') session.pauseReason = null;
     this.#enqueue(session);
   }
 
@@ -540,15 +545,15 @@ export class Server {
     return String(this.#query('select pg_snapshot_xmax(pg_current_snapshot())'));
   }
 
-  #schedule(afterUs: number, act: () => void): () => void {
+  #schedule(afterUs: number, callback: () => void): () => void {
     return this.#host.setTimer(Math.ceil(afterUs), () => {
-      act();
-      this.#work();
+      callback();
+      this.#runUntilIdle();
     });
   }
 
-  #failNotSimulated(what: string, why?: string): void {
-    this.#host.fail(new NotSimulated(what, why));
+  #failNotSimulated(feature: string, reason?: string): void {
+    this.#host.fail(new NotSimulated(feature, reason));
   }
 }
 
@@ -557,6 +562,6 @@ function recordOnTape<Value>(tape: Value[] | undefined, value: Value): Value {
   return value;
 }
 
-function replaceError(answers: readonly Message[], error: Message): Message[] {
-  return answers.map((answer) => (answer.type === 'E' ? error : answer));
+function replaceError(responses: readonly Message[], error: Message): Message[] {
+  return responses.map((response) => (response.type === 'E' ? error : response));
 }

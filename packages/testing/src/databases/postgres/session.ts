@@ -25,8 +25,8 @@ export interface Statement {
  * A message from the client. `reportAction` records an action in the story (the report of a failed run), attributed to
  * the source line that sent the message.
  */
-export interface Received extends Message {
-  readonly did: ReportAction | null;
+export interface ClientMessage extends Message {
+  readonly reportAction: ReportAction | null;
 }
 
 /** An advisory lock that a connection holds or wants. */
@@ -51,13 +51,13 @@ export class Session {
   readonly pid: number;
   readonly settings: Settings;
   /** The messages that the engine has not processed yet. */
-  inbox: Received[] = [];
+  inbox: ClientMessage[] = [];
   /** The advisory locks held, with one entry per acquisition. */
   locks: readonly Lock[] = [];
   channels: ReadonlySet<string> = new Set();
   wait: Wait | null = null;
   /** Why the session accepts no messages now, or null. */
-  pause: 'commit' | 'sleep' | 'lock' | null = null;
+  pauseReason: 'commit' | 'sleep' | 'lock' | null = null;
   /** Whether another connection has used the engine since this connection first used it. */
   wasDisplaced = false;
   isClosed = false;
@@ -80,10 +80,10 @@ export class Session {
     this.settings = settings;
   }
 
-  receive(bytes: Buffer, did: ReportAction | null): void {
+  receive(bytes: Buffer, reportAction: ReportAction | null): void {
     const { messages, rest } = parseMessages(Buffer.concat([this.#unread, bytes]));
     this.#unread = rest;
-    this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, did })));
+    this.inbox = this.inbox.concat(messages.map((each) => ({ ...each, reportAction })));
   }
 
   queueResponses(messages: readonly Message[]): void {
@@ -98,13 +98,13 @@ export class Session {
   /**
    * Sends the final messages and closes the connection. With null, resets the connection and drops unsent responses.
    */
-  close(last: readonly Message[] | null): void {
+  close(finalMessages: readonly Message[] | null): void {
     this.isClosed = true;
     this.clearWait();
     this.cancelIdleTimeout?.();
     if (this.#socket.destroyed) return;
-    if (last === null) this.#socket.resetAndDestroy();
-    else this.#socket.end(encodeMessages([...this.#outbox, ...last]));
+    if (finalMessages === null) this.#socket.resetAndDestroy();
+    else this.#socket.end(encodeMessages([...this.#outbox, ...finalMessages]));
   }
 
   /**
@@ -136,11 +136,11 @@ export class Session {
     const texts = messages.flatMap((each, index) => {
       const [name, rest] = readCString(each.body);
       if (each.type === 'P') parsedNames.add(name);
-      const isKnown =
+      const isAlreadyListed =
         each.type === 'B'
           ? parsedNames.has(readCString(rest)[0])
           : each.type === 'E' && messages.slice(0, index).some(({ type }) => type === 'B');
-      return isKnown ? [] : (this.getStatement(each)?.text ?? []);
+      return isAlreadyListed ? [] : (this.getStatement(each)?.text ?? []);
     });
     return { texts, isSynced: end >= 0 };
   }
@@ -166,22 +166,22 @@ export class Session {
    * Sends a message to the engine, rewriting statement names to be unique per connection. The unnamed statement also
    * gets a name, because it must survive other connections' transactions.
    */
-  perform(given: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
-    const { type, body } = given;
+  perform(request: Message, send: (messages: readonly Message[]) => Message[]): Message[] {
+    const { type, body } = request;
     const [first, rest] = readCString(body);
     let responses: Message[];
     if (type === 'P') {
       if (first === '') send([this.#createCloseMessage('')]);
       responses = send([message(type, this.#getEngineName(first), rest)]);
-      if (responses.some((answer) => answer.type === '1')) this.#definitions.set(first, rest);
+      if (responses.some((response) => response.type === '1')) this.#definitions.set(first, rest);
     } else if (type === 'B') {
       const [name, values] = readCString(rest);
-      this.#portals.set(first, this.getStatement(given) as Statement);
+      this.#portals.set(first, this.getStatement(request) as Statement);
       responses = send([message(type, first, this.#getEngineName(name), values)]);
     } else if ((type === 'D' || type === 'C') && first.startsWith('S')) {
       responses = send([message(type, `S${this.#getEngineName(first.slice(1))}`)]);
-    } else responses = send([given]);
-    return responses.map((answer) => (answer.type === 'E' ? this.#restoreClientNames(answer) : answer));
+    } else responses = send([request]);
+    return responses.map((response) => (response.type === 'E' ? this.#restoreClientNames(response) : response));
   }
 
   /** Returns the messages that close this session's prepared statements. */
@@ -209,8 +209,8 @@ export class Session {
 /** Describes a statement and its outcome for the story (the report of a failed run). */
 export function toStoryAction({ text, values }: Statement, responses: readonly Message[]) {
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
-  const given = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');
-  const data = `${text.replace(/\s+/g, ' ').trim()}${given === '' ? '' : ` with ${given}`}`;
+  const parameters = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');
+  const data = `${text.replace(/\s+/g, ' ').trim()}${parameters === '' ? '' : ` with ${parameters}`}`;
   const action = { type: 'command', target: 'PostgreSQL', data } as const;
   const error = responses.find(({ type }) => type === 'E');
   if (error !== undefined)

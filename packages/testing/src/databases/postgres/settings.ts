@@ -17,11 +17,11 @@ export class SqlError extends Error {
   readonly code: string;
   readonly response: Message;
 
-  constructor(answer: Message) {
-    const { C: code = '', M: sentence } = parseErrorFields(answer);
-    super(sentence);
+  constructor(response: Message) {
+    const { C: code = '', M: errorMessage } = parseErrorFields(response);
+    super(errorMessage);
     this.code = code;
-    this.response = answer;
+    this.response = response;
   }
 }
 
@@ -80,8 +80,8 @@ export class Settings {
   }
 
   /** Reads back from the engine the settings that a transaction has changed. */
-  read(customNames: ReadonlySet<string>): void {
-    const customSettings = [...customNames, ...this.#values.keys()].filter((name) => name.includes('.'));
+  read(customSettingNames: ReadonlySet<string>): void {
+    const customSettings = [...customSettingNames, ...this.#values.keys()].filter((name) => name.includes('.'));
     const names = `unnest(array[${[...customSettings, ...ROLES].map(quoteLiteral).join(', ')}])`;
     const rows = queryRows(
       this.#engine,

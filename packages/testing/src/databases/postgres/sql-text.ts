@@ -39,7 +39,7 @@ export function willCommit(sql: string, isInTransaction: boolean): boolean {
 }
 
 /** Whether the SQL defines or runs a routine or block containing a non-local `SET`, which no response would reveal. */
-export function hidesSet(sql: string): boolean {
+export function containsSetInRoutine(sql: string): boolean {
   return (
     /\b(?:do|function|procedure)\b/i.test(sql) && /(?:\b(?:begin|then|else|loop)|[;$'])\s*set\s+(?!local\b)/i.test(sql)
   );

@@ -26,7 +26,7 @@ export interface Step {
   /** The SQL that the message ran; empty if it ran none. */
   readonly text: string;
   readonly mayWrite: boolean;
-  readonly answers: readonly Message[];
+  readonly responses: readonly Message[];
   readonly tape: Tape;
   /** Statements that repeat the step's calls of `set_config` and `pg_notify`. */
   readonly effects: readonly string[];
@@ -98,8 +98,8 @@ export class Transaction {
   record(step: Step): void {
     this.log.push(step);
     this.startUs ??= step.tape.clockUs[0] ?? null;
-    const tags = getCommandTags(step.answers);
-    const last = step.answers.findLast(({ type }) => type === 'C' || type === 'E');
+    const tags = getCommandTags(step.responses);
+    const last = step.responses.findLast(({ type }) => type === 'C' || type === 'E');
     if (last !== undefined) this.hasFailed = last.type === 'E' || tags.at(-1) === 'ROLLBACK';
     this.status = statusAfter(step) ?? this.status;
     this.hasBegun ||= tags.includes('BEGIN') || tags.includes('START TRANSACTION');
@@ -110,8 +110,8 @@ export class Transaction {
   /** Tracks savepoints, because an error or `ROLLBACK TO` releases the locks taken since the savepoint. */
   trackLocks(sql: string, tags: readonly string[], hasError: boolean): void {
     const statements = tags.some((tag) => /^(?:SAVEPOINT|RELEASE|ROLLBACK)$/.test(tag)) ? splitStatements(sql) : [];
-    for (const [at, { text }] of statements.entries()) {
-      const command = at < tags.length ? parseSavepointCommand(text) : null;
+    for (const [position, { text }] of statements.entries()) {
+      const command = position < tags.length ? parseSavepointCommand(text) : null;
       if (command === null) continue;
       const { verb, name } = command;
       const index = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name);
@@ -142,8 +142,8 @@ export class Transaction {
 }
 
 /** Returns the `ReadyForQuery` status that ended the step, if there was one. */
-export function statusAfter({ answers }: Step): string | undefined {
-  const last = answers.at(-1);
+export function statusAfter({ responses }: Step): string | undefined {
+  const last = responses.at(-1);
   return last?.type === 'Z' ? last.body.toString() : undefined;
 }
 
@@ -151,8 +151,8 @@ export function statusAfter({ answers }: Step): string | undefined {
 export function isQuery(entry: LogEntry): boolean {
   if (!isStep(entry)) return false;
   return (
-    entry.answers.some(({ type }) => type === 'E') ||
-    getCommandTags(entry.answers).some((tag) => !CONTROL_TAG.test(tag))
+    entry.responses.some(({ type }) => type === 'E') ||
+    getCommandTags(entry.responses).some((tag) => !CONTROL_TAG.test(tag))
   );
 }
 
@@ -160,9 +160,9 @@ export function isQuery(entry: LogEntry): boolean {
 export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
   return entries.flatMap((entry): Directive[] => {
     if (!isStep(entry)) return entry.kind === 'control' ? [entry] : [];
-    const tags = getCommandTags(entry.answers);
+    const tags = getCommandTags(entry.responses);
     const statements = tags.some((tag) => CONTROL_TAG.test(tag)) ? splitStatements(entry.text) : [];
-    const retained = statements.filter((_, at) => CONTROL_TAG.test(tags[at] ?? '')).map(({ text }) => text);
+    const retained = statements.filter((_, index) => CONTROL_TAG.test(tags[index] ?? '')).map(({ text }) => text);
     return [...retained, ...(tags.length > 0 ? entry.effects : [])].map((sql) => ({ sql, kind: 'control' }));
   });
 }
@@ -170,15 +170,15 @@ export function pruneQueries(entries: readonly LogEntry[]): Directive[] {
 /** Returns the entries whose effects a later `ROLLBACK TO` has undone. */
 export function findUndoneEntries(entries: readonly LogEntry[]): Set<LogEntry> {
   const undone = new Set<LogEntry>();
-  const openSavepoints: { readonly name: string; readonly at: number }[] = [];
-  for (const [at, entry] of entries.entries()) {
+  const openSavepoints: { readonly name: string; readonly position: number }[] = [];
+  for (const [position, entry] of entries.entries()) {
     for (const { verb, name } of pruneQueries([entry]).flatMap(({ sql }) => parseSavepointCommand(sql) ?? [])) {
       const index = openSavepoints.findLastIndex((savepoint) => savepoint.name === name);
-      if (verb === 'savepoint') openSavepoints.push({ name, at });
+      if (verb === 'savepoint') openSavepoints.push({ name, position });
       else if (verb === 'release') openSavepoints.splice(index);
       else {
         openSavepoints.splice(index + 1);
-        for (const each of entries.slice((openSavepoints[index]?.at ?? at) + 1, at)) undone.add(each);
+        for (const each of entries.slice((openSavepoints[index]?.position ?? position) + 1, position)) undone.add(each);
       }
     }
   }

@@ -16,7 +16,7 @@ import {
   toPairs,
   toSliceBounds,
 } from './command.ts';
-import { fail, NONE, OK, type Reply } from './resp.ts';
+import { fail, NULL_ARRAY, OK, type Reply } from './resp.ts';
 
 // ── Hashes ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -84,7 +84,7 @@ function removeFrom({ db }: Call, key: string, kind: 'hash' | 'set', names: read
 
 // ── Lists ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-type End = 'left' | 'right';
+type ListEnd = 'left' | 'right';
 
 export const LISTS: Commands = {
   lpush: [-3, (call, key, ...items) => push(call, key, 'left', items)],
@@ -95,16 +95,16 @@ export const LISTS: Commands = {
   rpop: [-2, createPopHandler('rpop', 'right')],
   blpop: [-3, createBlockingPopHandler('blpop', 'left')],
   brpop: [-3, createBlockingPopHandler('brpop', 'right')],
-  lmove: [5, (call, from, to, out, into) => move(call, from, to, parseListEnd(out), parseListEnd(into))],
+  lmove: [5, (call, from, to, fromEnd, toEnd) => move(call, from, to, parseListEnd(fromEnd), parseListEnd(toEnd))],
   rpoplpush: [3, (call, from, to) => move(call, from, to, 'right', 'left')],
   blmove: [
     6,
-    (call, from, to, out, into, time) =>
-      move(call, from, to, parseListEnd(out), parseListEnd(into), parseTimeout(time)),
+    (call, from, to, fromEnd, toEnd, timeout) =>
+      move(call, from, to, parseListEnd(fromEnd), parseListEnd(toEnd), parseTimeout(timeout)),
   ],
-  brpoplpush: [4, (call, from, to, time) => move(call, from, to, 'right', 'left', parseTimeout(time))],
+  brpoplpush: [4, (call, from, to, timeout) => move(call, from, to, 'right', 'left', parseTimeout(timeout))],
   llen: [2, ({ db }, key) => db.read(key, 'list').length],
-  lindex: [3, ({ db }, key, at) => db.get(key, 'list')?.at(parseInteger(at)) ?? null],
+  lindex: [3, ({ db }, key, index) => db.get(key, 'list')?.at(parseInteger(index)) ?? null],
   lrange: [4, sliceList],
   ltrim: [
     4,
@@ -116,9 +116,9 @@ export const LISTS: Commands = {
   lset: [
     4,
     ({ db }, key, index, item) => {
-      const [list, at] = [db.get(key, 'list') ?? fail('no such key'), parseInteger(index)];
-      if (list.at(at) === undefined) fail('index out of range');
-      db.store(key, 'list', list.with(at, item));
+      const [list, position] = [db.get(key, 'list') ?? fail('no such key'), parseInteger(index)];
+      if (list.at(position) === undefined) fail('index out of range');
+      db.store(key, 'list', list.with(position, item));
       return OK;
     },
   ],
@@ -137,43 +137,43 @@ export const LISTS: Commands = {
     ({ db }, key, text, item) => {
       const [count, list] = [parseInteger(text), db.read(key, 'list')];
       const found = new Set(findPositions(list, item, count < 0).slice(0, Math.abs(count) || Infinity));
-      const kept = list.filter((_, at) => !found.has(at));
-      if (found.size > 0) db.store(key, 'list', kept);
+      const remaining = list.filter((_, index) => !found.has(index));
+      if (found.size > 0) db.store(key, 'list', remaining);
       return found.size;
     },
   ],
   lpos: [-3, findElementPosition],
 };
 
-function parseListEnd(text: string): End {
+function parseListEnd(text: string): ListEnd {
   const end = text.toLowerCase();
   return end === 'left' || end === 'right' ? end : failSyntax();
 }
 
-function push({ db }: Call, key: string, end: End, items: readonly string[]): number {
+function push({ db }: Call, key: string, end: ListEnd, items: readonly string[]): number {
   const list = db.read(key, 'list');
   for (const item of items) list[end === 'left' ? 'unshift' : 'push'](item);
   db.store(key, 'list', list);
   return list.length;
 }
 
-function pop({ db }: Call, key: string, end: End, count: number): string[] {
+function pop({ db }: Call, key: string, end: ListEnd, count: number): string[] {
   const list = db.read(key, 'list');
   const items = end === 'left' ? list.splice(0, count) : list.splice(Math.max(0, list.length - count)).reverse();
   if (items.length > 0) db.store(key, 'list', list);
   return items;
 }
 
-function createPopHandler(command: string, end: End): Commands[string][1] {
+function createPopHandler(command: string, end: ListEnd): Commands[string][1] {
   return (call, key, ...rest) => {
     if (rest.length > 1) failArity(command);
     if (rest.length === 0) return pop(call, key, end, 1)[0] ?? null;
     const count = parseNonNegative(rest[0]);
-    return call.db.get(key, 'list') === undefined ? NONE : pop(call, key, end, count);
+    return call.db.get(key, 'list') === undefined ? NULL_ARRAY : pop(call, key, end, count);
   };
 }
 
-function createBlockingPopHandler(command: string, end: End): Commands[string][1] {
+function createBlockingPopHandler(command: string, end: ListEnd): Commands[string][1] {
   return (call, ...keys) => {
     const timeoutMs = parseTimeout(keys.pop());
     const key = keys.find((each) => call.db.get(each, 'list') !== undefined);
@@ -182,16 +182,23 @@ function createBlockingPopHandler(command: string, end: End): Commands[string][1
       kind: 'list',
       keys,
       timeoutMs,
-      retry: (ready) => [command, ready, '0'],
-      immediateReply: NONE,
+      retry: (readyKey) => [command, readyKey, '0'],
+      immediateReply: NULL_ARRAY,
     });
   };
 }
 
-function move(call: Call, from: string, to: string, out: End, into: End, timeoutMs?: number): Reply | Blocked {
+function move(
+  call: Call,
+  from: string,
+  to: string,
+  fromEnd: ListEnd,
+  toEnd: ListEnd,
+  timeoutMs?: number,
+): Reply | Blocked {
   const list = call.db.get(from, 'list');
   if (list === undefined) {
-    const retry = (): string[] => ['lmove', from, to, out, into];
+    const retry = (): string[] => ['lmove', from, to, fromEnd, toEnd];
     return timeoutMs === undefined
       ? null
       : new Blocked({ kind: 'list', keys: [from], timeoutMs, retry, immediateReply: null });
@@ -199,8 +206,8 @@ function move(call: Call, from: string, to: string, out: End, into: End, timeout
   // Throws if the destination has the wrong type.
   call.db.get(to, 'list');
   // Store the source last, so that a list keeps its expiry when it is both source and destination.
-  const item = list[out === 'left' ? 'shift' : 'pop']() as string;
-  push(call, to, into, [item]);
+  const item = list[fromEnd === 'left' ? 'shift' : 'pop']() as string;
+  push(call, to, toEnd, [item]);
   call.db.store(from, 'list', list);
   return item;
 }
@@ -211,7 +218,7 @@ function sliceList({ db }: Call, key: string, from: string, to: string): string[
 }
 
 function findPositions(list: readonly string[], item: string, isBackwards: boolean): number[] {
-  const positions = list.flatMap((each, at) => (each === item ? [at] : []));
+  const positions = list.flatMap((each, index) => (each === item ? [index] : []));
   return isBackwards ? positions.reverse() : positions;
 }
 
@@ -230,8 +237,8 @@ function findElementPosition({ db }: Call, key: string, item: string, ...options
     }
   }
   const list = db.read(key, 'list');
-  const isWithinMaxLength = (at: number): boolean =>
-    maxLength === 0 || (rank < 0 ? list.length - 1 - at : at) < maxLength;
+  const isWithinMaxLength = (index: number): boolean =>
+    maxLength === 0 || (rank < 0 ? list.length - 1 - index : index) < maxLength;
   const found = findPositions(list, item, rank < 0)
     .filter(isWithinMaxLength)
     .slice(Math.abs(rank) - 1);
@@ -242,7 +249,7 @@ function findElementPosition({ db }: Call, key: string, item: string, ...options
 
 type Combine = (first: Set<string>, others: readonly Set<string>[]) => string[];
 
-const COMBINATIONS: Readonly<Record<string, Combine>> = {
+const SET_OPERATIONS: Readonly<Record<string, Combine>> = {
   sunion: (first, others) => [first, ...others].flatMap((set) => [...set]),
   sinter: (first, others) => [...first].filter((member) => others.every((set) => set.has(member))),
   sdiff: (first, others) => [...first].filter((member) => !others.some((set) => set.has(member))),
@@ -289,7 +296,7 @@ export const SETS: Commands = {
     },
   ],
   ...Object.fromEntries(
-    Object.entries(COMBINATIONS).flatMap(([name, how]) => Object.entries(createSetOperation(name, how))),
+    Object.entries(SET_OPERATIONS).flatMap(([name, combine]) => Object.entries(createSetOperation(name, combine))),
   ),
 };
 
@@ -308,12 +315,12 @@ function listMembers(set: ReadonlySet<string>): string[] {
 }
 
 /** Picks random members: distinct ones for a positive count, and with replacement for a negative count. */
-function pickRandomMembers({ db, draw }: Call, key: string, count: number): string[] {
+function pickRandomMembers({ db, randomInt }: Call, key: string, count: number): string[] {
   const members = [...db.read(key, 'set')];
   const chosen: string[] = [];
   while (chosen.length < Math.abs(count) && members.length > 0) {
-    const at = draw(members.length);
-    chosen.push(...(count < 0 ? members.slice(at, at + 1) : members.splice(at, 1)));
+    const index = randomInt(members.length);
+    chosen.push(...(count < 0 ? members.slice(index, index + 1) : members.splice(index, 1)));
   }
   return chosen;
 }

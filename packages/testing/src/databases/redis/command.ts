@@ -9,7 +9,7 @@ export interface Call {
   /** The wall-clock time, which is frozen during a script or transaction. */
   readonly nowMs: number;
   /** Returns a random integer from 0 to `bound` - 1. */
-  readonly draw: (bound: number) => number;
+  readonly randomInt: (bound: number) => number;
   /**
    * The command to write to the append-only file if data changes. A randomized command must substitute a deterministic
    * one.
@@ -57,8 +57,8 @@ export function failArity(name: string): never {
  * Fails the whole run. An error reply would not do: the program could catch it, and the test would pass without testing
  * anything.
  */
-export function throwNotSimulated(what: string): never {
-  throw new NotSimulated(what, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
+export function throwNotSimulated(feature: string): never {
+  throw new NotSimulated(feature, 'the simulated Redis has only what src/databases/README.md of @polder/testing lists');
 }
 
 const NOT_AN_INTEGER = 'value is not an integer or out of range';

@@ -12,7 +12,7 @@ import {
 import { type Change, COMMANDS } from './server.ts';
 
 /** The first letters of keys for strings, hashes, lists, sets, sorted sets and streams. */
-const KINDS = ['s', 'h', 'l', 't', 'z', 'x'];
+const KEY_PREFIXES = ['s', 'h', 'l', 't', 'z', 'x'];
 
 /**
  * The values of each placeholder in the command templates below. Each data type has its own keys; `k` is shared by all.
@@ -20,7 +20,7 @@ const KINDS = ['s', 'h', 'l', 't', 'z', 'x'];
 const CHOICES: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
   Object.entries({
     $any: 's1 s2 h1 l1 l2 t1 z1 x1 k',
-    ...Object.fromEntries(KINDS.map((kind) => [`$${kind}`, `${`${kind}1 `.repeat(6)}${kind}2 ${kind}2 k`])),
+    ...Object.fromEntries(KEY_PREFIXES.map((kind) => [`$${kind}`, `${`${kind}1 `.repeat(6)}${kind}2 ${kind}2 k`])),
     $word: 'a b c d 1 2 -7 1.5 \xff\0 9223372036854775807',
     $name: 'a b c d 1 2',
     $int: '0 1 1 2 3 -1 -1 -2 -3 100 -100 x',
@@ -73,17 +73,17 @@ const RUNS = Number(process.env['POLDER_REDIS_RUNS'] ?? 20);
 const TRANSACTIONS = 'MULTI|EXEC|EXEC|EXEC|DISCARD|WATCH $any|UNWATCH|GET';
 const PCALL_SCRIPT = 'return redis.pcall(unpack(ARGV))';
 
-function arbitraryCommand(shapes: string): fc.Arbitrary<string[]> {
+function arbitraryCommand(templates: string): fc.Arbitrary<string[]> {
   const arbitraryWords = (text: string): fc.Arbitrary<string[]> =>
     fc.tuple(...text.split(' ').map((word) => fc.constantFrom(...(CHOICES[word] ?? [word]))));
   const arbitraryPart = (part: string): fc.Arbitrary<string[]> =>
     part.startsWith('[')
       ? fc.oneof(fc.constant<string[]>([]), arbitraryWords(part.slice(1, -1)))
       : arbitraryWords(part);
-  const all = shapes
+  const alternatives = templates
     .split(/\||\n +/)
-    .map((shape) => fc.tuple(...(shape.match(/\[.*?\]|\S+/g) ?? []).map(arbitraryPart)));
-  return fc.oneof(...all).map((parts) => parts.flat());
+    .map((template) => fc.tuple(...(template.match(/\[.*?\]|\S+/g) ?? []).map(arbitraryPart)));
+  return fc.oneof(...alternatives).map((parts) => parts.flat());
 }
 
 /** Sorts replies that Redis returns in hash-table order. */
@@ -130,8 +130,8 @@ const CASES: Readonly<Record<string, string>> = {
     EVALSHA 63143b6f8007b98c53ca2149822777b3566f9241 0`,
 };
 
-async function runSteps(side: TestServer, version: string, steps: string): Promise<unknown[]> {
-  const connections = [side.connect(), side.connect(), side.connect()];
+async function runSteps(server: TestServer, version: string, steps: string): Promise<unknown[]> {
+  const connections = [server.connect(), server.connect(), server.connect()];
   for (const connection of connections) await sendAll(connection, [['HELLO', version], ['FLUSHALL']]);
   const replies: unknown[] = [];
   const blocked = new Set<TestConnection>();
@@ -139,7 +139,7 @@ async function runSteps(side: TestServer, version: string, steps: string): Promi
     const words = step.split(' ');
     const connection = connections[/^\d/.test(step) ? Number(words.shift()) - 1 : 0] as TestConnection;
     if (words[0] !== '&')
-      replies.push([step, await (words[0] === '?' ? connection.reply() : connection.ask(...words))]);
+      replies.push([step, await (words[0] === '?' ? connection.reply() : connection.request(...words))]);
     else if (blocked.has(connection)) connection.send(words.slice(1));
     else {
       connection.send(['PING'], words.slice(1));
@@ -208,14 +208,14 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
     expect(await sendAll(simulated.connect(), commands)).toEqual(await sendAll(real.connect(), commands));
   });
 
-  const everything = Object.values(COMMAND_TEMPLATES).join('|');
-  const withOrderedReplies = everything.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
+  const allTemplates = Object.values(COMMAND_TEMPLATES).join('|');
+  const withOrderedReplies = allTemplates.replace(/\b(?:KEYS|SMEMBERS|SUNION|SINTER|SDIFF) [^|\n]*\|/g, '');
   const mixes: [string, fc.Arbitrary<string[]>][] = [
-    ...Object.entries(COMMAND_TEMPLATES).map(([name, shapes]): [string, fc.Arbitrary<string[]>] => [
+    ...Object.entries(COMMAND_TEMPLATES).map(([name, templates]): [string, fc.Arbitrary<string[]>] => [
       `on ${name}`,
-      arbitraryCommand(shapes),
+      arbitraryCommand(templates),
     ]),
-    ['of all kinds', arbitraryCommand(everything)],
+    ['of all kinds', arbitraryCommand(allTemplates)],
     [
       'in transactions',
       fc.oneof(
@@ -224,7 +224,7 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
         arbitraryCommand(withOrderedReplies),
       ),
     ],
-    ['in scripts', arbitraryCommand(everything).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
+    ['in scripts', arbitraryCommand(allTemplates).map((words) => ['EVAL', PCALL_SCRIPT, '0', ...words])],
   ];
 
   test.each(mixes)('gives the same replies to random commands %s', async (_name, command) => {
@@ -235,14 +235,14 @@ describe.skipIf(!hasRealRedis)("the simulated Redis replies like Debian's redis-
         (await startSimulatedRedis()).connect(),
         [['FLUSHALL'], ...sequence, ['DISCARD'], ['UNWATCH']],
       ];
-      for (const each of [simulated, connection]) await each.ask('HELLO', version);
+      for (const each of [simulated, connection]) await each.request('HELLO', version);
       expect(await sendAll(simulated, commands)).toEqual(await sendAll(connection, commands));
     });
     await fc.assert(property, { numRuns: RUNS });
   });
 
   test('each command has the same arity', async () => {
-    const infos = (await real.connect().ask('COMMAND', 'INFO', ...COMMANDS.keys())) as string[][];
+    const infos = (await real.connect().request('COMMAND', 'INFO', ...COMMANDS.keys())) as string[][];
     const arities = infos.slice(1).map((info) => info.slice(1, 3).join(' '));
     expect([...COMMANDS].map(([name, [arity]]) => `$${name} :${arity}`)).toEqual(arities);
   });
@@ -261,22 +261,22 @@ test('replaying the persisted changes restores the same data', async () => {
   );
   const readTemplates =
     'PEXPIRETIME $|GET $|HGETALL $|LRANGE $ 0 -1|SMEMBERS $|ZRANGE $ 0 -1 WITHSCORES|XRANGE $ - +'.split('|');
-  const keys = ['k', 'f', 'lex', ...KINDS.flatMap((kind) => [`${kind}1`, `${kind}2`])];
-  const all = keys.flatMap((key) => readTemplates.map((reading) => reading.replace('$', key).split(' ')));
-  const dump = [['SELECT', '0'], ...all, ['SELECT', '1'], ...all];
+  const keys = ['k', 'f', 'lex', ...KEY_PREFIXES.flatMap((kind) => [`${kind}1`, `${kind}2`])];
+  const reads = keys.flatMap((key) => readTemplates.map((template) => template.replace('$', key).split(' ')));
+  const dump = [['SELECT', '0'], ...reads, ['SELECT', '1'], ...reads];
   const property = fc.asyncProperty(fc.array(command, { maxLength: 100, size: 'max' }), async (commands) => {
     let nowMs = 1_000_000;
     const persisted: Change[] = [];
     const environment = {
       wallMs: () => nowMs,
-      draw: (bound: number) => bound - 1,
+      randomInt: (bound: number) => bound - 1,
       persist: (changes: readonly Change[]) => persisted.push(...changes),
     };
     const connection = (await startSimulatedRedis(environment)).connect();
     for (const words of commands) {
       // Sometimes move the clock backwards.
       nowMs += words.length % 3 === 0 ? -1 : 2;
-      await connection.ask(...words);
+      await connection.request(...words);
     }
     const recovered = (await startSimulatedRedis({ wallMs: () => nowMs }, [...persisted])).connect();
     expect(await sendAll(recovered, dump)).toEqual(await sendAll(connection, dump));

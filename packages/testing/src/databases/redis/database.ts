@@ -17,7 +17,7 @@ export interface StreamEntry {
   readonly id: bigint;
   readonly fields: string[];
   /** The number of entries that were added to the stream before this one. */
-  readonly number: number;
+  readonly ordinal: number;
 }
 
 export interface Stream {

@@ -1,14 +1,14 @@
 /** The libraries that Redis adds to Lua: `cjson`, `cmsgpack` and `bit`. */
 
 import { toPairs } from './command.ts';
-import { type Functions, JSON_NULL, LuaError, type LuaValue, type Table, toLuaTable } from './lua.ts';
+import { type HostFunctions, JSON_NULL, LuaError, type LuaValue, type Table, toLuaTable } from './lua.ts';
 import { formatNumber } from './resp.ts';
 
-export const LIBRARIES: Functions = {
+export const LIBRARIES: HostFunctions = {
   'cjson.encode': (value = null) => encodeJson(value),
   'cjson.decode': (text) => decodeJson(toStringArgument(text, 'decode')),
   'cmsgpack.pack': (...values) => values.map(packValue).join(''),
-  'cmsgpack.unpack': (bytes) => new Unpacker(toStringArgument(bytes, 'unpack')).all(),
+  'cmsgpack.unpack': (bytes) => new Unpacker(toStringArgument(bytes, 'unpack')).readAll(),
   'bit.tobit': (a) => toInt32(a),
   'bit.bnot': (a) => ~toInt32(a),
   'bit.band': (...values) => values.map(toInt32).reduce((a, b) => a & b, -1),
@@ -132,7 +132,7 @@ class Unpacker {
     this.#bytes = Buffer.from(bytes, 'latin1');
   }
 
-  all(): LuaValue[] {
+  readAll(): LuaValue[] {
     const values: LuaValue[] = [];
     while (this.#offset < this.#bytes.length) values.push(this.#readValue());
     return values;

@@ -15,7 +15,7 @@ export type LuaValue = null | boolean | number | string | Table | typeof JSON_NU
 /**
  * Host functions that scripts can call, by names such as `cjson.encode`. A returned array becomes multiple Lua results.
  */
-export type Functions = Readonly<Record<string, (...args: LuaValue[]) => LuaValue | LuaValue[]>>;
+export type HostFunctions = Readonly<Record<string, (...args: LuaValue[]) => LuaValue | LuaValue[]>>;
 
 /**
  * Thrown by a host function to raise a Lua error. Any other exception aborts the script and cannot be caught in Lua.
@@ -30,7 +30,7 @@ export class LuaError extends Error {
 }
 
 export function toLuaTable(items: readonly LuaValue[]): Table {
-  return new Map(items.map((item, at) => [at + 1, item]));
+  return new Map(items.map((item, index) => [index + 1, item]));
 }
 
 /** Virtual time does not advance while a script runs, so an infinite loop would hang the simulator. */
@@ -182,7 +182,7 @@ export class Lua {
   readonly #state: number;
   /** The address of the out-parameter in which Lua returns a string's length. */
   readonly #lengthPointer: number;
-  #functions: Functions = {};
+  #functions: HostFunctions = {};
   /** The exception that has ended the current script. */
   #fatal: { readonly error: unknown } | null = null;
 
@@ -191,8 +191,8 @@ export class Lua {
     this.#state = c._luaL_newstate();
     this.#lengthPointer = c._malloc(4);
     c._luaL_openlibs(this.#state);
-    this.#withBytes(`${PRELUDE}=redis\0`, (at) =>
-      c._luaL_loadbuffer(this.#state, at, PRELUDE.length, at + PRELUDE.length),
+    this.#withBytes(`${PRELUDE}=redis\0`, (pointer) =>
+      c._luaL_loadbuffer(this.#state, pointer, PRELUDE.length, pointer + PRELUDE.length),
     );
     const onCallPointer = c.addFunction(() => this.#onCall(), 'ii');
     const imported = c.addFunction((state) => {
@@ -214,13 +214,13 @@ export class Lua {
     sha: string,
     keys: readonly string[],
     values: readonly string[],
-    functions: Functions,
+    functions: HostFunctions,
   ): { readonly value: LuaValue } | { readonly error: string; readonly line: number } {
     [this.#functions, this.#fatal] = [functions, null];
-    const [isFine, value = null] = this.#call(RUN, [sha, toLuaTable(keys), toLuaTable(values)]);
+    const [succeeded, value = null] = this.#call(RUN, [sha, toLuaTable(keys), toLuaTable(values)]);
     this.#functions = {};
     this.#throwIfAborted();
-    if (isFine === true) return { value };
+    if (succeeded === true) return { value };
     // Lua does not call the error handler when it runs out of memory.
     if (!(value instanceof Map)) return { error: `ERR ${value as string}`, line: 1 };
     return { error: value.get(1) as string, line: value.get(2) as number };
@@ -230,9 +230,9 @@ export class Lua {
     if (this.#fatal !== null) throw this.#fatal.error;
   }
 
-  #call(which: number, args: readonly LuaValue[]): LuaValue[] {
+  #call(functionIndex: number, args: readonly LuaValue[]): LuaValue[] {
     const c = this.#c;
-    c._lua_pushvalue(this.#state, which);
+    c._lua_pushvalue(this.#state, functionIndex);
     for (const arg of args) this.#push(arg);
     try {
       const failed = c._lua_pcall(this.#state, args.length, -1, 0) !== 0;
@@ -265,7 +265,7 @@ export class Lua {
   #withBytes(text: string, use: (pointer: number) => void): void {
     const pointer = this.#c._malloc(text.length + 1);
     const heap = this.#c.HEAPU8;
-    for (let at = 0; at < text.length; at++) heap[pointer + at] = text.charCodeAt(at);
+    for (let i = 0; i < text.length; i++) heap[pointer + i] = text.charCodeAt(i);
     use(pointer);
     this.#c._free(pointer);
   }
@@ -291,38 +291,38 @@ export class Lua {
   }
 
   #readFrom(first: number): LuaValue[] {
-    return Array.from({ length: this.#c._lua_gettop(this.#state) - first + 1 }, (_, at) => this.#read(first + at));
+    return Array.from({ length: this.#c._lua_gettop(this.#state) - first + 1 }, (_, i) => this.#read(first + i));
   }
 
-  #read(at: number, depth = 0): LuaValue {
+  #read(stackIndex: number, depth = 0): LuaValue {
     const [c, state] = [this.#c, this.#state];
-    switch (TYPES[c._lua_type(state, at)]) {
+    switch (TYPES[c._lua_type(state, stackIndex)]) {
       case 'nil':
         return null;
       case 'boolean':
-        return c._lua_toboolean(state, at) !== 0;
+        return c._lua_toboolean(state, stackIndex) !== 0;
       case 'pointer':
         return JSON_NULL;
       case 'number':
-        return c._lua_tonumber(state, at);
+        return c._lua_tonumber(state, stackIndex);
       case 'string': {
-        const pointer = c._lua_tolstring(state, at, this.#lengthPointer);
+        const pointer = c._lua_tolstring(state, stackIndex, this.#lengthPointer);
         return Buffer.from(c.HEAPU8.buffer, pointer, c.HEAPU32[this.#lengthPointer >> 2]).toString('latin1');
       }
       case 'table':
-        return this.#readTable(at, depth);
+        return this.#readTable(stackIndex, depth);
       default:
         return FUNCTION;
     }
   }
 
-  #readTable(at: number, depth: number): Table {
+  #readTable(stackIndex: number, depth: number): Table {
     const [c, state] = [this.#c, this.#state];
     if (depth > MAX_DEPTH) throwNotSimulated(`A table with more than ${MAX_DEPTH} levels in a Redis script`);
     const table: Table = new Map();
     const key = c._lua_gettop(state) + 1;
     this.#push(null);
-    while (c._lua_next(state, at) !== 0) {
+    while (c._lua_next(state, stackIndex) !== 0) {
       table.set(this.#read(key, depth + 1), this.#read(key + 1, depth + 1));
       c._lua_settop(state, key);
     }
@@ -336,18 +336,19 @@ let loading: Promise<Lua> | undefined;
 
 export function loadLua(): Promise<Lua> {
   loading ??= import(/* @vite-ignore */ PACKAGE).then(start, (cause) => {
-    const sentence = `The simulated Redis runs Lua with the package ${PACKAGE}`;
-    throw new PolderError('MissingPackage', `${sentence}. Install it: npm install --save-dev ${PACKAGE}`, { cause });
+    const problem = `The simulated Redis runs Lua with the package ${PACKAGE}`;
+    throw new PolderError('MissingPackage', `${problem}. Install it: npm install --save-dev ${PACKAGE}`, { cause });
   });
   return loading;
 }
 
 async function start(loaded: { default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } } }): Promise<Lua> {
-  const names = new Set(Object.getOwnPropertyNames(globalThis));
+  const existingGlobals = new Set(Object.getOwnPropertyNames(globalThis));
   const { module } = await loaded.default.LuaApi.initialize();
   // The package adds a hundred global getters that only print warnings, under names such as `buffer`.
-  for (const [name, found] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
-    if (!names.has(name) && 'get' in found && !found.enumerable) Reflect.deleteProperty(globalThis, name);
+  for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
+    if (!existingGlobals.has(name) && 'get' in descriptor && !descriptor.enumerable)
+      Reflect.deleteProperty(globalThis, name);
   }
   return new Lua(module);
 }

@@ -46,7 +46,7 @@ export class TestConnection {
     }
   }
 
-  ask(...words: string[]): Promise<unknown> {
+  request(...words: string[]): Promise<unknown> {
     this.send(words);
     return this.reply();
   }
@@ -102,7 +102,7 @@ export async function startSimulatedRedis(
   const defaults = {
     lua: await loadLua(),
     wallMs: Date.now,
-    draw: () => 0,
+    randomInt: () => 0,
     setTimer,
     persist: noop,
     onExpiry: noop,

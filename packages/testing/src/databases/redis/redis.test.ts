@@ -87,7 +87,7 @@ test.each([
 ])('the script `%s` is rejected, and the next one runs', async (script, feature) => {
   const server = await startSimulatedRedis();
   expect(() => server.connect().send(['EVAL', script, '0'])).toThrow(feature);
-  expect(await server.connect().ask('EVAL', 'return 1', '0')).toBe(':1');
+  expect(await server.connect().request('EVAL', 'return 1', '0')).toBe(':1');
 });
 
 test('Lua leaves no global names behind that programs would see', async () => {
@@ -99,20 +99,20 @@ test.each(['cjson.null = 1', 'redis.call = nil', "rawset(_G, 'a', 1)", 'table.in
   '`%s` is rejected, so it cannot affect later scripts',
   async (script) => {
     const connection = (await startSimulatedRedis()).connect();
-    expect(await connection.ask('EVAL', script, '0')).toMatch(/readonly table/);
+    expect(await connection.request('EVAL', script, '0')).toMatch(/readonly table/);
   },
 );
 
 test('a scan returns each key once, even if keys are deleted during the scan', async () => {
   const connection = (await startSimulatedRedis()).connect();
   const keys = Array.from({ length: 25 }, (_, index) => `k${index}`);
-  for (const key of keys) await connection.ask('SET', key, '1');
+  for (const key of keys) await connection.request('SET', key, '1');
   const pages: string[][] = [];
   for (let cursor = '$0'; pages.length === 0 || cursor !== '$0'; ) {
-    const [, next, [, ...found]] = (await connection.ask('SCAN', cursor.slice(1))) as [string, string, string[]];
+    const [, next, [, ...found]] = (await connection.request('SCAN', cursor.slice(1))) as [string, string, string[]];
     cursor = next;
     pages.push(found.map((key) => key.slice(1)));
-    await connection.ask('DEL', pages.at(-1)?.[0] ?? '');
+    await connection.request('DEL', pages.at(-1)?.[0] ?? '');
   }
   expect(pages).toEqual([keys.slice(0, 10), keys.slice(10, 20), keys.slice(20)]);
 });

@@ -34,8 +34,8 @@ export interface RedisOptions {
  */
 export function redis(options: RedisOptions = {}): HostService {
   const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...others } = options;
-  const reject = (sentence: string): never => {
-    throw new PolderError('InvalidOptions', sentence);
+  const reject = (message: string): never => {
+    throw new PolderError('InvalidOptions', message);
   };
   if (keeps !== undefined && options.persistence !== undefined) {
     reject('redis got both persistence and its deprecated alias keeps. Remove keeps.');
@@ -55,12 +55,12 @@ export function redis(options: RedisOptions = {}): HostService {
       {
         lua,
         wallMs: () => host.wallMs(),
-        draw: (bound) => host.draw(bound),
+        randomInt: (bound) => host.draw(bound),
         setTimer: (afterUs, onExpired) => host.setTimer(afterUs, onExpired),
         persist: (changes) => aof?.append(changes),
-        onExpiry: (key, sinceMs) => {
+        onExpiry: (key, expiredAgoMs) => {
           const data = Buffer.from(`DEL ${key}`, 'latin1');
-          host.here()?.({ type: 'command', target: `a key that expired ${sinceMs} ms ago`, data });
+          host.here()?.({ type: 'command', target: `a key that expired ${expiredAgoMs} ms ago`, data });
         },
       },
       aof?.recover(),

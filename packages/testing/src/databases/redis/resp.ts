@@ -24,7 +24,7 @@ export type Reply =
 export type Version = 2 | 3;
 
 export const OK = status('OK');
-export const NONE: Reply = { type: 'none' };
+export const NULL_ARRAY: Reply = { type: 'none' };
 
 export function status(text: string): Reply {
   return { type: 'status', text };
@@ -37,8 +37,8 @@ export function double(value: number): Reply {
 /** An error that the client gets as its reply. The message begins with a code such as `ERR`. */
 export class ReplyError extends Error {}
 
-export function fail(sentence: string, code = 'ERR'): never {
-  throw new ReplyError(`${code} ${sentence}`);
+export function fail(message: string, code = 'ERR'): never {
+  throw new ReplyError(`${code} ${message}`);
 }
 
 /** Converts the top level of a reply to a type that RESP 2 supports. */

@@ -1,7 +1,7 @@
 /** `EVAL` and related commands: the scripts' `redis` library, and the conversion between replies and Lua values. */
 import { createHash } from 'node:crypto';
 import { type Commands, failArity, parseInteger, throwNotSimulated } from './command.ts';
-import { type Functions, LuaError, type LuaValue, toLuaTable } from './lua.ts';
+import { type HostFunctions, LuaError, type LuaValue, toLuaTable } from './lua.ts';
 import { LIBRARIES } from './lua-libraries.ts';
 import { fail, formatNumber, OK, type Reply, ReplyError, status, toResp2 } from './resp.ts';
 import type { SessionCall } from './session.ts';
@@ -53,7 +53,7 @@ function evaluate(call: SessionCall, [keys, values]: [string[], string[]], sha: 
   return { type: 'error', text: `${outcome.error} script: ${sha}, on @user_script:${outcome.line}.` };
 }
 
-function createRedisLibrary({ perform, draw }: SessionCall): Functions {
+function createRedisLibrary({ perform, randomInt }: SessionCall): HostFunctions {
   const protectedCall = (...args: LuaValue[]): LuaValue => {
     try {
       if (args.length === 0) fail('Please specify at least one argument for this redis lib call');
@@ -80,7 +80,7 @@ function createRedisLibrary({ perform, draw }: SessionCall): Functions {
     'math.random': (first, second) => {
       const [low, high] = second === undefined ? [1, Number(first)] : [Number(first), Number(second)];
       if (high < low) throw new LuaError("bad argument to 'random' (interval is empty)");
-      const fraction = draw(2 ** 31) / 2 ** 31;
+      const fraction = randomInt(2 ** 31) / 2 ** 31;
       return first === undefined ? fraction : low + Math.floor(fraction * (high - low + 1));
     },
   };

@@ -6,24 +6,40 @@ import { HASHES, LISTS, SETS } from './collections.ts';
 import { Blocked, type Commands, failArity, throwNotSimulated } from './command.ts';
 import { Database, type DatabaseOwner } from './database.ts';
 import type { Lua } from './lua.ts';
-import { decode, fail, NONE, parseCommand, type Reply, ReplyError, status } from './resp.ts';
+import { decode, fail, NULL_ARRAY, parseCommand, type Reply, ReplyError, status } from './resp.ts';
 import { SCRIPTS } from './scripts.ts';
-import { CONNECTION, type Peer, SERVER, Session, type SessionCall, type SharedState } from './session.ts';
+import {
+  CONNECTION_COMMANDS,
+  type Peer,
+  SERVER_COMMANDS,
+  Session,
+  type SessionCall,
+  type SharedState,
+} from './session.ts';
 import { SORTED_SETS } from './sorted-sets.ts';
 import { STREAMS } from './streams.ts';
 import { KEYS, STRINGS } from './strings.ts';
 
 const DATABASES = 16;
 
-const DATA_COMMANDS = { ...STRINGS, ...KEYS, ...HASHES, ...LISTS, ...SETS, ...SORTED_SETS, ...STREAMS, ...SERVER };
+const DATA_COMMANDS = {
+  ...STRINGS,
+  ...KEYS,
+  ...HASHES,
+  ...LISTS,
+  ...SETS,
+  ...SORTED_SETS,
+  ...STREAMS,
+  ...SERVER_COMMANDS,
+};
 /** Scripts may call every data command except the blocking pops. */
 const SCRIPTABLE = new Set(Object.keys(DATA_COMMANDS).filter((name) => !/^b[lrz]/.test(name)));
 export const COMMANDS = new Map<string, Commands<SessionCall>[string]>(
-  Object.entries({ ...DATA_COMMANDS, ...CONNECTION, ...SCRIPTS }),
+  Object.entries({ ...DATA_COMMANDS, ...CONNECTION_COMMANDS, ...SCRIPTS }),
 );
 
 const NEVER_QUEUED = ['exec', 'discard', 'multi', 'watch', 'quit'];
-const WHILE_SUBSCRIBED = ['subscribe', 'unsubscribe', 'psubscribe', 'punsubscribe', 'ping', 'quit'];
+const ALLOWED_WHILE_SUBSCRIBED = ['subscribe', 'unsubscribe', 'psubscribe', 'punsubscribe', 'ping', 'quit'];
 
 /** A command that changed data. Replaying it with the same timestamp on the same data has the same effect. */
 export type Change = readonly [nowMs: number, database: number, ...words: string[]];
@@ -32,11 +48,11 @@ export type Change = readonly [nowMs: number, database: number, ...words: string
 export interface ServerEnvironment {
   readonly lua: Lua;
   readonly wallMs: () => number;
-  readonly draw: (bound: number) => number;
-  readonly setTimer: (afterUs: number, expired: () => void) => () => void;
+  readonly randomInt: (bound: number) => number;
+  readonly setTimer: (afterUs: number, onExpired: () => void) => () => void;
   /** Persists an atomic group of changes, before any client sees them. */
   readonly persist: (changes: readonly Change[]) => void;
-  readonly onExpiry: (key: string, sinceMs: number) => void;
+  readonly onExpiry: (key: string, expiredAgoMs: number) => void;
 }
 
 interface BlockedState {
@@ -118,28 +134,28 @@ export class Server {
   }
 
   #read(session: Session): void {
-    let at = 0;
+    let offset = 0;
     while (!this.#waiting.has(session) && !session.isClosing) {
-      const message = decode(session.input, at);
+      const message = decode(session.input, offset);
       if (message === 'short') break;
       const words = message === 'wrong' ? null : parseCommand(message);
       if (message === 'wrong' || words === null) {
         throwNotSimulated(
-          `A Redis command that is not an array of strings (${JSON.stringify(session.input.slice(at, at + 20))})`,
+          `A Redis command that is not an array of strings (${JSON.stringify(session.input.slice(offset, offset + 20))})`,
         );
       }
-      at = message.end;
+      offset = message.end;
       if (words.length > 0) this.#onCommand(session, words);
       this.#serveWaiting();
     }
-    session.input = session.input.slice(at);
+    session.input = session.input.slice(offset);
   }
 
   #onCommand(session: Session, words: readonly string[]): void {
     const name = (words[0] as string).toLowerCase();
     const { transaction } = session;
     let result: Reply | Blocked;
-    if (session.version === 2 && session.subscriptions > 0 && !WHILE_SUBSCRIBED.includes(name)) {
+    if (session.version === 2 && session.subscriptionCount > 0 && !ALLOWED_WHILE_SUBSCRIBED.includes(name)) {
       const allowed = '(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET';
       result = { type: 'error', text: `ERR Can't execute '${name}': only ${allowed} are allowed in this context` };
     } else if (transaction !== null && !NEVER_QUEUED.includes(name)) {
@@ -163,9 +179,9 @@ export class Server {
       db,
       session,
       nowMs: this.#nowMs,
-      draw: this.#environment.draw,
+      randomInt: this.#environment.randomInt,
       aofCommand: words,
-      perform: (inner, isScript) => this.#performInside(session, inner, isScript),
+      perform: (inner, isScript) => this.#performNested(session, inner, isScript),
     };
     try {
       if (!hasValidArity(words)) failArity(name.toLowerCase());
@@ -181,7 +197,7 @@ export class Server {
     }
   }
 
-  #performInside(session: Session, words: readonly string[], isScript: boolean): Reply {
+  #performNested(session: Session, words: readonly string[], isScript: boolean): Reply {
     if (isScript && !hasValidArity(words)) fail('Wrong number of args calling Redis command from script');
     if (isScript && !SCRIPTABLE.has((words[0] as string).toLowerCase())) {
       fail('This Redis command is not allowed from script');
@@ -197,7 +213,7 @@ export class Server {
 
   #wait(session: Session, blocked: Blocked): void {
     const onTimeout = (): void => {
-      this.#wake(session, NONE);
+      this.#wake(session, NULL_ARRAY);
       this.#runSessions();
     };
     const { timeoutMs } = blocked;

@@ -2,7 +2,7 @@
 import { type Call, type Commands, compileGlob, failArity, parseInteger, throwNotSimulated } from './command.ts';
 import type { Database } from './database.ts';
 import type { Lua } from './lua.ts';
-import { encode, fail, NONE, OK, type Reply, status, type Version } from './resp.ts';
+import { encode, fail, NULL_ARRAY, OK, type Reply, status, type Version } from './resp.ts';
 
 /** The Redis version that the server emulates. */
 const VERSION = '7.0.15';
@@ -51,7 +51,7 @@ export class Session {
     this.peer = peer;
   }
 
-  get subscriptions(): number {
+  get subscriptionCount(): number {
     return this.channels.size + this.patterns.size;
   }
 
@@ -72,12 +72,14 @@ export class Session {
 }
 
 /** Commands that scripts may call, too. */
-export const SERVER: Commands<SessionCall> = {
+export const SERVER_COMMANDS: Commands<SessionCall> = {
   ping: [
     -1,
     ({ session }, ...args) => {
       if (args.length > 1) failArity('ping');
-      return session.version === 2 && session.subscriptions > 0 ? ['pong', args[0] ?? ''] : (args[0] ?? status('PONG'));
+      return session.version === 2 && session.subscriptionCount > 0
+        ? ['pong', args[0] ?? '']
+        : (args[0] ?? status('PONG'));
     },
   ],
   echo: [2, (_call, text) => text],
@@ -100,7 +102,7 @@ export const SERVER: Commands<SessionCall> = {
   publish: [3, publish],
 };
 
-export const CONNECTION: Commands<SessionCall> = {
+export const CONNECTION_COMMANDS: Commands<SessionCall> = {
   hello: [-1, hello],
   auth: [-2, () => OK],
   client: [-2, client],
@@ -159,8 +161,8 @@ function hello({ session }: SessionCall, ...args: string[]): Reply {
     else fail(`Syntax error in HELLO option '${option}'`);
   }
   session.version = version;
-  const facts = { server: 'redis', version: VERSION, proto: version, id: session.id, mode: 'standalone' };
-  return { type: 'map', pairs: Object.entries({ ...facts, role: 'master', modules: [] }) };
+  const serverInfo = { server: 'redis', version: VERSION, proto: version, id: session.id, mode: 'standalone' };
+  return { type: 'map', pairs: Object.entries({ ...serverInfo, role: 'master', modules: [] }) };
 }
 
 function rename(session: Session, name: string): Reply {
@@ -172,18 +174,18 @@ function rename(session: Session, name: string): Reply {
 /** `CLIENT` subcommands of later Redis versions. Clients try them on every server, and ignore the error. */
 const NEWER_SUBCOMMANDS = ['setinfo', 'maint_notifications'];
 
-function client({ session, sessions }: SessionCall, given: string, ...args: string[]): Reply {
-  const action = given.toLowerCase();
+function client({ session, sessions }: SessionCall, subcommand: string, ...args: string[]): Reply {
+  const action = subcommand.toLowerCase();
   const formatClient = ({ id, peer, name, database }: Session): string =>
     `id=${id} addr=${peer.address} name=${name} db=${database}\n`;
-  if (NEWER_SUBCOMMANDS.includes(action)) fail(`unknown subcommand '${given}'. Try CLIENT HELP.`);
+  if (NEWER_SUBCOMMANDS.includes(action)) fail(`unknown subcommand '${subcommand}'. Try CLIENT HELP.`);
   if (action === 'setname') return args.length === 1 ? rename(session, args[0] as string) : failArity('client|setname');
   if (action === 'getname') return session.name || null;
   if (action === 'id') return session.id;
   if (action === 'info') return { type: 'text', text: formatClient(session) };
   if (action === 'list' && args.length === 0) return { type: 'text', text: [...sessions].map(formatClient).join('') };
   return throwNotSimulated(
-    `The Redis command CLIENT ${[given, ...args.slice(0, 1)].join(' ').toUpperCase().slice(0, 40)}`,
+    `The Redis command CLIENT ${[subcommand, ...args.slice(0, 1)].join(' ').toUpperCase().slice(0, 40)}`,
   );
 }
 
@@ -213,7 +215,7 @@ function execute({ session, perform }: SessionCall): Reply {
   session.transaction = null;
   unwatch(session);
   if (isAborted) fail('Transaction discarded because of previous errors.', 'EXECABORT');
-  return hasWatchedKeyChanged ? NONE : queued.map((words) => perform(words, false));
+  return hasWatchedKeyChanged ? NULL_ARRAY : queued.map((words) => perform(words, false));
 }
 
 // ── Subscriptions ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -223,12 +225,12 @@ function createSubscriptionHandler(
   kind: 'channels' | 'patterns',
   action: 'add' | 'delete',
 ): Commands<SessionCall>[string][1] {
-  return ({ session }, ...given) => {
+  return ({ session }, ...names) => {
     const createConfirmation = (name: string | null): Reply => ({
       type: 'push',
-      items: [command, name, session.subscriptions],
+      items: [command, name, session.subscriptionCount],
     });
-    const replies = (given.length > 0 ? given : [...session[kind]]).map((name) => {
+    const replies = (names.length > 0 ? names : [...session[kind]]).map((name) => {
       session[kind][action](name);
       return createConfirmation(name);
     });
@@ -242,7 +244,10 @@ function publish({ sessions }: SessionCall, channel: string, message: string): n
   let receivers = 0;
   for (const session of sessions) {
     const patterns = [...session.patterns].filter((pattern) => compileGlob(pattern)(channel));
-    const heads = [...(session.channels.has(channel) ? [['message']] : []), ...patterns.map((it) => ['pmessage', it])];
+    const heads = [
+      ...(session.channels.has(channel) ? [['message']] : []),
+      ...patterns.map((pattern) => ['pmessage', pattern]),
+    ];
     for (const head of heads) session.push({ type: 'push', items: [...head, channel, message] });
     receivers += heads.length;
   }

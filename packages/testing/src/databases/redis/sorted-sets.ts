@@ -13,7 +13,7 @@ import {
   toSliceBounds,
 } from './command.ts';
 import type { ScoredMember, SortedSet } from './database.ts';
-import { double, fail, formatNumber, NONE, type Reply } from './resp.ts';
+import { double, fail, formatNumber, NULL_ARRAY, type Reply } from './resp.ts';
 
 /** Whether the bounds of a range are ranks, scores or member names. */
 type RangeKind = 'rank' | 'score' | 'lex';
@@ -65,7 +65,7 @@ function findIndex({ order }: SortedSet, member: string, score: number): number 
   return low;
 }
 
-function drop(set: SortedSet, member: string): boolean {
+function deleteMember(set: SortedSet, member: string): boolean {
   const score = set.scores.get(member);
   if (score !== undefined) set.order.splice(findIndex(set, member, score), 1);
   return set.scores.delete(member);
@@ -80,32 +80,32 @@ function add({ db }: Call, key: string, ...args: string[]): Reply {
     fail('GT, LT, and/or NX options at the same time are not compatible');
   }
   if (flags.has('incr') && args.length > 2) fail('INCR option supports a single increment-element pair');
-  const given = toPairs(args).map(([score, member]) => [parseDouble(score), member] as const);
+  const scoredMembers = toPairs(args).map(([score, member]) => [parseDouble(score), member] as const);
   const set = db.read(key, 'zset');
   const size = set.scores.size;
-  let [changed, last]: [number, Reply] = [0, null];
-  for (const [number, member] of given) {
-    const before = set.scores.get(member);
-    if (flags.has(before === undefined ? 'xx' : 'nx')) continue;
-    const score = number + (flags.has('incr') ? (before ?? 0) : 0);
+  let [changedCount, lastScore]: [number, Reply] = [0, null];
+  for (const [operand, member] of scoredMembers) {
+    const oldScore = set.scores.get(member);
+    if (flags.has(oldScore === undefined ? 'xx' : 'nx')) continue;
+    const score = operand + (flags.has('incr') ? (oldScore ?? 0) : 0);
     if (Number.isNaN(score)) fail('resulting score is not a number (NaN)');
-    if (before !== undefined && ((flags.has('gt') && score <= before) || (flags.has('lt') && score >= before)))
+    if (oldScore !== undefined && ((flags.has('gt') && score <= oldScore) || (flags.has('lt') && score >= oldScore)))
       continue;
-    last = double(score);
-    if (score === before) continue;
-    drop(set, member);
+    lastScore = double(score);
+    if (score === oldScore) continue;
+    deleteMember(set, member);
     set.order.splice(findIndex(set, member, score), 0, { member, score });
     set.scores.set(member, score);
-    changed++;
+    changedCount++;
   }
-  if (changed > 0) db.store(key, 'zset', set);
-  if (flags.has('incr')) return last;
-  return flags.has('ch') ? changed : set.scores.size - size;
+  if (changedCount > 0) db.store(key, 'zset', set);
+  if (flags.has('incr')) return lastScore;
+  return flags.has('ch') ? changedCount : set.scores.size - size;
 }
 
 function remove({ db }: Call, key: string, members: readonly string[]): number {
   const set = db.read(key, 'zset');
-  const removed = members.filter((member) => drop(set, member)).length;
+  const removed = members.filter((member) => deleteMember(set, member)).length;
   if (removed > 0) db.store(key, 'zset', set);
   return removed;
 }
@@ -124,16 +124,16 @@ function getRank({ db }: Call, key: string, member: string, isReversed: boolean)
 }
 
 /** Returns a predicate for one bound of a range. `side` is 1 for the lower bound, and -1 for the upper bound. */
-function parseBound(by: 'score' | 'lex', text: string, side: 1 | -1): (item: ScoredMember) => boolean {
-  const isOpen = text.startsWith('(');
+function parseBound(rangeKind: 'score' | 'lex', text: string, side: 1 | -1): (item: ScoredMember) => boolean {
+  const isExclusive = text.startsWith('(');
   const isWithinBound = <Type>(value: Type, limit: Type): boolean =>
-    value === limit ? !isOpen : value > limit === side > 0;
-  if (by === 'score') {
-    const limit = parseDouble(text.slice(Number(isOpen)) || '0', 'min or max is not a float');
+    value === limit ? !isExclusive : value > limit === side > 0;
+  if (rangeKind === 'score') {
+    const limit = parseDouble(text.slice(Number(isExclusive)) || '0', 'min or max is not a float');
     return ({ score }) => isWithinBound(score, limit);
   }
   if (text === '-' || text === '+') return () => (text === '-') === side > 0;
-  if (!isOpen && !text.startsWith('[')) fail('min or max not valid string range item');
+  if (!isExclusive && !text.startsWith('[')) fail('min or max not valid string range item');
   return ({ member }) => isWithinBound(member, text.slice(1));
 }
 
@@ -141,7 +141,7 @@ function parseBound(by: 'score' | 'lex', text: string, side: 1 | -1): (item: Sco
 function selectRange(
   { db }: Call,
   key: string,
-  by: RangeKind,
+  rangeKind: RangeKind,
   from: string,
   to: string,
   isReversed = false,
@@ -150,11 +150,11 @@ function selectRange(
     const { order } = db.read(key, 'zset');
     return isReversed ? order.toReversed() : order;
   };
-  if (by === 'rank') {
+  if (rangeKind === 'rank') {
     const [first, last, all] = [parseInteger(from), parseInteger(to), getOrdered()];
     return all.slice(...toSliceBounds(first, last, all.length));
   }
-  const limits = [parseBound(by, from, isReversed ? -1 : 1), parseBound(by, to, isReversed ? 1 : -1)];
+  const limits = [parseBound(rangeKind, from, isReversed ? -1 : 1), parseBound(rangeKind, to, isReversed ? 1 : -1)];
   return getOrdered().filter((item) => limits.every((isWithinBound) => isWithinBound(item)));
 }
 
@@ -165,24 +165,24 @@ function withScores(items: readonly ScoredMember[]): [Reply, Reply][] {
 /** Creates the handler of a `ZRANGE` variant. A null argument means that the command's options decide, not its name. */
 function createRangeHandler(fixedKind: RangeKind | null, fixedReversed: boolean | null): Commands[string][1] {
   return (call, key, from, to, ...options) => {
-    let [by, isReversed, hasScores, offset, count] = [fixedKind, fixedReversed, false, 0, -1];
+    let [rangeKind, isReversed, hasScores, offset, count] = [fixedKind, fixedReversed, false, 0, -1];
     while (options.length > 0) {
       const option = options.shift()?.toLowerCase();
       if (option === 'withscores') hasScores = true;
       else if (option === 'limit' && options.length > 1)
         [offset, count] = [parseInteger(options.shift()), parseInteger(options.shift())];
       else if (option === 'rev' && isReversed === null) isReversed = true;
-      else if (option === 'byscore' && by === null) by = 'score';
-      else if (option === 'bylex' && by === null) by = 'lex';
+      else if (option === 'byscore' && rangeKind === null) rangeKind = 'score';
+      else if (option === 'bylex' && rangeKind === null) rangeKind = 'lex';
       else failSyntax();
     }
-    by ??= 'rank';
-    if (by === 'rank' && count !== -1) {
+    rangeKind ??= 'rank';
+    if (rangeKind === 'rank' && count !== -1) {
       fail('syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX');
     }
-    if (by === 'lex' && hasScores) fail('syntax error, WITHSCORES not supported in combination with BYLEX');
-    let found = selectRange(call, key, by, from, to, isReversed === true);
-    if (by !== 'rank') found = offset < 0 ? [] : found.slice(offset, count < 0 ? Infinity : offset + count);
+    if (rangeKind === 'lex' && hasScores) fail('syntax error, WITHSCORES not supported in combination with BYLEX');
+    let found = selectRange(call, key, rangeKind, from, to, isReversed === true);
+    if (rangeKind !== 'rank') found = offset < 0 ? [] : found.slice(offset, count < 0 ? Infinity : offset + count);
     return hasScores ? { type: 'scores', pairs: withScores(found) } : found.map(({ member }) => member);
   };
 }
@@ -193,8 +193,8 @@ function removeItems(call: Call, key: string, items: ScoredMember[]): ScoredMemb
   return items;
 }
 
-function createRemoveHandler(by: RangeKind): Commands[string][1] {
-  return (call, key, min, max) => removeItems(call, key, selectRange(call, key, by, min, max)).length;
+function createRemoveHandler(rangeKind: RangeKind): Commands[string][1] {
+  return (call, key, min, max) => removeItems(call, key, selectRange(call, key, rangeKind, min, max)).length;
 }
 
 function pop(call: Call, key: string, isMax: boolean, count: number): [Reply, Reply][] {
@@ -220,8 +220,8 @@ function createBlockingPopHandler(command: string, isMax: boolean): Commands[str
       kind: 'zset',
       keys,
       timeoutMs,
-      retry: (ready) => [command, ready, '0'],
-      immediateReply: NONE,
+      retry: (readyKey) => [command, readyKey, '0'],
+      immediateReply: NULL_ARRAY,
     });
   };
 }

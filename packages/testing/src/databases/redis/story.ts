@@ -18,9 +18,9 @@ interface Endpoint {
   /** The number of outstanding replies to handshake commands. */
   pendingHandshakeReplies: number;
   /** Whether this end sends or receives the commands. */
-  readonly commands: SocketAction['action'];
+  readonly commandDirection: SocketAction['action'];
   /** The buffered start of an incomplete message, for each direction. */
-  readonly rest: { send: string; receive: string };
+  readonly partialMessage: { send: string; receive: string };
 }
 
 /** Decodes RESP for stories. It must see each socket action of a run, in order. */
@@ -40,22 +40,22 @@ export class RespDecoder {
       this.#endpoints.set(name, {
         isInHandshake: true,
         pendingHandshakeReplies: 0,
-        commands: action,
-        rest: { send: '', receive: '' },
+        commandDirection: action,
+        partialMessage: { send: '', receive: '' },
       });
     }
     const endpoint = this.#endpoints.get(name);
     if (endpoint === undefined) return socketAction;
     const descriptions: string[] = [];
-    endpoint.rest[action] += bytes;
+    endpoint.partialMessage[action] += bytes;
     for (
-      let message = decode(endpoint.rest[action], 0);
+      let message = decode(endpoint.partialMessage[action], 0);
       message !== 'short';
-      message = decode(endpoint.rest[action], 0)
+      message = decode(endpoint.partialMessage[action], 0)
     ) {
-      endpoint.rest[action] = message === 'wrong' ? '' : endpoint.rest[action].slice(message.end);
+      endpoint.partialMessage[action] = message === 'wrong' ? '' : endpoint.partialMessage[action].slice(message.end);
       if (message === 'wrong') return socketAction;
-      const words = action === endpoint.commands ? parseCommand(message) : null;
+      const words = action === endpoint.commandDirection ? parseCommand(message) : null;
       if (words !== null) endpoint.isInHandshake &&= HANDSHAKE.test(words[0] ?? '');
       if (words !== null && endpoint.isInHandshake) endpoint.pendingHandshakeReplies++;
       else if (words === null && endpoint.pendingHandshakeReplies > 0) endpoint.pendingHandshakeReplies--;

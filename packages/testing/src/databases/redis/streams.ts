@@ -1,7 +1,7 @@
 /** The commands on streams, without consumer groups. */
 import { Blocked, type Call, type Commands, failArity, failSyntax, parseInteger } from './command.ts';
 import type { Stream, StreamEntry } from './database.ts';
-import { fail, NONE, type Reply } from './resp.ts';
+import { fail, NULL_ARRAY, type Reply } from './resp.ts';
 
 const MAX_ID_PART = 2n ** 64n - 1n;
 const MAX_ID = 2n ** 128n - 1n;
@@ -20,10 +20,10 @@ export const STREAMS: Commands = {
   xtrim: [
     -4,
     (call, key, ...args) => {
-      const { trimming } = parseTrimOptions(args);
+      const { trimStrategy } = parseTrimOptions(args);
       if (args.length > 0) failSyntax();
-      if (trimming === null) fail('syntax error, XTRIM must be called with a trimming strategy');
-      return removeEntries(call, key, trimming(call.db.read(key, 'stream')));
+      if (trimStrategy === null) fail('syntax error, XTRIM must be called with a trimming strategy');
+      return removeEntries(call, key, trimStrategy(call.db.read(key, 'stream')));
     },
   ],
   xdel: [
@@ -63,15 +63,18 @@ function removeEntries({ db }: Call, key: string, entries: readonly StreamEntry[
 }
 
 /** Returns the entries to trim. */
-type Trimming = (stream: Stream) => StreamEntry[];
+type TrimStrategy = (stream: Stream) => StreamEntry[];
 
 /** Parses the options of `XADD` and `XTRIM`, and removes them from the start of `args`. */
-function parseTrimOptions(args: string[]): { readonly trimming: Trimming | null; readonly creates: boolean } {
+function parseTrimOptions(args: string[]): {
+  readonly trimStrategy: TrimStrategy | null;
+  readonly shouldCreate: boolean;
+} {
   let countExcess: ((entries: readonly StreamEntry[]) => number) | null = null;
-  let [creates, isApproximate, limit]: [boolean, boolean, number | null] = [true, false, null];
+  let [shouldCreate, isApproximate, limit]: [boolean, boolean, number | null] = [true, false, null];
   while (args.length > 1 && /^(?:maxlen|minid|limit|nomkstream)$/i.test(args[0] ?? '')) {
     const option = args.shift()?.toLowerCase();
-    if (option === 'nomkstream') creates = false;
+    if (option === 'nomkstream') shouldCreate = false;
     else if (option === 'limit') limit = parseNonNegativeOption(args.shift(), 'LIMIT');
     else {
       if (countExcess !== null) fail('syntax error, MAXLEN and MINID options at the same time are not compatible');
@@ -83,14 +86,14 @@ function parseTrimOptions(args: string[]): { readonly trimming: Trimming | null;
   }
   if (limit && countExcess === null) fail('syntax error, LIMIT cannot be used without specifying a trimming strategy');
   if (limit !== null && !isApproximate) fail('syntax error, LIMIT cannot be used without the special ~ option');
-  const trimming: Trimming = ({ entries }) => {
+  const trimming: TrimStrategy = ({ entries }) => {
     const maxTrimmed = isApproximate ? (limit ?? 100 * BLOCK_ENTRIES) || Infinity : Infinity;
     const excess = entries.slice(0, Math.min(countExcess?.(entries) ?? 0, maxTrimmed));
-    const getBlock = ({ number }: StreamEntry): number => Math.floor(number / BLOCK_ENTRIES);
+    const getBlock = ({ ordinal }: StreamEntry): number => Math.floor(ordinal / BLOCK_ENTRIES);
     const next = entries[excess.length];
     return isApproximate && next !== undefined ? excess.filter((entry) => getBlock(entry) < getBlock(next)) : excess;
   };
-  return { trimming: countExcess === null ? null : trimming, creates };
+  return { trimStrategy: countExcess === null ? null : trimming, shouldCreate };
 }
 
 function parseNonNegativeOption(text: string | undefined, option: string): number {
@@ -99,22 +102,22 @@ function parseNonNegativeOption(text: string | undefined, option: string): numbe
 }
 
 function add(call: Call, key: string, ...args: string[]): Reply {
-  const { trimming, creates } = parseTrimOptions(args);
+  const { trimStrategy, shouldCreate } = parseTrimOptions(args);
   const [text = '*', ...fields] = args;
   const minId = text === '*' ? BigInt(call.nowMs) << 64n : parseId(text.replace(/^(\d+)-\*$/, '$1'));
   if (fields.length === 0 || fields.length % 2 === 1) failArity('xadd');
   if (minId === 0n && !text.endsWith('*')) fail('The ID specified in XADD must be greater than 0-0');
-  if (!creates && call.db.get(key, 'stream') === undefined) return null;
+  if (!shouldCreate && call.db.get(key, 'stream') === undefined) return null;
   const stream = call.db.read(key, 'stream');
   const id = minId > stream.lastId ? minId : stream.lastId + 1n;
   if (text !== '*' && (text.endsWith('*') ? id >> 64n !== minId >> 64n : id !== minId)) {
     fail('The ID specified in XADD is equal or smaller than the target stream top item');
   }
   if (id > MAX_ID) fail('The stream has exhausted the last possible ID, unable to add more items');
-  stream.entries.push({ id, fields, number: stream.addedCount++ });
+  stream.entries.push({ id, fields, ordinal: stream.addedCount++ });
   stream.lastId = id;
   call.db.store(key, 'stream', stream);
-  removeEntries(call, key, trimming?.(stream) ?? []);
+  removeEntries(call, key, trimStrategy?.(stream) ?? []);
   return formatId(id);
 }
 
@@ -134,7 +137,7 @@ function range({ db }: Call, key: string, from: string, to: string, options: str
   const stream = db.get(key, 'stream');
   if (stream === undefined) return [];
   const found = stream.entries.filter(({ id }) => id >= first && id <= last);
-  return count <= 0 ? NONE : toReply((isReversed ? found.reverse() : found).slice(0, count));
+  return count <= 0 ? NULL_ARRAY : toReply((isReversed ? found.reverse() : found).slice(0, count));
 }
 
 function read({ db }: Call, ...args: string[]): Reply | Blocked {
@@ -158,10 +161,10 @@ function read({ db }: Call, ...args: string[]): Reply | Blocked {
     found.length > 0 ? [[key, toReply(found)]] : [],
   );
   if (pairs.length > 0) return { type: 'streams', pairs };
-  if (timeoutMs === null) return NONE;
+  if (timeoutMs === null) return NULL_ARRAY;
   const retry = (key: string): string[] => {
     const after = formatId(streamReads[keys.indexOf(key)]?.after ?? 0n);
     return ['xread', 'count', String(count), 'block', '0', 'streams', key, after];
   };
-  return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NONE });
+  return new Blocked({ kind: 'stream', keys, timeoutMs, retry, immediateReply: NULL_ARRAY });
 }

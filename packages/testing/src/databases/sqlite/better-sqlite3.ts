@@ -3,24 +3,17 @@
  * validates options, and implements `transaction` and `pragma`.
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
-import {
-  Connection,
-  OPEN,
-  type Opener,
-  type Statement,
-  toSqlValue,
-  unsupportedFeatureError,
-  type Value,
-} from './connection.ts';
+import { Connection, OPEN, type Opener, type Statement, unsupportedFeatureError } from './connection.ts';
 import { getCodeName } from './result-codes.ts';
+import { toSqlValue, type Value } from './values.ts';
 
 const BUSY = 'This database connection is busy executing a query';
-const NO_STATEMENT = /^(?:[\s;]|--.*|\/\*[\s\S]*?(?:\*\/|$))*/;
-const LIMITED_WRITE = /^\s*(?:update|delete)\b/i;
+const LEADING_TRIVIA = /^(?:[\s;]|--.*|\/\*[\s\S]*?(?:\*\/|$))*/;
+const UPDATE_OR_DELETE = /^\s*(?:update|delete)\b/i;
 
 type Callback = (...args: unknown[]) => unknown;
 type ErrorClass = new (message: string, code: string) => Error;
-type Shape = 'flat' | 'pluck' | 'expand' | 'raw';
+type RowShape = 'flat' | 'pluck' | 'expand' | 'raw';
 /** 0 is off, 1 is on, and 2 means "use the database's default". */
 type SafeIntegers = 0 | 1 | 2;
 type FunctionArguments = [name: string, arity: number, safe: SafeIntegers, deterministic: boolean, directOnly: boolean];
@@ -38,11 +31,17 @@ type OpenArguments = [
 
 export function createBetterSqliteAddon(opener: Opener): object {
   let SqliteError: ErrorClass;
-  const initialize = (given: ErrorClass): void => void (SqliteError = given);
-  const errorOf = (code: number, message: string): Error => new SqliteError(message, getCodeName(code));
+  const initialize = (errorClass: ErrorClass): void => void (SqliteError = errorClass);
+  const createError = (code: number, message: string): Error => new SqliteError(message, getCodeName(code));
   // The native build does not interpret `file:` URIs.
   const connect = (path: string, flags: number, timeoutMs: number): Connection =>
-    new Connection(opener, { errorOf, syncsWalLess: true }, path.replace(/^file:/, './file:'), flags, timeoutMs);
+    new Connection(
+      opener,
+      { createError, usesNormalSyncInWal: true },
+      path.replace(/^file:/, './file:'),
+      flags,
+      timeoutMs,
+    );
   return { initialize, setErrorConstructor: initialize, Database: Database.bind(null, connect) };
 }
 
@@ -54,7 +53,7 @@ class Database {
   readonly readonly: boolean;
   readonly connection: Connection;
   hasSafeIntegers = false;
-  iterators = 0;
+  openIteratorCount = 0;
   readonly #connect: Connect;
   readonly #log: Callback | null;
   #isBusy = false;
@@ -93,7 +92,7 @@ class Database {
     this.assertAvailableFor(isPragma ? 'write' : 'read');
     const { statement, rest } = rejectLimitClause(source, () => this.connection.prepare(source));
     if (statement === null) throw new RangeError('The supplied SQL string contains no statements');
-    if (rest.replace(NO_STATEMENT, '') !== '') {
+    if (rest.replace(LEADING_TRIVIA, '') !== '') {
       throw new RangeError('The supplied SQL string contains more than one statement');
     }
     return new PreparedStatement(this, statement, { source, database, isPragma, isExplained });
@@ -102,7 +101,9 @@ class Database {
   exec(sql: unknown): void {
     const source = requireString(sql);
     this.assertAvailableFor('write');
-    this.busy(() => rejectLimitClause(source, () => this.connection.exec(source, (statement) => this.log(statement))));
+    this.whileBusy(() =>
+      rejectLimitClause(source, () => this.connection.exec(source, (statement) => this.log(statement))),
+    );
   }
 
   close(): void {
@@ -118,7 +119,7 @@ class Database {
 
   backup(_database: object, schema: string, path: string): object {
     this.assertAvailableFor('read');
-    const copy = this.#connect(path, OPEN.readWrite | OPEN.create, 0).copy(this.connection, schema, 'main');
+    const copy = this.#connect(path, OPEN.readWrite | OPEN.create, 0).startBackup(this.connection, schema, 'main');
     const transfer = (pages: number): object => {
       this.assertAvailableFor('read');
       const { totalPages, remainingPages } = copy.transfer(pages);
@@ -140,8 +141,8 @@ class Database {
     ...functionArguments: FunctionArguments
   ): void {
     const { definition, read, write } = this.#parseDefinition(functionArguments);
-    const wrapStep = (act: Callback) => (total: unknown, values: Value[]) => {
-      const next = act(total, ...values.map(read));
+    const wrapStep = (callback: Callback) => (total: unknown, values: Value[]) => {
+      const next = callback(total, ...values.map(read));
       return next === undefined ? total : next;
     };
     this.connection.defineAggregate(definition, {
@@ -174,17 +175,17 @@ class Database {
    * Throws unless the connection is free for this kind of access (`alone` means exclusive). While iterators are open,
    * only reads are allowed.
    */
-  assertAvailableFor(work: 'read' | 'write' | 'alone'): void {
+  assertAvailableFor(access: 'read' | 'write' | 'alone'): void {
     if (!this.open) throw new TypeError('The database connection is not open');
-    const conflictsWithIterators = work === 'alone' || (work === 'write' && !this.#isUnsafe);
-    if (this.#isBusy || (conflictsWithIterators && this.iterators > 0)) throw new TypeError(BUSY);
+    const conflictsWithIterators = access === 'alone' || (access === 'write' && !this.#isUnsafe);
+    if (this.#isBusy || (conflictsWithIterators && this.openIteratorCount > 0)) throw new TypeError(BUSY);
   }
 
   /** Runs `callback` with the connection marked busy, so that user-defined functions cannot use it. */
-  busy<Result>(act: () => Result): Result {
+  whileBusy<Result>(callback: () => Result): Result {
     this.#isBusy = true;
     try {
-      return act();
+      return callback();
     } finally {
       this.#isBusy = false;
     }
@@ -229,10 +230,10 @@ class PreparedStatement {
   #hasSafeIntegers: boolean;
   #isBound: boolean;
   #isIterating = false;
-  #shape: Shape = 'flat';
+  #shape: RowShape = 'flat';
 
   constructor(db: Database, statement: Statement, { source, database, isPragma, isExplained }: StatementOrigin) {
-    this.reader = isPragma || statement.names.length > 0;
+    this.reader = isPragma || statement.columnNames.length > 0;
     this.readonly = statement.isReadOnly;
     this.source = source;
     this.database = database;
@@ -272,11 +273,11 @@ class PreparedStatement {
     const [db, statement] = [this.#db, this.#statement];
     this.#begin('read', args);
     this.#isIterating = true;
-    db.iterators++;
+    db.openIteratorCount++;
     let state: 'new' | 'running' | 'over' = 'new';
     const end = (): IteratorResult<unknown> => {
       if (state !== 'over') {
-        db.iterators--;
+        db.openIteratorCount--;
         this.#isIterating = false;
         statement.reset();
       }
@@ -292,7 +293,7 @@ class PreparedStatement {
       if (state === 'over') return end();
       db.assertAvailableFor('read');
       try {
-        const row = db.busy(step);
+        const row = db.whileBusy(step);
         return row === undefined ? end() : { value: this.#shapeRows([row])[0], done: false };
       } catch (error) {
         end();
@@ -343,13 +344,13 @@ class PreparedStatement {
     if (!this.reader) throw new TypeError(`The ${method}() method is only for statements that return data`);
   }
 
-  #requireIdle(work: 'read' | 'write'): void {
+  #requireIdle(access: 'read' | 'write'): void {
     this.#db.assertAvailableFor('read');
     if (this.#isIterating) throw new TypeError('This statement is busy executing a query');
-    this.#db.assertAvailableFor(work);
+    this.#db.assertAvailableFor(access);
   }
 
-  #reshape(shape: Shape, args: readonly unknown[]): this {
+  #reshape(shape: RowShape, args: readonly unknown[]): this {
     this.#requireReader(shape);
     this.#requireIdle('read');
     if (parseToggle(args)) this.#shape = shape;
@@ -357,25 +358,26 @@ class PreparedStatement {
     return this;
   }
 
-  #begin(work: 'read' | 'write', args: readonly unknown[]): void {
-    if (work === 'read' && !this.reader) throw new TypeError('This statement does not return data. Use run() instead');
-    this.#requireIdle(work);
+  #begin(access: 'read' | 'write', args: readonly unknown[]): void {
+    if (access === 'read' && !this.reader)
+      throw new TypeError('This statement does not return data. Use run() instead');
+    this.#requireIdle(access);
     if (!this.#isBound) bindAll(this.#statement, args);
     else if (args.length > 0) throw new TypeError('This statement already has bound parameters');
   }
 
   #runLogged(run: () => Value[][]): Value[][] {
-    return this.#db.busy(() => {
+    return this.#db.whileBusy(() => {
       this.#db.log(this.#statement);
       return run();
     });
   }
 
   #shapeRows(rows: readonly Value[][]): unknown[] {
-    const { names } = this.#statement;
+    const { columnNames } = this.#statement;
     return rows.map((row) => {
       const values = row.map((value) => toJsValue(value, this.#hasSafeIntegers));
-      if (this.#shape === 'flat') return Object.fromEntries(names.map((name, i) => [name, values[i]]));
+      if (this.#shape === 'flat') return Object.fromEntries(columnNames.map((name, i) => [name, values[i]]));
       if (this.#shape !== 'expand') return this.#shape === 'raw' ? values : values[0];
       const tables = new Map<string, object>();
       for (const [i, { table, name }] of this.#statement.columns.entries()) {
@@ -390,25 +392,25 @@ class PreparedStatement {
 function bindAll(statement: Statement, args: readonly unknown[]): void {
   const { parameters } = statement;
   const hasNames = parameters.some((name) => name !== null);
-  const unnamed = parameters.flatMap((name, at) => (name === null ? [at] : []));
-  const bind = (at: number | undefined, value: unknown): void => {
+  const unnamed = parameters.flatMap((name, index) => (name === null ? [index] : []));
+  const bind = (index: number | undefined, value: unknown): void => {
     const stored = toSqlValue(value ?? null);
     if (stored === undefined && typeof value === 'bigint') {
       throw new RangeError('The bound string, buffer, or bigint is too big');
     }
     if (stored === undefined) throw new TypeError('SQLite3 can only bind numbers, strings, bigints, buffers, and null');
-    if (at === undefined) throw new RangeError('Too many parameter values were provided');
-    statement.bind(at, stored);
+    if (index === undefined) throw new RangeError('Too many parameter values were provided');
+    statement.bind(index, stored);
   };
   let isNamed = false;
   for (const argument of args) {
     if (Array.isArray(argument)) for (const value of argument) bind(unnamed.shift(), value);
     else if (Object(argument) !== argument || ArrayBuffer.isView(argument)) bind(unnamed.shift(), argument);
-    else if (isPlain(argument as object)) {
+    else if (isPlainObject(argument as object)) {
       if (isNamed) throw new TypeError('You cannot specify named parameters in two different objects');
       isNamed = true;
-      for (const [at, name] of parameters.entries())
-        if (name !== null) bind(at, getNamedValue(argument as object, name));
+      for (const [index, name] of parameters.entries())
+        if (name !== null) bind(index, getNamedValue(argument as object, name));
     } else if (hasNames) throw new TypeError('Named parameters can only be passed within plain objects');
     else bind(unnamed.shift(), argument);
   }
@@ -416,7 +418,7 @@ function bindAll(statement: Statement, args: readonly unknown[]): void {
   if (unnamed.length > 0) throw new RangeError('Too few parameter values were provided');
 }
 
-function isPlain(value: object): boolean {
+function isPlainObject(value: object): boolean {
   const prototype = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
@@ -441,7 +443,7 @@ function rejectLimitClause<Result>(sql: string, compile: () => Result): Result {
     return compile();
   } catch (error) {
     const isLimit = /^near "(?:limit|order)": syntax error$/i.test(Object(error).message);
-    const isUnsupported = isLimit && sql.split(';').some((statement) => LIMITED_WRITE.test(statement));
+    const isUnsupported = isLimit && sql.split(';').some((statement) => UPDATE_OR_DELETE.test(statement));
     throw isUnsupported ? unsupportedFeatureError('`UPDATE` and `DELETE` with `LIMIT`') : error;
   }
 }
@@ -456,6 +458,6 @@ function parseToggle(args: readonly unknown[]): boolean {
   return args[0] !== false;
 }
 
-function throwNotSimulated(what: string): never {
-  throw new NotSimulated(`${what} of better-sqlite3`, 'the simulated SQLite does not have it');
+function throwNotSimulated(feature: string): never {
+  throw new NotSimulated(`${feature} of better-sqlite3`, 'the simulated SQLite does not have it');
 }

@@ -5,12 +5,10 @@ import type { Context } from '../../node/network/context.ts';
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import type { Engine } from './engine.ts';
-import { type Caller, type User, Vfs } from './vfs.ts';
+import { readValue, type Value, writeValue } from './values.ts';
+import { type Caller, type SqliteProcess, Vfs } from './vfs.ts';
 
 const [OK, BUSY, LOCKED, ROW, DONE] = [0, 5, 6, 100, 101];
-const [INTEGER, FLOAT, TEXT, BLOB] = [1, 2, 3, 4];
-/** Tells SQLite to copy a value. */
-const TRANSIENT = -1;
 const MAX_REPORTED_ROWS = 5;
 const MAX_REPORTED_CHARACTERS = 200;
 export const OPEN = { readOnly: 0x1, readWrite: 0x2, create: 0x4, uri: 0x40 };
@@ -21,19 +19,16 @@ const MISSING_FEATURE_ERROR = /^no such (?:module: (fts[34]|geopoly)|function: (
 /** The WebAssembly build supports only UTF-8, and lacks this pragma. */
 const ENCODING_PRAGMA = /^\s*pragma\s+encoding[\s;]*$/i;
 
-/** An SQL value. Integers are `bigint`. */
-export type Value = null | bigint | number | string | Uint8Array;
-
 /** What differs between the drivers. */
 export interface Driver {
   /** Returns the package's error for an extended result code. */
-  readonly errorOf: (code: number, message: string) => Error;
+  readonly createError: (code: number, message: string) => Error;
   /** Whether `synchronous` defaults to NORMAL instead of FULL in WAL mode. */
-  readonly syncsWalLess: boolean;
+  readonly usesNormalSyncInWal: boolean;
 }
 
 /** A user-defined SQL function. */
-export interface Definition {
+export interface FunctionDefinition {
   readonly name: string;
   /** The number of arguments, or -1 for any. */
   readonly arity: number;
@@ -57,7 +52,7 @@ export interface Column {
 }
 
 /** Returns the VFS and the process identity that are needed to open a connection. */
-export type Opener = () => { readonly vfs: Vfs; readonly user: User };
+export type Opener = () => { readonly vfs: Vfs; readonly user: SqliteProcess };
 
 /**
  * One SQLite instance per incarnation of a member. The key is the member's network object, which all its processes
@@ -79,7 +74,7 @@ export function createOpener({ host, network, handles }: Context, kernel: Kernel
 }
 
 export class Connection implements Caller {
-  readonly user: User;
+  readonly user: SqliteProcess;
   readonly engine: Engine;
   /** The address of SQLite's own object; 0 after `close`. */
   db = 0;
@@ -110,8 +105,8 @@ export class Connection implements Caller {
     this.#driver = driver;
     this.busyTimeoutMs = timeoutMs;
     this.#name = posix.basename(path) || 'a temporary database';
-    const code = engine.withCopy(path, (name) => this.#callSqlite('open_v2', name, engine.out, flags, 0));
-    this.db = engine.bytes.readInt32LE(engine.out);
+    const code = engine.withCopy(path, (name) => this.#callSqlite('open_v2', name, engine.outPointer, flags, 0));
+    this.db = engine.bytes.readInt32LE(engine.outPointer);
     if (code !== OK) {
       const error = this.#error();
       this.close();
@@ -135,7 +130,11 @@ export class Connection implements Caller {
    * Runs `callback` so that it fails immediately on a locked database. `wouldWaitMs` is how long SQLite would have
    * waited.
    */
-  withoutWaiting<T>(act: () => T): { readonly result?: T; readonly error: Error | null; readonly wouldWaitMs: number } {
+  withoutWaiting<T>(callback: () => T): {
+    readonly result?: T;
+    readonly error: Error | null;
+    readonly wouldWaitMs: number;
+  } {
     // SQLite does not call the handler if waiting would be a deadlock.
     this.#busyHandler ||= this.engine.createFunctionPointer('iii', () => {
       this.#hasWaited = true;
@@ -144,7 +143,7 @@ export class Connection implements Caller {
     this.engine.call('busy_handler', this.db, this.#busyHandler, 0);
     this.#hasWaited = false;
     try {
-      return { result: act(), error: null, wouldWaitMs: 0 };
+      return { result: callback(), error: null, wouldWaitMs: 0 };
     } catch (error) {
       return { error: error as Error, wouldWaitMs: this.#hasWaited ? this.busyTimeoutMs : 0 };
     }
@@ -153,7 +152,8 @@ export class Connection implements Caller {
   /** Returns the file of an attached database, or null. */
   getPath(schema: string): string | null {
     return (
-      this.engine.text(this.engine.withCopy(schema, (name) => this.engine.call('db_filename', this.db, name))) || null
+      this.engine.readString(this.engine.withCopy(schema, (name) => this.engine.call('db_filename', this.db, name))) ||
+      null
     );
   }
 
@@ -165,7 +165,7 @@ export class Connection implements Caller {
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
     return this.engine.withCopy(ENCODING_PRAGMA.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
       const { statement, rest } = this.#compile(text);
-      return { statement, rest: this.engine.text(rest) ?? '' };
+      return { statement, rest: this.engine.readString(rest) ?? '' };
     });
   }
 
@@ -173,11 +173,11 @@ export class Connection implements Caller {
    * Runs all statements in `sql`, starting at byte `progress.offset`. Advances the offset after each successful
    * statement.
    */
-  exec(sql: string, before?: (statement: Statement) => void, progress = { offset: 0 }): void {
+  exec(sql: string, beforeEach?: (statement: Statement) => void, progress = { offset: 0 }): void {
     this.engine.withCopy(sql, (text) => {
       for (let next = this.#compile(text + progress.offset); next.statement !== null; next = this.#compile(next.rest)) {
         try {
-          before?.(next.statement);
+          beforeEach?.(next.statement);
           next.statement.rows();
           progress.offset = next.rest - text;
         } finally {
@@ -190,12 +190,12 @@ export class Connection implements Caller {
   #compile(text: number): { readonly statement: Statement | null; readonly rest: number } {
     const { engine } = this;
     this.#applyWalSyncDefault();
-    if (this.#callSqlite('prepare_v2', this.db, text, -1, engine.out, engine.out + 8) !== OK) {
-      const [error, data] = [this.#error(), engine.text(text)?.trim() ?? ''];
+    if (this.#callSqlite('prepare_v2', this.db, text, -1, engine.outPointer, engine.outPointer + 8) !== OK) {
+      const [error, data] = [this.#error(), engine.readString(text)?.trim() ?? ''];
       this.user.host.here()?.({ type: 'command', target: this.#name, data, error: error.message });
       throw error;
     }
-    const [address = 0, rest = 0] = [0, 8].map((at) => engine.bytes.readInt32LE(engine.out + at));
+    const [address = 0, rest = 0] = [0, 8].map((offset) => engine.bytes.readInt32LE(engine.outPointer + offset));
     if (address === 0) return { statement: null, rest };
     this.#prepared.add(address);
     return { statement: new Statement(this, address), rest };
@@ -206,13 +206,14 @@ export class Connection implements Caller {
    * the statement stays open (`stay`), is reset (`end`), or is reset with errors ignored (`end unchecked`).
    */
   run(statement: Statement, limit: number, after: 'stay' | 'end' | 'end unchecked'): Value[][] {
-    const did = this.user.host.here();
-    const commandAction = did && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
-    const [outer, steps] = [this.#reportInterrupted, this.#steps];
-    const changes = did && this.totalChanges;
+    const reportAction = this.user.host.here();
+    const commandAction =
+      reportAction && ({ type: 'command', target: this.#name, data: statement.expandedSql.trim() } as const);
+    const [outerReporter, stepsBefore] = [this.#reportInterrupted, this.#steps];
+    const changesBefore = reportAction && this.totalChanges;
     const rows: Value[][] = [];
     this.#applyWalSyncDefault();
-    this.#reportInterrupted = commandAction && ((next) => did({ ...commandAction, cutBefore: next }));
+    this.#reportInterrupted = commandAction && ((next) => reportAction({ ...commandAction, cutBefore: next }));
     try {
       let code = ROW;
       while (code === ROW && rows.length < limit) {
@@ -222,21 +223,21 @@ export class Connection implements Caller {
       const staysOpen = code === ROW && after === 'stay';
       const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#error();
       if (error !== null && (code !== ROW || after === 'end')) throw error;
-      if (this.#steps > steps) this.onStep('return');
+      if (this.#steps > stepsBefore) this.onStep('return');
       if (commandAction !== null)
-        did?.({
+        reportAction?.({
           ...commandAction,
-          ...this.#describeOutcome(statement, rows, changes ?? 0),
+          ...this.#describeOutcome(statement, rows, changesBefore ?? 0),
           ...(error && { error: error.message }),
         });
       return rows;
     } catch (error) {
       this.reset(statement);
       if (commandAction !== null)
-        did?.({ ...commandAction, error: error instanceof Error ? error.message : String(error) });
+        reportAction?.({ ...commandAction, error: error instanceof Error ? error.message : String(error) });
       throw error;
     } finally {
-      this.#reportInterrupted = outer;
+      this.#reportInterrupted = outerReporter;
     }
   }
 
@@ -267,8 +268,10 @@ export class Connection implements Caller {
 
   serialize(schema: string): Buffer {
     const { engine } = this;
-    const address = engine.withCopy(schema, (name) => this.#callSqlite('serialize', this.db, name, engine.out, 0));
-    const length = Number(engine.bytes.readBigInt64LE(engine.out));
+    const address = engine.withCopy(schema, (name) =>
+      this.#callSqlite('serialize', this.db, name, engine.outPointer, 0),
+    );
+    const length = Number(engine.bytes.readBigInt64LE(engine.outPointer));
     if (address === 0 && length !== 0) throw this.#error();
     const bytes = Buffer.from(engine.bytes.subarray(address, address + length));
     engine.call('free', address);
@@ -288,23 +291,25 @@ export class Connection implements Caller {
    * Starts a backup from a database of `source` into a database of this connection. `transfer` copies the given number
    * of pages.
    */
-  copy(source: Connection, from: string, to: string) {
+  startBackup(source: Connection, from: string, to: string) {
     const { engine } = this;
-    const copy = engine.withCopy(to, (a) =>
+    const backup = engine.withCopy(to, (a) =>
       engine.withCopy(from, (b) => this.#callSqlite('backup_init', this.db, a, source.db, b)),
     );
-    if (copy === 0) throw this.#error();
+    if (backup === 0) throw this.#error();
     return {
       transfer: (pages: number) => {
-        const code = this.#callSqlite('backup_step', copy, pages);
+        const code = this.#callSqlite('backup_step', backup, pages);
         if (![OK, DONE, BUSY, LOCKED].includes(code)) {
-          throw this.#driver.errorOf(code, engine.text(engine.call('errstr', code)) ?? '');
+          throw this.#driver.createError(code, engine.readString(engine.call('errstr', code)) ?? '');
         }
-        const [totalPages, remainingPages] = ['pagecount', 'remaining'].map((it) => engine.call(`backup_${it}`, copy));
+        const [totalPages, remainingPages] = ['pagecount', 'remaining'].map((suffix) =>
+          engine.call(`backup_${suffix}`, backup),
+        );
         return { totalPages, remainingPages, isDone: code === DONE };
       },
       close: (): void => {
-        this.#callSqlite('backup_finish', copy);
+        this.#callSqlite('backup_finish', backup);
         this.close();
       },
     };
@@ -312,14 +317,14 @@ export class Connection implements Caller {
 
   // ── User-defined functions ──────────────────────────────────────────────────────────────────────────────────────
 
-  defineFunction(definition: Definition, compute: (values: Value[]) => Value): void {
-    const call = this.#callback('viii', (context, values) =>
+  defineFunction(definition: FunctionDefinition, compute: (values: Value[]) => Value): void {
+    const call = this.#createCallback('viii', (context, values) =>
       writeValue(this.engine, 'result', [context], compute(values)),
     );
     this.#define('create_function_v2', definition, [call, 0, 0, 0]);
   }
 
-  defineAggregate(definition: Definition, { start, step, inverse, result }: Aggregate): void {
+  defineAggregate(definition: FunctionDefinition, { start, step, inverse, result }: Aggregate): void {
     const groups = new Map<number, { total: unknown; isWindow: boolean }>();
     const getGroupKey = (context: number): number => this.engine.call('aggregate_context', context, 1);
     const getGroup = (context: number) => {
@@ -328,15 +333,15 @@ export class Connection implements Caller {
       return group;
     };
     const createStepCallback = (next: Aggregate['step']): number =>
-      this.#callback('viii', (context, values) => {
+      this.#createCallback('viii', (context, values) => {
         const group = getGroup(context);
         group.total = next(group.total, values);
       });
-    const value = this.#callback('vi', (context) => {
+    const value = this.#createCallback('vi', (context) => {
       const group = Object.assign(getGroup(context), { isWindow: true });
       writeValue(this.engine, 'result', [context], result(group.total));
     });
-    const final = this.#callback('vi', (context) => {
+    const final = this.#createCallback('vi', (context) => {
       const group = this.#vfs.thrown === null ? getGroup(context) : null;
       groups.delete(getGroupKey(context));
       if (group?.isWindow === false) writeValue(this.engine, 'result', [context], result(group.total));
@@ -347,7 +352,7 @@ export class Connection implements Caller {
 
   #define(
     apiFunction: string,
-    { name, arity, deterministic, directOnly }: Definition,
+    { name, arity, deterministic, directOnly }: FunctionDefinition,
     pointers: readonly number[],
   ): void {
     const flags = 1 | (deterministic ? 0x800 : 0) | (directOnly ? 0x80000 : 0);
@@ -357,13 +362,13 @@ export class Connection implements Caller {
     if (code !== OK) throw this.#error();
   }
 
-  #callback(signature: string, act: (context: number, values: Value[]) => void): number {
+  #createCallback(signature: string, handler: (context: number, values: Value[]) => void): number {
     const { engine } = this;
     return engine.createFunctionPointer(signature, (context: number, count: number = 0, first: number = 0) => {
       try {
         const addresses = Array.from({ length: count }, (_, i) => engine.bytes.readInt32LE(first + 4 * i));
         const values = addresses.map((address) => readValue(engine, 'value', [address]));
-        act(context, values);
+        handler(context, values);
       } catch (error) {
         this.#vfs.thrown ??= { error };
         engine.call('result_error_code', context, 1);
@@ -396,7 +401,7 @@ export class Connection implements Caller {
    */
   #callSqlite(name: string, ...args: (number | bigint)[]): number {
     const [vfs, { kernel, host }] = [this.#vfs, this.user];
-    const [{ caller, thrown: outer }, { reportAction }] = [vfs, kernel];
+    const [{ caller, thrown: outerThrown }, { reportAction }] = [vfs, kernel];
     vfs.caller = this;
     vfs.thrown = null;
     kernel.reportAction = createInternalReporter(host);
@@ -407,7 +412,7 @@ export class Connection implements Caller {
       return result;
     } finally {
       vfs.caller = caller;
-      vfs.thrown = outer;
+      vfs.thrown = outerThrown;
       kernel.reportAction = reportAction;
     }
   }
@@ -415,7 +420,7 @@ export class Connection implements Caller {
   /** Does what the option SQLITE_DEFAULT_WAL_SYNCHRONOUS does in the build of better-sqlite3. */
   #applyWalSyncDefault(): void {
     const isWal = this.#isWal;
-    if (!this.#driver.syncsWalLess || this.#isSyncLowered !== !isWal || this.inTransaction) return;
+    if (!this.#driver.usesNormalSyncInWal || this.#isSyncLowered !== !isWal || this.inTransaction) return;
     const isSet = this.#runUnreported(`PRAGMA synchronous = ${isWal ? 'NORMAL' : 'FULL'}`);
     this.#isSyncLowered = isSet ? isWal : !isWal;
   }
@@ -426,10 +431,10 @@ export class Connection implements Caller {
   }
 
   #error(): Error {
-    const message = this.engine.text(this.engine.call('errmsg', this.db)) ?? '';
+    const message = this.engine.readString(this.engine.call('errmsg', this.db)) ?? '';
     const [, module, name = module] = MISSING_FEATURE_ERROR.exec(message) ?? [];
     if (name !== undefined) return unsupportedFeatureError(`\`${name}\``);
-    return this.#driver.errorOf(this.engine.call('extended_errcode', this.db), message);
+    return this.#driver.createError(this.engine.call('extended_errcode', this.db), message);
   }
 
   #describeOutcome(
@@ -437,21 +442,23 @@ export class Connection implements Caller {
     rows: readonly Value[][],
     changesBefore: number,
   ): { readonly result?: string } {
-    const { names } = statement;
-    if (names.length === 0) {
+    const { columnNames } = statement;
+    if (columnNames.length === 0) {
       const changes = this.totalChanges === changesBefore ? 0n : this.lastWrite.changes;
-      const writes = /^\s*(?:insert|update|delete|replace)\b/i.test(statement.sql);
-      return writes ? { result: `${changes} ${changes === 1n ? 'change' : 'changes'}` } : {};
+      const isWrite = /^\s*(?:insert|update|delete|replace)\b/i.test(statement.sql);
+      return isWrite ? { result: `${changes} ${changes === 1n ? 'change' : 'changes'}` } : {};
     }
     const formatValue = (value: Value): string =>
       value instanceof Uint8Array ? `[${value.length} bytes]` : String(value);
     const texts = rows
       .slice(0, MAX_REPORTED_ROWS)
-      .map((row) => row.map((it, i) => `${names[i]}: ${formatValue(it)}`).join(', '));
-    const shown = texts.map((text) => `{${text}}`).join(' ');
-    const isTruncated = rows.length > MAX_REPORTED_ROWS || shown.length > MAX_REPORTED_CHARACTERS;
+      .map((row) => row.map((value, i) => `${columnNames[i]}: ${formatValue(value)}`).join(', '));
+    const preview = texts.map((text) => `{${text}}`).join(' ');
+    const isTruncated = rows.length > MAX_REPORTED_ROWS || preview.length > MAX_REPORTED_CHARACTERS;
     return {
-      result: isTruncated ? `${shown.slice(0, MAX_REPORTED_CHARACTERS)}… (${rows.length} in all)` : shown || 'no row',
+      result: isTruncated
+        ? `${preview.slice(0, MAX_REPORTED_CHARACTERS)}… (${rows.length} in all)`
+        : preview || 'no row',
     };
   }
 }
@@ -475,7 +482,7 @@ export class Statement {
   /** The SQL with its bound parameters substituted. */
   get expandedSql(): string {
     const address = this.#engine.call('expanded_sql', this.address);
-    const text = this.#engine.text(address);
+    const text = this.#engine.readString(address);
     this.#engine.call('free', address);
     return text ?? this.sql;
   }
@@ -486,15 +493,15 @@ export class Statement {
 
   /** The names of the parameters with their prefixes, or null for `?`. */
   get parameters(): (string | null)[] {
-    return this.#each('bind_parameter_count', (i) => this.#text('bind_parameter_name', i + 1));
+    return this.#collect('bind_parameter_count', (i) => this.#text('bind_parameter_name', i + 1));
   }
 
-  get names(): string[] {
-    return this.#each('column_count', (i) => this.#text('column_name', i) ?? '');
+  get columnNames(): string[] {
+    return this.#collect('column_count', (i) => this.#text('column_name', i) ?? '');
   }
 
   get columns(): Column[] {
-    return this.names.map((name, i) => ({
+    return this.columnNames.map((name, i) => ({
       name,
       column: this.#text('column_origin_name', i),
       table: this.#text('column_table_name', i),
@@ -504,8 +511,8 @@ export class Statement {
   }
 
   /** Binds a value to the parameter at the zero-based `index`. */
-  bind(at: number, value: Value): void {
-    writeValue(this.#engine, 'bind', [this.address, at + 1], value);
+  bind(index: number, value: Value): void {
+    writeValue(this.#engine, 'bind', [this.address, index + 1], value);
   }
 
   unbind(): void {
@@ -537,47 +544,20 @@ export class Statement {
 
   /** Returns the current row. */
   values(): Value[] {
-    return this.#each('column_count', (i) => readValue(this.#engine, 'column', [this.address, i]));
+    return this.#collect('column_count', (i) => readValue(this.#engine, 'column', [this.address, i]));
   }
 
   #text(name: string, ...args: number[]): string | null {
-    return this.#engine.text(this.#engine.call(name, this.address, ...args));
+    return this.#engine.readString(this.#engine.call(name, this.address, ...args));
   }
 
-  #each<Item>(count: string, itemAt: (i: number) => Item): Item[] {
-    return Array.from({ length: this.#engine.call(count, this.address) }, (_, i) => itemAt(i));
+  #collect<Item>(countFunction: string, itemAt: (i: number) => Item): Item[] {
+    return Array.from({ length: this.#engine.call(countFunction, this.address) }, (_, i) => itemAt(i));
   }
 }
 
-/** Converts a value to an SQL value, or returns undefined if SQLite cannot store it. */
-export function toSqlValue(value: unknown): Value | undefined {
-  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  if (typeof value === 'bigint') return BigInt.asIntN(64, value) === value ? value : undefined;
-  return value === null || typeof value === 'number' || typeof value === 'string' ? value : undefined;
-}
-
-export function unsupportedFeatureError(what: string): Error {
-  return new NotSimulated(`${what} of SQLite`, 'its WebAssembly build lacks it');
-}
-
-function readValue(engine: Engine, from: 'column' | 'value', targetArgs: readonly number[]): Value {
-  const type = engine.call(`${from}_type`, ...targetArgs);
-  if (type === INTEGER) return engine.call<bigint>(`${from}_int64`, ...targetArgs);
-  if (type === FLOAT) return engine.call(`${from}_double`, ...targetArgs);
-  if (type !== TEXT && type !== BLOB) return null;
-  const start = engine.call(`${from}_${type === TEXT ? 'text' : 'blob'}`, ...targetArgs);
-  const end = start + engine.call(`${from}_bytes`, ...targetArgs);
-  return type === TEXT ? engine.bytes.toString('utf8', start, end) : new Uint8Array(engine.bytes.subarray(start, end));
-}
-
-function writeValue(engine: Engine, to: 'bind' | 'result', targetArgs: readonly number[], value: Value): void {
-  if (value === null) engine.call(`${to}_null`, ...targetArgs);
-  else if (typeof value === 'bigint') engine.call(`${to}_int64`, ...targetArgs, value);
-  else if (typeof value === 'number') engine.call(`${to}_double`, ...targetArgs, value);
-  else {
-    const name = `${to}_${typeof value === 'string' ? 'text' : 'blob'}`;
-    engine.withCopy(value, (address) => engine.call(name, ...targetArgs, address, Buffer.byteLength(value), TRANSIENT));
-  }
+export function unsupportedFeatureError(feature: string): Error {
+  return new NotSimulated(`${feature} of SQLite`, 'its WebAssembly build lacks it');
 }
 
 /**

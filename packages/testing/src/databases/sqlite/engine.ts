@@ -36,7 +36,7 @@ const adapters = new Map<string, unknown>();
 /** One instance of SQLite, with its own memory. Addresses are numbers. */
 export class Engine {
   /** The address of scratch space for two 8-byte out-parameters. */
-  readonly out: number;
+  readonly outPointer: number;
   readonly #memory: Memory = new Wasm.Memory(MEMORY_PAGES);
   readonly #functions = new Map<string, (...args: Argument[]) => never>();
   readonly #exports: Readonly<Record<string, never>>;
@@ -63,7 +63,7 @@ export class Engine {
     this.#exports = new Wasm.Instance(compiledModule, { env: imports, wasi_snapshot_preview1: imports }).exports;
     Reflect.apply(this.#exports['__wasm_call_ctors'] as never, null, []);
     this.call('initialize');
-    this.out = this.allocate(16);
+    this.outPointer = this.allocate(16);
   }
 
   /** The instance's memory. Any call into SQLite may replace this buffer. */
@@ -108,7 +108,7 @@ export class Engine {
   }
 
   /** Reads a NUL-terminated string. Returns null for the null pointer. */
-  text(address: number): string | null {
+  readString(address: number): string | null {
     return address === 0 ? null : this.bytes.toString('utf8', address, this.bytes.indexOf(0, address));
   }
 
@@ -151,9 +151,9 @@ function readWasmBinary(): Uint8Array {
     if (version !== VERSION) throw new Error(`Version ${version} is installed.`);
     return readFileSync(require.resolve(`${PACKAGE}/sqlite3.wasm`));
   } catch (cause) {
-    const sentence = `The simulator runs SQLite with version ${VERSION} of the package ${PACKAGE}`;
+    const problem = `The simulator runs SQLite with version ${VERSION} of the package ${PACKAGE}`;
     const advice = `Install it: npm install --save-dev --save-exact ${PACKAGE}@${VERSION}`;
-    throw new PolderError('MissingPackage', `${sentence}. ${advice}`, { cause });
+    throw new PolderError('MissingPackage', `${problem}. ${advice}`, { cause });
   }
 }
 

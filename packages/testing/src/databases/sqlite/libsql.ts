@@ -3,8 +3,9 @@
  */
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
-import { Connection, OPEN, type Opener, type Statement, toSqlValue, type Value } from './connection.ts';
+import { Connection, OPEN, type Opener, type Statement } from './connection.ts';
 import { getCodeName } from './result-codes.ts';
+import { toSqlValue, type Value } from './values.ts';
 
 interface Database {
   readonly connection: Connection;
@@ -57,7 +58,7 @@ const SYNC_FUNCTIONS = {
   },
   databasePrepareSync(this: Database, sql: string): PreparedStatement {
     const { statement } = getOpenConnection(this).prepare(sql);
-    if (statement === null) throw errorOf(0, 'not an error');
+    if (statement === null) throw createError(0, 'not an error');
     return { ...this, statement, isRaw: false };
   },
   databaseDefaultSafeIntegers(this: Database, isOn: boolean): void {
@@ -67,12 +68,12 @@ const SYNC_FUNCTIONS = {
     this.hasSafeIntegers = isOn;
   },
   statementRaw(this: PreparedStatement, isOn: boolean): void {
-    if (getStatement(this).names.length === 0)
+    if (getStatement(this).columnNames.length === 0)
       throw new Error('The raw() method is only for statements that return data');
     this.isRaw = isOn;
   },
   statementIsReader(this: PreparedStatement): boolean {
-    return getStatement(this).names.length > 0;
+    return getStatement(this).columnNames.length > 0;
   },
   statementColumns(this: PreparedStatement): object[] {
     return getStatement(this).columns;
@@ -106,7 +107,7 @@ const SYNC_FUNCTIONS = {
 function open(opener: Opener, path: string, timeoutMs: number): Connection {
   const flags = OPEN.readWrite | OPEN.create | OPEN.uri;
   try {
-    const connection = new Connection(opener, { errorOf, syncsWalLess: false }, path, flags, timeoutMs);
+    const connection = new Connection(opener, { createError, usesNormalSyncInWal: false }, path, flags, timeoutMs);
     connection.set('foreignKeys', true);
     return connection;
   } catch (error) {
@@ -148,13 +149,13 @@ function toRow(
     if (value instanceof Uint8Array) return convertBlob(value);
     return typeof value === 'bigint' && !prepared.hasSafeIntegers ? Number(value) : value;
   });
-  return prepared.isRaw ? row : Object.fromEntries(prepared.statement.names.map((name, i) => [name, row[i]]));
+  return prepared.isRaw ? row : Object.fromEntries(prepared.statement.columnNames.map((name, i) => [name, row[i]]));
 }
 
-function errorOf(rawCode: number, message: string): Error {
+function createError(rawCode: number, message: string): Error {
   return Object.assign(new Error(message), { libsqlError: true, code: getCodeName(rawCode), rawCode });
 }
 
-function throwNotSimulated(what: string): never {
-  throw new NotSimulated(`${what} of libsql`, 'the simulated SQLite does not have it');
+function throwNotSimulated(feature: string): never {
+  throw new NotSimulated(`${feature} of libsql`, 'the simulated SQLite does not have it');
 }

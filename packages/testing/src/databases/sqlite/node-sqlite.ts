@@ -2,15 +2,8 @@
 import { fileURLToPath } from 'node:url';
 import { nodeError } from '../../node/errors.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
-import {
-  Connection,
-  type Definition,
-  OPEN,
-  type Opener,
-  type Statement,
-  toSqlValue,
-  type Value,
-} from './connection.ts';
+import { Connection, type FunctionDefinition, OPEN, type Opener, type Statement } from './connection.ts';
+import { toSqlValue, type Value } from './values.ts';
 
 const ERROR_RANGE = 25;
 const NAME_PREFIX = /^[:$@]/;
@@ -59,8 +52,8 @@ class Database {
   readonly #open: () => Connection;
   readonly #settings: StatementSettings;
 
-  constructor(opener: Opener, given: unknown, options: unknown = {}) {
-    const path = parsePath(given);
+  constructor(opener: Opener, pathArgument: unknown, options: unknown = {}) {
+    const path = parsePath(pathArgument);
     const settings = parseFlags(options, DEFAULTS);
     const { timeout = 0, limits } = options as Options;
     if (!Number.isInteger(timeout)) throw invalidArgumentError('options.timeout', 'an integer');
@@ -263,38 +256,39 @@ class StatementSync {
   #bind(args: readonly unknown[]): Statement {
     const statement = this.#statement;
     const { parameters } = statement;
-    const bind = (at: number, value: unknown): void => {
-      const stored = toSqlParameter(value, at);
-      if (at >= parameters.length) throw errorOf(this.#connection.engine, ERROR_RANGE, 'column index out of range');
-      statement.bind(at, stored);
+    const bind = (index: number, value: unknown): void => {
+      const stored = toSqlParameter(value, index);
+      if (index >= parameters.length)
+        throw createSqliteError(this.#connection.engine, ERROR_RANGE, 'column index out of range');
+      statement.bind(index, stored);
     };
     this.#runs++;
     statement.reset();
     statement.unbind();
     const [first] = args;
     const hasNames = Object(first) === first && !ArrayBuffer.isView(first);
-    const bare = hasNames && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
+    const bareNames = hasNames && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
     for (const [name, value] of hasNames ? Object.entries(first as object) : []) {
-      const at = parameters.indexOf(bare?.get(name) ?? name);
-      if (at >= 0) bind(at, value);
+      const index = parameters.indexOf(bareNames?.get(name) ?? name);
+      if (index >= 0) bind(index, value);
       else if (!this.#settings.allowUnknownNamedParameters)
         throw invalidStateError(`Unknown named parameter '${name}'`);
     }
-    let at = 0;
+    let position = 0;
     for (const value of args.slice(Number(hasNames))) {
-      while (NAME_PREFIX.test(parameters[at] ?? '')) at++;
-      bind(at++, value);
+      while (NAME_PREFIX.test(parameters[position] ?? '')) position++;
+      bind(position++, value);
     }
     return statement;
   }
 
   #shapeRows(rows: readonly Value[][]): unknown[] {
     const { readBigInts, returnArrays } = this.#settings;
-    const { names } = this.#statement;
+    const { columnNames } = this.#statement;
     return rows.map((row) => {
       const values = row.map((value) => toJsValue(value, readBigInts));
       if (returnArrays) return values;
-      return Object.setPrototypeOf(Object.fromEntries(names.map((name, i) => [name, values[i]])), null);
+      return Object.setPrototypeOf(Object.fromEntries(columnNames.map((name, i) => [name, values[i]])), null);
     });
   }
 }
@@ -337,7 +331,7 @@ class TagStore {
 async function backup(opener: Opener, database: object, path: string, options: Options): Promise<unknown> {
   const { source = 'main', target = 'main', rate = 100, progress } = options;
   const from = getConnection(database);
-  const copy = connect(opener, path, false, 0).copy(from, String(source), String(target));
+  const copy = connect(opener, path, false, 0).startBackup(from, String(source), String(target));
   try {
     for (;;) {
       await new Promise<void>((resolve) => from.user.host.setTimer(100, resolve));
@@ -352,7 +346,7 @@ async function backup(opener: Opener, database: object, path: string, options: O
 
 function connect(opener: Opener, path: string, isReadOnly: boolean, timeoutMs: number): Connection {
   const { engine } = opener().vfs;
-  const driver = { errorOf: errorOf.bind(null, engine), syncsWalLess: false };
+  const driver = { createError: createSqliteError.bind(null, engine), usesNormalSyncInWal: false };
   const flags = OPEN.uri | (isReadOnly ? OPEN.readOnly : OPEN.readWrite | OPEN.create);
   return new Connection(opener, driver, path, flags, timeoutMs);
 }
@@ -387,12 +381,16 @@ function toJsValue(value: Value, keepsBigInts: boolean): unknown {
   throw nodeError('ERR_OUT_OF_RANGE', message, RangeError);
 }
 
-function toSqlParameter(value: unknown, at: number): Value {
+function toSqlParameter(value: unknown, index: number): Value {
   const stored = toSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
   if (stored !== undefined) return stored;
   if (typeof value === 'bigint')
     throw nodeError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
-  throw nodeError('ERR_INVALID_ARG_TYPE', `Provided value cannot be bound to SQLite parameter ${at + 1}.`, TypeError);
+  throw nodeError(
+    'ERR_INVALID_ARG_TYPE',
+    `Provided value cannot be bound to SQLite parameter ${index + 1}.`,
+    TypeError,
+  );
 }
 
 function toSqlResult(value: unknown): Value {
@@ -413,13 +411,17 @@ function parseDefinition(name: unknown, options: unknown, arity: number) {
     useBigIntArguments: false,
     varargs: false,
   });
-  const definition: Definition = { ...flags, name: requireString('name', name), arity: flags.varargs ? -1 : arity };
+  const definition: FunctionDefinition = {
+    ...flags,
+    name: requireString('name', name),
+    arity: flags.varargs ? -1 : arity,
+  };
   return { definition, read: (value: Value) => toJsValue(value, flags.useBigIntArguments) };
 }
 
-function parsePath(given: unknown): string {
-  let path = given instanceof Uint8Array ? Buffer.from(given).toString() : given;
-  if (given instanceof URL) path = given.search === '' ? fileURLToPath(given) : given.href;
+function parsePath(input: unknown): string {
+  let path = input instanceof Uint8Array ? Buffer.from(input).toString() : input;
+  if (input instanceof URL) path = input.search === '' ? fileURLToPath(input) : input.href;
   if (typeof path === 'string' && !path.includes('\0')) return path;
   throw invalidArgumentError('path', 'a string, Uint8Array, or URL without null bytes');
 }
@@ -427,8 +429,8 @@ function parsePath(given: unknown): string {
 function parseFlags<Flags extends Record<string, boolean>>(options: unknown, defaults: Flags): Flags {
   if (typeof options !== 'object' || options === null) throw invalidArgumentError('options', 'an object');
   const flags = Object.entries(defaults).map(([name, defaultValue]) => {
-    const given = Reflect.get(options, name);
-    return [name, given === undefined ? defaultValue : requireBoolean(`options.${name}`, given)];
+    const value = Reflect.get(options, name);
+    return [name, value === undefined ? defaultValue : requireBoolean(`options.${name}`, value)];
   });
   return Object.fromEntries(flags);
 }
@@ -443,8 +445,8 @@ function requireString(name: string, value: unknown): string {
   return value;
 }
 
-function errorOf(engine: Connection['engine'], errcode: number, message: string): Error {
-  const errstr = engine.text(engine.call('errstr', errcode));
+function createSqliteError(engine: Connection['engine'], errcode: number, message: string): Error {
+  const errstr = engine.readString(engine.call('errstr', errcode));
   return Object.assign(nodeError('ERR_SQLITE_ERROR', message), { errcode, errstr });
 }
 
@@ -456,6 +458,6 @@ function invalidStateError(message: string): Error {
   return nodeError('ERR_INVALID_STATE', message);
 }
 
-function throwNotSimulated(what: string): never {
-  throw new NotSimulated(`${what} of node:sqlite`, 'the simulated SQLite does not have it');
+function throwNotSimulated(feature: string): never {
+  throw new NotSimulated(`${feature} of node:sqlite`, 'the simulated SQLite does not have it');
 }

@@ -25,10 +25,13 @@ function createBankProgram(header: string, pragmas: string): string {
 }
 
 /** Crashes the member at each successive step within a call, and restarts it each time. */
-function crashAtEveryStep(power: boolean, steps: number): FaultSource {
+function crashAtEveryStep(isPowerLoss: boolean, steps: number): FaultSource {
   const plan: FaultSource['plan'] = () =>
     Array.from({ length: 24 }, (_, i) => [
-      { afterUs: 1 + i * 200_000, act: { type: 'crashInCall', member: 1, step: 1 + (i % steps), power } } as const,
+      {
+        afterUs: 1 + i * 200_000,
+        act: { type: 'crashInCall', member: 1, step: 1 + (i % steps), power: isPowerLoss },
+      } as const,
       { afterUs: 190_000 + i * 200_000, act: { type: 'restart', member: 1 } } as const,
     ]).flat();
   let isPlanned = false;

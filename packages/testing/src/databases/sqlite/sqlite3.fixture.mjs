@@ -3,14 +3,19 @@ import { inspect } from 'node:util';
 import sqlite3 from 'sqlite3';
 
 const show = (...values) => console.log(inspect(values, { breakLength: Number.POSITIVE_INFINITY, depth: 4 }));
-const brief = (error) => error && [error.errno, error.code, error.message];
+const summarizeError = (error) => error && [error.errno, error.code, error.message];
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
 /** Calls a method, and prints what its callback gets. */
 function call(target, method, ...args) {
   return new Promise((done) => {
     target[method](...args, function (error, ...results) {
-      show(method, brief(error), ...results, ...(method === 'run' && !error ? [this.lastID, this.changes] : []));
+      show(
+        method,
+        summarizeError(error),
+        ...results,
+        ...(method === 'run' && !error ? [this.lastID, this.changes] : []),
+      );
       done();
     });
   });
@@ -48,7 +53,7 @@ await call(statement, 'get', 2);
 await call(db, 'close');
 await call(statement, 'finalize');
 await call(statement, 'get');
-await new Promise((done) => db.prepare('nonsense').on('error', (error) => done(show('event', brief(error)))));
+await new Promise((done) => db.prepare('nonsense').on('error', (error) => done(show('event', summarizeError(error)))));
 
 db.serialize(() => {
   db.run('create table u (n)');
@@ -73,6 +78,6 @@ await call(other, 'run', 'delete from u');
 await call(other, 'close');
 await call(other, 'run', 'select 1');
 await new Promise(
-  (done) => new sqlite3.Database('none.db', sqlite3.OPEN_READONLY, (error) => done(show(brief(error)))),
+  (done) => new sqlite3.Database('none.db', sqlite3.OPEN_READONLY, (error) => done(show(summarizeError(error)))),
 );
 db.on('close', () => show('closed', db.open)).close();

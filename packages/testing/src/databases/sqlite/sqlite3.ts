@@ -8,8 +8,9 @@ import type { EventEmitter } from 'node:events';
 import { NotSimulated } from '../../node/not-simulated.ts';
 import type { ThreadPool } from '../../node/thread-pool.ts';
 import type { Host } from '../../runtime/host.ts';
-import { type Statement as Compiled, Connection, OPEN, type Opener, type Value } from './connection.ts';
+import { type Statement as Compiled, Connection, OPEN, type Opener } from './connection.ts';
 import { getCodeName, PRIMARY_CODES } from './result-codes.ts';
+import type { Value } from './values.ts';
 
 type Callback = (this: unknown, error: unknown, ...results: unknown[]) => void;
 /** Parameter values, keyed by one-based position or by name. */
@@ -41,9 +42,9 @@ export function createSqlite3Addon(opener: Opener, pool: ThreadPool, host: Host)
   return {
     ...OPEN_FLAGS,
     ...PRIMARY_CODES,
-    VERSION: engine.text(engine.call('libversion')),
+    VERSION: engine.readString(engine.call('libversion')),
     VERSION_NUMBER: engine.call('libversion_number'),
-    SOURCE_ID: engine.text(engine.call('sourceid')),
+    SOURCE_ID: engine.readString(engine.call('sourceid')),
     // The package adds methods to these classes, so each process needs its own.
     Database: class Database extends DatabaseBase {
       constructor(filename: unknown, ...rest: unknown[]) {
@@ -77,7 +78,7 @@ class Scheduler {
   }
 
   schedule({ begin, callback, isExclusive = false }: Call): void {
-    if (this.isClosed) return report(this.#owner, callback, errorOf(MISUSE, 'Database is closed'));
+    if (this.isClosed) return report(this.#owner, callback, createError(MISUSE, 'Database is closed'));
     const mustWait = (this.#isLocked || isExclusive || this.isSerialized) && this.#pending > 0;
     if (this.connection === null || mustWait) {
       this.#queue.push({ begin: AsyncResource.bind(begin), callback, isExclusive: isExclusive || this.isSerialized });
@@ -158,7 +159,7 @@ class DatabaseBase {
   close(callback?: Callback): this {
     const close = (connection: Connection): void => {
       if (connection.hasStatements)
-        throw errorOf(BUSY, 'unable to close due to unfinalized statements or unfinished backups');
+        throw createError(BUSY, 'unable to close due to unfinalized statements or unfinished backups');
       connection.close();
       Object.assign(this.#scheduler, { connection: null, isClosed: true });
     };
@@ -249,7 +250,10 @@ class StatementBase {
       report(this, callback, error);
       this.#end(error === null ? 'idle' : 'failed');
     };
-    scheduler.schedule({ begin: () => scheduler.submit((it) => it.prepare(sql).statement, complete), callback });
+    scheduler.schedule({
+      begin: () => scheduler.submit((connection) => connection.prepare(sql).statement, complete),
+      callback,
+    });
   }
 
   bind(...args: unknown[]): this {
@@ -292,7 +296,7 @@ class StatementBase {
   all(...args: unknown[]): this {
     return this.#call(
       args,
-      (it) => this.#all(it),
+      (compiled) => this.#all(compiled),
       (callback, rows) => callback.call(this, null, rows),
     );
   }
@@ -303,7 +307,7 @@ class StatementBase {
       for (const row of rows) callback.call(this, null, row);
       onComplete?.call(this, null, rows.length);
     };
-    return this.#call(onComplete === undefined ? args : args.slice(0, -1), (it) => this.#all(it), deliver);
+    return this.#call(onComplete === undefined ? args : args.slice(0, -1), (compiled) => this.#all(compiled), deliver);
   }
 
   finalize(callback?: Callback): object {
@@ -338,7 +342,7 @@ class StatementBase {
     const callback = getTrailingCallback(args);
     const parameters = parseParameters(callback === undefined ? args : args.slice(0, -1));
     const bindAndWork = (connection: Connection): T => {
-      if (this.#compiled === null) throw errorOf(MISUSE, 'not an error');
+      if (this.#compiled === null) throw createError(MISUSE, 'not an error');
       if (parameters.length > 0) this.#reset(this.#compiled);
       if (parameters.length > 0) bindAll(this.#compiled, parameters);
       return work(this.#compiled, connection);
@@ -373,7 +377,13 @@ class StatementBase {
 function open(opener: Opener, filename: string, mode: number): Connection {
   if ((mode & OPEN_FLAGS.OPEN_SHAREDCACHE) !== 0) throwNotSimulated('`OPEN_SHAREDCACHE`');
   const path = (mode & OPEN.uri) === 0 ? filename.replace(/^file:/, './file:') : filename;
-  const connection = new Connection(opener, { errorOf, syncsWalLess: false }, path, mode, DEFAULT_BUSY_TIMEOUT_MS);
+  const connection = new Connection(
+    opener,
+    { createError, usesNormalSyncInWal: false },
+    path,
+    mode,
+    DEFAULT_BUSY_TIMEOUT_MS,
+  );
   connection.set('foreignKeys', false);
   connection.set('quotedInQueries', true);
   connection.set('quotedInSchemas', true);
@@ -409,18 +419,18 @@ function bindAll(compiled: Compiled, parameters: Parameters): void {
   compiled.unbind();
   for (const [key, value] of parameters) {
     if (value === undefined) continue;
-    const at = typeof key === 'number' ? key - 1 : names.indexOf(key);
-    if (at < 0 || at >= names.length) throw errorOf(RANGE, 'column index out of range');
-    compiled.bind(at, value);
+    const index = typeof key === 'number' ? key - 1 : names.indexOf(key);
+    if (index < 0 || index >= names.length) throw createError(RANGE, 'column index out of range');
+    compiled.bind(index, value);
   }
 }
 
-function toRowObjects({ names }: Compiled, rows: readonly Value[][]): object[] {
+function toRowObjects({ columnNames }: Compiled, rows: readonly Value[][]): object[] {
   const read = (value: Value | undefined): unknown => {
     if (value instanceof Uint8Array) return Buffer.from(value.buffer);
     return typeof value === 'bigint' ? Number(value) : value;
   };
-  return rows.map((row) => Object.fromEntries(names.map((name, i) => [name, read(row[i])])));
+  return rows.map((row) => Object.fromEntries(columnNames.map((name, i) => [name, read(row[i])])));
 }
 
 function getTrailingCallback(args: readonly unknown[]): Callback | undefined {
@@ -436,7 +446,7 @@ function report(owner: object, callback: Callback | undefined, error: unknown): 
 
 function failAll(owner: object, queue: Call[], message: string): void {
   const calls = queue.splice(0);
-  const error = calls.length === 0 ? null : errorOf(MISUSE, message);
+  const error = calls.length === 0 ? null : createError(MISUSE, message);
   for (const { callback } of calls) callback?.call(owner, error);
   if (calls.every(({ callback }) => callback === undefined)) report(owner, undefined, error);
 }
@@ -446,12 +456,12 @@ function emit(owner: object, event: string, ...args: unknown[]): void {
   (owner as EventEmitter).emit(event, ...args);
 }
 
-function errorOf(extendedCode: number, message: string): Error {
+function createError(extendedCode: number, message: string): Error {
   const errno = extendedCode & 0xff;
   const code = getCodeName(errno);
   return Object.assign(new Error(`${code}: ${message}`), { errno, code });
 }
 
-function throwNotSimulated(what: string): never {
-  throw new NotSimulated(`${what} of sqlite3`, 'the simulated SQLite does not have it');
+function throwNotSimulated(feature: string): never {
+  throw new NotSimulated(`${feature} of sqlite3`, 'the simulated SQLite does not have it');
 }

@@ -19,20 +19,20 @@ const MEMORY_LOCK = { unlock: 1, shared: 4 };
 const CONTROL_PRAGMA = 14;
 /** Tells SQLite that a write never damages neighbouring bytes, even on power loss. */
 const POWERSAFE_OVERWRITE = 0x1000;
-const PATH_BYTES_MAX = 512;
+const MAX_PATH_BYTES = 512;
 /** The offset of the header byte that is 2 in WAL mode. */
 const FORMAT_OFFSET = 18;
 const JULIAN_MS_IN_1970 = 210_866_760_000_000n;
 
 /** A process or thread that uses SQLite. */
-export interface User {
+export interface SqliteProcess {
   readonly host: Host;
   readonly kernel: Kernel;
 }
 
 /** The connection whose call SQLite is currently executing. */
 export interface Caller {
-  readonly user: User;
+  readonly user: SqliteProcess;
   /**
    * Called before each disk operation with a description such as `sync shop.db-wal`. Throws if the process crashes
    * there.
@@ -44,12 +44,12 @@ export interface Caller {
 }
 
 interface File {
-  readonly user: User;
+  readonly user: SqliteProcess;
   readonly path: string;
   readonly fd: number;
   readonly isDatabase: boolean;
   /** Whether the next sync includes the directory, which makes the name of a new journal durable. */
-  isNew: boolean;
+  needsDirectorySync: boolean;
   lock: number;
   /**
    * The addresses of the shared-memory regions, or null if not mapped. All open files with the same path share the
@@ -74,18 +74,18 @@ export class Vfs {
   readonly #files = new Map<number, File>();
   readonly #methods: number;
   /** The holder of the lock that was last denied. */
-  #holder: User | null = null;
+  #holder: SqliteProcess | null = null;
   #temporaryFileCount = 0;
 
   constructor() {
     const { engine } = this;
     this.#methods = this.#allocateStruct([2], this.#fileMethods());
-    const vfs = this.#allocateStruct([2, 4, PATH_BYTES_MAX, 0, engine.store('simulated'), 0], this.#systemMethods());
+    const vfs = this.#allocateStruct([2, 4, MAX_PATH_BYTES, 0, engine.store('simulated'), 0], this.#systemMethods());
     engine.call('vfs_register', vfs, 1);
   }
 
   /** Releases the locks of a dead process. Nothing is written, so other processes see its unfinished transactions. */
-  releaseLocks(user: User): void {
+  releaseLocks(user: SqliteProcess): void {
     for (const [address, file] of this.#files) if (file.user === user) this.#files.delete(address);
   }
 
@@ -96,10 +96,10 @@ export class Vfs {
   /** The methods of `sqlite3_vfs`, in struct order. */
   #systemMethods(): readonly Method[] {
     const { engine } = this;
-    const text = (address: number): string => engine.text(address) ?? '';
+    const text = (address: number): string => engine.readString(address) ?? '';
     const open = (_: number, name: number, address: number, flags: number, outFlags: number): void => {
       this.#writeInt32(address, 0);
-      this.#files.set(address, this.#open(engine.text(name), flags));
+      this.#files.set(address, this.#open(engine.readString(name), flags));
       this.#writeInt32(address, this.#methods);
       if (outFlags !== 0) this.#writeInt32(outFlags, flags);
     };
@@ -137,13 +137,13 @@ export class Vfs {
     const fileMethod = (
       signature: string,
       error: number,
-      act: (file: File, ...args: never[]) => number | void,
+      implementation: (file: File, ...args: never[]) => number | void,
     ): Method => [
       signature,
       error,
       (address: number, ...args) => {
         const file = this.#files.get(address);
-        return file === undefined ? error : act(file, ...args);
+        return file === undefined ? error : implementation(file, ...args);
       },
     ];
     const close = (address: number): void => {
@@ -188,10 +188,10 @@ export class Vfs {
     return address;
   }
 
-  #pointerTo([signature, code, act]: NonNullable<Method>): number {
+  #pointerTo([signature, code, implementation]: NonNullable<Method>): number {
     return this.engine.createFunctionPointer(signature, (...args) => {
       try {
-        return act(...args) ?? OK;
+        return implementation(...args) ?? OK;
       } catch (error) {
         const { syscall, code: reason } = error as NodeJS.ErrnoException;
         if (syscall === undefined) this.thrown ??= { error };
@@ -214,12 +214,15 @@ export class Vfs {
   #open(name: string | null, flags: number): File {
     const { user } = this.#caller;
     const path = name ?? `/tmp/etilqs_${++this.#temporaryFileCount}`;
-    const creates = (flags & OPEN.create) !== 0;
+    const shouldCreate = (flags & OPEN.create) !== 0;
     const access = (flags & OPEN.readWrite) === 0 ? constants.O_RDONLY : constants.O_RDWR;
-    const fd = user.kernel.open(path, access | (creates ? constants.O_CREAT : 0), 0o644);
+    const fd = user.kernel.open(path, access | (shouldCreate ? constants.O_CREAT : 0), 0o644);
     if (name === null) user.kernel.unlink(path);
-    const [isDatabase, isNew] = [(flags & OPEN.database) !== 0, creates && (flags & OPEN.anyJournal) !== 0];
-    return { user, path, fd, isDatabase, isNew, lock: 0, regions: null, shared: 0, exclusive: 0 };
+    const [isDatabase, needsDirectorySync] = [
+      (flags & OPEN.database) !== 0,
+      shouldCreate && (flags & OPEN.anyJournal) !== 0,
+    ];
+    return { user, path, fd, isDatabase, needsDirectorySync, lock: 0, regions: null, shared: 0, exclusive: 0 };
   }
 
   #read(file: File, address: number, length: number, offset: bigint): number {
@@ -243,8 +246,8 @@ export class Vfs {
   #sync(file: File): void {
     this.#step('sync', file.path);
     file.user.kernel.sync(file.fd);
-    if (file.isNew) this.#syncDirectoryOf(file.path);
-    file.isNew = false;
+    if (file.needsDirectorySync) this.#syncDirectoryOf(file.path);
+    file.needsDirectorySync = false;
   }
 
   #delete(path: string, syncsDirectory: boolean): number {
@@ -269,7 +272,9 @@ export class Vfs {
 
   #control(operation: number, argument: number): number {
     if (operation !== CONTROL_PRAGMA) return NOT_FOUND;
-    const [name, value] = [4, 8].map((at) => this.engine.text(this.engine.bytes.readInt32LE(argument + at)));
+    const [name, value] = [4, 8].map((offset) =>
+      this.engine.readString(this.engine.bytes.readInt32LE(argument + offset)),
+    );
     this.#caller.onPragma(String(name).toLowerCase(), value ?? null);
     return NOT_FOUND;
   }

@@ -64,7 +64,7 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
   );
   let folder = '';
   let realOutput: Readonly<Record<number, readonly string[]>> = {};
-  let simulate: (number: number) => Promise<readonly string[]>;
+  let simulate: (index: number) => Promise<readonly string[]>;
 
   beforeAll(async () => {
     folder = await realpath(temporaryDirectory());
@@ -81,12 +81,12 @@ export function compare(programs: Readonly<Record<string, Source>>, options: Opt
 }
 
 async function writePrograms(folder: string, sources: readonly Readonly<Record<string, string>>[]): Promise<void> {
-  const importers = sources.map((files, number) => `() => import('./${number}/${Object.keys(files)[0]}')`);
+  const importers = sources.map((files, index) => `() => import('./${index}/${Object.keys(files)[0]}')`);
   const files = [
     ['programs.mjs', `export const programs = [${importers.join(',\n')}];`],
     ['real.mjs', REAL_DRIVER],
     ['simulated.mjs', SIMULATED_DRIVER],
-    ...sources.flatMap((each, number) => Object.entries(each).map(([name, text]) => [`${number}/${name}`, text])),
+    ...sources.flatMap((each, index) => Object.entries(each).map(([name, text]) => [`${index}/${name}`, text])),
   ];
   await Promise.all(
     files.map(async ([name = '', text = '']) => {
@@ -117,9 +117,9 @@ async function createSimulatorRunner(folder: string, virtualSeconds: number) {
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
   const faultFreeScenario = scenario({ replicas, faultPhaseUs: seconds(virtualSeconds) });
-  return async (number: number): Promise<readonly string[]> => {
+  return async (index: number): Promise<readonly string[]> => {
     lines = [];
-    currentProgram = number;
+    currentProgram = index;
     const { violation } = await play(faultFreeScenario, 1);
     return violation === null ? lines : [...lines, `${violation.rule}: ${violation.sentence}`];
   };

@@ -18,7 +18,7 @@ const prelude = `
  * Returns a program that makes the call in its synchronous, callback and promise forms. Each form starts in a directory
  * with one file and two subdirectories.
  */
-function inEachForm(name: string, args: string, show = 'logError'): string {
+function inEachForm(name: string, args: string, logHelper = 'logError'): string {
   return `
     for (const [form, call] of Object.entries({ sync: fs.${name}Sync, callback: promisify(fs.${name}), promise: fsp.${name} })) {
       fs.mkdirSync(form + '/full', { recursive: true });
@@ -26,7 +26,7 @@ function inEachForm(name: string, args: string, show = 'logError'): string {
       fs.mkdirSync('empty');
       put('file');
       put('full/inner', 'inner');
-      await ${show}(() => call(${args}));
+      await ${logHelper}(() => call(${args}));
       log(fs.readdirSync('.', { recursive: true }).sort().map((name) => fs.statSync(name).isFile() ? name + text(name) : name).join());
       process.chdir('..');
     }`;
@@ -79,8 +79,10 @@ const CODE_ONLY_CALLS: Readonly<Record<string, readonly string[]>> = {
   writeFile: [`'file', { a: 1 }`, `'file', 5`, `'file', undefined`, `'file', 'g', { flush: 'yes' }`],
 };
 
-const createPrograms = (calls: typeof CALLS, show: string) =>
-  Object.entries(calls).flatMap(([name, all]) => all.map((args) => [`${name}(${args})`, inEachForm(name, args, show)]));
+const createPrograms = (calls: typeof CALLS, logHelper: string) =>
+  Object.entries(calls).flatMap(([name, argumentLists]) =>
+    argumentLists.map((args) => [`${name}(${args})`, inEachForm(name, args, logHelper)]),
+  );
 
 compare(
   {

@@ -103,21 +103,21 @@ interface KeyOptions {
 }
 
 /** Splits a key argument of `node:crypto` into the key and its options. */
-function parseKey(given: unknown, create: (key: never) => KeyObject): [KeyObject, KeyOptions] {
-  const options: KeyOptions = Object(given).key === undefined ? { key: given } : Object(given);
+function parseKey(keyArgument: unknown, create: (key: never) => KeyObject): [KeyObject, KeyOptions] {
+  const options: KeyOptions = Object(keyArgument).key === undefined ? { key: keyArgument } : Object(keyArgument);
   const { key } = options;
   if (key instanceof KeyObject) return [key, options];
   return [
-    Object(key)[Symbol.toStringTag] === 'CryptoKey' ? KeyObject.from(key as never) : create(given as never),
+    Object(key)[Symbol.toStringTag] === 'CryptoKey' ? KeyObject.from(key as never) : create(keyArgument as never),
     options,
   ];
 }
 
 /** A deterministic implementation of `crypto.sign`. */
-export function sign(host: Host, algorithm: string | null | undefined, data: Uint8Array, given: unknown): Buffer {
-  const [key, { padding, saltLength, dsaEncoding }] = parseKey(given, crypto.createPrivateKey);
+export function sign(host: Host, algorithm: string | null | undefined, data: Uint8Array, keyArgument: unknown): Buffer {
+  const [key, { padding, saltLength, dsaEncoding }] = parseKey(keyArgument, crypto.createPrivateKey);
   // The real call validates the arguments. Its result can be used as is for the deterministic schemes.
-  const signature = crypto.sign(algorithm, data, given as never);
+  const signature = crypto.sign(algorithm, data, keyArgument as never);
   const type = key.asymmetricKeyType;
   const hash = algorithm ?? 'sha256';
   if (type === 'ec') return signEcdsa(host, digest(hash, data), key, dsaEncoding);
@@ -150,9 +150,9 @@ function signPss(host: Host, hash: string, data: Uint8Array, key: KeyObject, sal
 }
 
 /** A deterministic implementation of `crypto.publicEncrypt` (RFC 8017, sections 7.1.1 and 7.2.1). */
-export function publicEncrypt(host: Host, given: unknown, input: Uint8Array | string): Buffer {
-  const realCiphertext = crypto.publicEncrypt(given as never, input as Uint8Array);
-  const [key, options] = parseKey(given, crypto.createPublicKey);
+export function publicEncrypt(host: Host, keyArgument: unknown, input: Uint8Array | string): Buffer {
+  const realCiphertext = crypto.publicEncrypt(keyArgument as never, input as Uint8Array);
+  const [key, options] = parseKey(keyArgument, crypto.createPublicKey);
   const { padding = RSA_PKCS1_OAEP_PADDING, oaepHash = 'sha1', oaepLabel = Buffer.alloc(0) } = options;
   const data = Buffer.from(input);
   const encrypt = (...parts: Uint8Array[]): Buffer =>
@@ -175,7 +175,7 @@ function mask(hash: string, bytes: Uint8Array, seed: Uint8Array): Uint8Array {
   for (let counter = 0n; stream.length < bytes.length; counter++) {
     stream.push(...digest(hash, Buffer.concat([seed, toBytes(counter, 4)])));
   }
-  return bytes.map((byte, at) => byte ^ (stream[at] ?? 0));
+  return bytes.map((byte, index) => byte ^ (stream[index] ?? 0));
 }
 
 function modulusBits(key: KeyObject): number {

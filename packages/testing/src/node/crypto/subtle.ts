@@ -48,7 +48,7 @@ const exportKey = (...args: unknown[]): Promise<unknown> => Reflect.apply(REAL.e
 const materials = new WeakMap<Key, KeyObject>();
 
 async function importKey(...args: unknown[]): Promise<Key> {
-  const importWith = (given: unknown[]): Promise<Key> => Reflect.apply(REAL.importKey, crypto.subtle, given);
+  const importWith = (importArgs: unknown[]): Promise<Key> => Reflect.apply(REAL.importKey, crypto.subtle, importArgs);
   const [format, data, algorithm, extractable, usages] = args;
   if (extractable) return importWith(args);
   const extract = async (): Promise<KeyObject> => {
@@ -71,11 +71,11 @@ export function createSubtle(host: Host, pool: ThreadPool): Exports {
   const cipher = (usage: Usage, algorithm: unknown, key: Key, data: unknown): Promise<ArrayBuffer> =>
     pool.run(() => {
       const [parameters, bytes] = [parseAndCheckUsage(usage, algorithm, key), toBuffer(data)];
-      const encrypts = usage === 'encrypt' || usage === 'wrapKey';
+      const isEncrypting = usage === 'encrypt' || usage === 'wrapKey';
       return runOperation(() =>
         parameters.name === 'RSA-OAEP'
-          ? oaep(host, encrypts, parameters, key, bytes)
-          : aes(encrypts, parameters, key, bytes),
+          ? oaep(host, isEncrypting, parameters, key, bytes)
+          : aes(isEncrypting, parameters, key, bytes),
       );
     });
   const derive = (usage: Usage, algorithm: unknown, key: Key, length: number | null): Promise<ArrayBuffer> =>
@@ -165,8 +165,8 @@ async function importGenerated(
 }
 
 function parse(algorithm: unknown): Parameters {
-  const given = typeof algorithm === 'string' ? { name: algorithm } : Object(algorithm);
-  return { ...given, name: String(given.name).toUpperCase(), hash: given.hash && parseHash(given.hash) };
+  const fields = typeof algorithm === 'string' ? { name: algorithm } : Object(algorithm);
+  return { ...fields, name: String(fields.name).toUpperCase(), hash: fields.hash && parseHash(fields.hash) };
 }
 
 /** Parses an algorithm, and checks that the key may be used with it. */
@@ -224,19 +224,19 @@ function getSignatureScheme(parameters: Parameters, cryptoKey: Key): [string | n
   throw unsupportedAlgorithmError(name);
 }
 
-function oaep(host: Host, encrypts: boolean, { label = EMPTY }: Parameters, key: Key, data: Buffer): Buffer {
+function oaep(host: Host, isEncrypting: boolean, { label = EMPTY }: Parameters, key: Key, data: Buffer): Buffer {
   const options = { key: toKeyObject(key), oaepHash: parse(key.algorithm).hash, oaepLabel: toBuffer(label) };
-  return encrypts ? publicEncrypt(host, options, data) : crypto.privateDecrypt(options, data);
+  return isEncrypting ? publicEncrypt(host, options, data) : crypto.privateDecrypt(options, data);
 }
 
-function aes(encrypts: boolean, parameters: Parameters, key: Key, data: Buffer): Buffer {
+function aes(isEncrypting: boolean, parameters: Parameters, key: Key, data: Buffer): Buffer {
   const { name, iv, additionalData = EMPTY, tagLength = 128 } = parameters;
   const bits = Object(key.algorithm).length;
-  const create = (cipher: string, start: unknown, options?: object) =>
-    Reflect.apply(encrypts ? crypto.createCipheriv : crypto.createDecipheriv, null, [
+  const create = (cipher: string, initialVector: unknown, options?: object) =>
+    Reflect.apply(isEncrypting ? crypto.createCipheriv : crypto.createDecipheriv, null, [
       cipher,
       toKeyObject(key),
-      toBuffer(start),
+      toBuffer(initialVector),
       options,
     ]) as crypto.CipherGCM & crypto.DecipherGCM;
   const finish = (cipher: crypto.CipherGCM, input: Buffer): Buffer =>
@@ -255,7 +255,7 @@ function aes(encrypts: boolean, parameters: Parameters, key: Key, data: Buffer):
   if (name !== 'AES-GCM') throw unsupportedAlgorithmError(name);
   const authTagLength = tagLength / 8;
   const gcm = create(`aes-${bits}-gcm`, iv, { authTagLength }).setAAD(toBuffer(additionalData));
-  if (encrypts) return Buffer.concat([finish(gcm, data), gcm.getAuthTag()]);
+  if (isEncrypting) return Buffer.concat([finish(gcm, data), gcm.getAuthTag()]);
   return finish(gcm.setAuthTag(data.subarray(-authTagLength)), data.subarray(0, -authTagLength));
 }
 
@@ -272,7 +272,7 @@ function deriveBits(parameters: Parameters, cryptoKey: Key, bits: number | null)
   const secret = crypto.diffieHellman({ privateKey: key, publicKey: toKeyObject(parameters.public as Key) });
   if (bits === null) return secret;
   if (bits > 8 * secret.length) throw new RangeError('The shared secret is too short.');
-  return secret.subarray(0, Math.ceil(bits / 8)).map((byte, at) => byte & (0xff00 >> Math.min(8, bits - 8 * at)));
+  return secret.subarray(0, Math.ceil(bits / 8)).map((byte, index) => byte & (0xff00 >> Math.min(8, bits - 8 * index)));
 }
 
 /** Returns the size of a secret key, or null if the algorithm has none. HMAC defaults to the hash's block size. */

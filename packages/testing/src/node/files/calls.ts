@@ -47,15 +47,15 @@ const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'
 const CHUNK_BYTES = 512 * 1_024;
 const MAX_LENGTH = Number.MAX_SAFE_INTEGER;
 
-function* runRead<T>(act: () => T): Steps<T> {
+function* runRead<T>(operation: () => T): Steps<T> {
   yield;
-  return act();
+  return operation();
 }
 
 /** Yields after a change, so that a crash can strike before the program sees the result. */
-function* runMutation<T>(act: () => T): Steps<T> {
+function* runMutation<T>(operation: () => T): Steps<T> {
   yield;
-  const result = act();
+  const result = operation();
   yield;
   return result;
 }
@@ -63,8 +63,8 @@ function* runMutation<T>(act: () => T): Steps<T> {
 // ── Descriptors ───────────────────────────────────────────────────────────────────────────────────────────────────
 
 function open({ kernel }: Context, path: unknown, flags: unknown, mode: unknown): Steps<number> {
-  const given = [parsePath(path), parseFlags(flags), parseMode(mode, 0o666)] as const;
-  return runRead(() => kernel.open(...given));
+  const args = [parsePath(path), parseFlags(flags), parseMode(mode, 0o666)] as const;
+  return runRead(() => kernel.open(...args));
 }
 
 function close({ kernel }: Context, descriptor: unknown): Steps {
@@ -82,10 +82,10 @@ function* readv({ kernel }: Context, descriptor: unknown, buffers: unknown, posi
   const length = views.reduce((sum, view) => sum + view.length, 0);
   yield;
   const bytes = length === 0 ? new Uint8Array() : kernel.read(fd, length, parsePosition(position));
-  let at = 0;
+  let offset = 0;
   for (const view of views) {
-    view.set(bytes.subarray(at, at + view.length));
-    at += view.length;
+    view.set(bytes.subarray(offset, offset + view.length));
+    offset += view.length;
   }
   return bytes.length;
 }
@@ -111,8 +111,8 @@ function* fsync({ kernel }: Context, descriptor: unknown): Steps {
 }
 
 function ftruncate({ kernel }: Context, descriptor: unknown, length: unknown = 0): Steps {
-  const given = [parseFd(descriptor), Math.max(0, parseInteger(length, 'len', -MAX_LENGTH))] as const;
-  return runMutation(() => kernel.truncate(...given));
+  const args = [parseFd(descriptor), Math.max(0, parseInteger(length, 'len', -MAX_LENGTH))] as const;
+  return runMutation(() => kernel.truncate(...args));
 }
 
 // ── Whole files ───────────────────────────────────────────────────────────────────────────────────────────────────
@@ -138,8 +138,8 @@ function* withOpenFile<T>(
   }
 }
 
-function readFile({ kernel }: Context, file: unknown, given: unknown): Steps<string | Buffer> {
-  const options = parseOptions(given);
+function readFile({ kernel }: Context, file: unknown, rawOptions: unknown): Steps<string | Buffer> {
+  const options = parseOptions(rawOptions);
   return withOpenFile(kernel, parseTarget(file), [parseFlags(options['flag'])], (fd) =>
     runRead(() => {
       checkSignal(options);
@@ -150,17 +150,17 @@ function readFile({ kernel }: Context, file: unknown, given: unknown): Steps<str
   );
 }
 
-function* writeFile(context: Context, file: unknown, data: unknown, given: unknown, flag = 'w'): Steps {
-  const options = parseOptions(given);
+function* writeFile(context: Context, file: unknown, data: unknown, rawOptions: unknown, flag = 'w'): Steps {
+  const options = parseOptions(rawOptions);
   const flush = parseBoolean(options['flush'] ?? undefined, 'options.flush');
   const bytes = toBytes(data, options.encoding);
   const openMode: [number, number] = [parseFlags(options['flag'] || flag), parseMode(options['mode'], 0o666)];
   const target = parseTarget(file);
   checkSignal(options);
   yield* withOpenFile(context.kernel, target, openMode, function* (fd) {
-    for (let at = 0; at === 0 || at < bytes.length; at += CHUNK_BYTES) {
+    for (let offset = 0; offset === 0 || offset < bytes.length; offset += CHUNK_BYTES) {
       checkSignal(options);
-      yield* writev(context, fd, [bytes.subarray(at, at + CHUNK_BYTES)], null);
+      yield* writev(context, fd, [bytes.subarray(offset, offset + CHUNK_BYTES)], null);
     }
     if (flush) yield* fsync(context, fd);
   });
@@ -171,10 +171,10 @@ function truncate(context: Context, path: unknown, length: unknown = 0): Steps {
   return withOpenFile(context.kernel, parsePath(path), [constants.O_RDWR], (fd) => ftruncate(context, fd, length));
 }
 
-function* copyFile(context: Context, source: unknown, destination: unknown, given: unknown): Steps {
+function* copyFile(context: Context, source: unknown, destination: unknown, rawMode: unknown): Steps {
   const { kernel } = context;
   const [from, to] = [parsePath(source, 'src'), parsePath(destination, 'dest')];
-  const copyMode = parseInteger(given ?? 0, 'mode', 0, 7);
+  const copyMode = parseInteger(rawMode ?? 0, 'mode', 0, 7);
   if ((copyMode & constants.COPYFILE_FICLONE_FORCE) !== 0) {
     throw new NotSimulated('COPYFILE_FICLONE_FORCE', 'the disk cannot share bytes between files');
   }
@@ -190,9 +190,9 @@ function* copyFile(context: Context, source: unknown, destination: unknown, give
   }
 }
 
-function* cp(context: Context, source: unknown, destination: unknown, given: unknown): Steps {
+function* cp(context: Context, source: unknown, destination: unknown, rawOptions: unknown): Steps {
   const { kernel } = context;
-  const [from, to, options] = [parsePath(source, 'src'), parsePath(destination, 'dest'), parseOptions(given)];
+  const [from, to, options] = [parsePath(source, 'src'), parsePath(destination, 'dest'), parseOptions(rawOptions)];
   const { filter, recursive, force = true, errorOnExist, preserveTimestamps, mode } = options;
   yield;
   const isWanted = typeof filter === 'function' ? filter(from, to) : true;
@@ -201,7 +201,7 @@ function* cp(context: Context, source: unknown, destination: unknown, given: unk
   if (!isWanted) return;
   const { isDirectory, atimeMs, mtimeMs } = kernel.status(from, 'lstat');
   const existingTarget = kernel.find(to);
-  const copyError = (code: string, why: string): Error => nodeError(`ERR_FS_${code}`, `${why}: ${from} to ${to}`);
+  const copyError = (code: string, reason: string): Error => nodeError(`ERR_FS_${code}`, `${reason}: ${from} to ${to}`);
   if (`${kernel.resolve(to)}/`.startsWith(`${kernel.resolve(from)}/`))
     throw copyError('CP_EINVAL', 'Cannot copy into itself');
   if (existingTarget?.isDirectory === !isDirectory) {
@@ -221,9 +221,9 @@ function* cp(context: Context, source: unknown, destination: unknown, given: unk
 
 // ── Names ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function mkdir({ kernel }: Context, directory: unknown, given: unknown): Steps<string | undefined> {
+function mkdir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<string | undefined> {
   const path = parsePath(directory);
-  const options = typeof given === 'object' ? parseOptions(given) : { mode: given };
+  const options = typeof rawOptions === 'object' ? parseOptions(rawOptions) : { mode: rawOptions };
   const recursive = parseBoolean(options['recursive'], 'options.recursive');
   const mode = parseMode(options['mode'], 0o777);
   return runMutation(() => {
@@ -246,8 +246,8 @@ function mkdir({ kernel }: Context, directory: unknown, given: unknown): Steps<s
   });
 }
 
-function mkdtemp({ kernel, host }: Context, given: unknown, encoding: unknown): Steps<string | Buffer> {
-  const [prefix, options] = [parsePath(given, 'prefix'), parseOptions(encoding)];
+function mkdtemp({ kernel, host }: Context, rawPrefix: unknown, encoding: unknown): Steps<string | Buffer> {
+  const [prefix, options] = [parsePath(rawPrefix, 'prefix'), parseOptions(encoding)];
   return runMutation(() => {
     const path = prefix + Array.from({ length: 6 }, () => LETTERS[host.draw(LETTERS.length)]).join('');
     kernel.mkdir(path, 0o700, 'mkdtemp');
@@ -261,11 +261,12 @@ function rmdir(context: Context, directory: unknown, options: unknown): Steps {
   return isRecursive ? rm(context, path, options) : runMutation(() => context.kernel.rmdir(path));
 }
 
-function* rm(context: Context, target: unknown, given: unknown = {}): Steps {
+function* rm(context: Context, target: unknown, rawOptions: unknown = {}): Steps {
   const { kernel } = context;
   const path = parsePath(target);
-  if (typeof given !== 'object' || given === null) throw invalidTypeError('options', 'of type object', given);
-  const { force, recursive } = given as Options;
+  if (typeof rawOptions !== 'object' || rawOptions === null)
+    throw invalidTypeError('options', 'of type object', rawOptions);
+  const { force, recursive } = rawOptions as Options;
   const [isForced, isRecursive] = [parseBoolean(force, 'options.force'), parseBoolean(recursive, 'options.recursive')];
   yield;
   if (isForced && kernel.find(path) === null) return;
@@ -295,8 +296,8 @@ function listEntries(kernel: Kernel, path: string, options: Options, syscall?: s
   return entries;
 }
 
-function readdir({ kernel }: Context, directory: unknown, given: unknown): Steps<unknown[]> {
-  const [path, options] = [parsePath(directory), parseOptions(given)];
+function readdir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<unknown[]> {
+  const [path, options] = [parsePath(directory), parseOptions(rawOptions)];
   return runRead(() => {
     if (options['withFileTypes']) return listEntries(kernel, path, options);
     return listEntries(kernel, path, { recursive: options['recursive'] }).map(({ parentPath, name }) =>
@@ -305,8 +306,8 @@ function readdir({ kernel }: Context, directory: unknown, given: unknown): Steps
   });
 }
 
-function opendir({ kernel }: Context, directory: unknown, given: unknown): Steps<Dir> {
-  const [path, options] = [parsePath(directory), parseOptions(given)];
+function opendir({ kernel }: Context, directory: unknown, rawOptions: unknown): Steps<Dir> {
+  const [path, options] = [parsePath(directory), parseOptions(rawOptions)];
   return runRead(() => new Dir(path, listEntries(kernel, path, options, 'opendir')));
 }
 
@@ -317,7 +318,7 @@ function glob({ kernel }: Context, pattern: unknown, options: unknown): Steps<un
 /** Reports a 64 GiB ext4 file system that is half free. */
 function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<object> {
   const path = parsePath(file);
-  const figures = {
+  const stats = {
     type: 0xef53,
     bsize: 4_096,
     frsize: 4_096,
@@ -330,12 +331,12 @@ function statfs({ kernel }: Context, file: unknown, options: unknown): Steps<obj
   const convert = Object(options).bigint === true ? BigInt : Number;
   return runRead(() => {
     kernel.getExisting(path, 'statfs');
-    return Object.fromEntries(Object.entries(figures).map(([name, value]) => [name, convert(value)]));
+    return Object.fromEntries(Object.entries(stats).map(([name, value]) => [name, convert(value)]));
   });
 }
 
-function realpath({ kernel }: Context, file: unknown, given: unknown): Steps<string | Buffer> {
-  const [path, options] = [parsePath(file), parseOptions(given)];
+function realpath({ kernel }: Context, file: unknown, rawOptions: unknown): Steps<string | Buffer> {
+  const [path, options] = [parsePath(file), parseOptions(rawOptions)];
   return runRead(() => encodeName(kernel.getExisting(path || '.', 'realpath').path, options));
 }
 
@@ -348,8 +349,8 @@ function readlink({ kernel }: Context, file: unknown, options: unknown): Steps {
   });
 }
 
-function access({ kernel }: Context, file: unknown, given: unknown): Steps {
-  const [path, mode] = [parsePath(file), parseInteger(given ?? 0, 'mode', 0, 7)];
+function access({ kernel }: Context, file: unknown, rawMode: unknown): Steps {
+  const [path, mode] = [parsePath(file), parseInteger(rawMode ?? 0, 'mode', 0, 7)];
   return runRead(() => {
     const status = kernel.status(path, 'access');
     const isExecutable = status.isDirectory || (status.mode & 0o111) !== 0;
@@ -382,8 +383,8 @@ function createAttributeCalls(prefix: '' | 'f' | 'l'): Record<string, Call> {
   const change = ({ kernel }: Context, target: Target, name: string, changes: object): Steps =>
     runMutation(() => kernel.changeAttributes(target, prefix + name, changes));
   return {
-    [`${prefix}stat`]: ({ kernel }, file, given) => {
-      const [target, { bigint }] = [parseLocation(file), Object(given)];
+    [`${prefix}stat`]: ({ kernel }, file, rawOptions) => {
+      const [target, { bigint }] = [parseLocation(file), Object(rawOptions)];
       return runRead(() => createStats(kernel.status(target, `${prefix}stat`), bigint === true));
     },
     [`${prefix}chmod`]: (context, file, mode) =>

@@ -54,7 +54,7 @@ async function writeAll(files: Files, name: string, file: unknown, data: unknown
     }
     if (flush) await files.callAsync('fsync', [fd], reportAction);
   } finally {
-    if (fd !== target) files.now('close', fd);
+    if (fd !== target) files.callSync('close', fd);
   }
 }
 

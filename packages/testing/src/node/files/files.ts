@@ -2,7 +2,7 @@ import type { DiskOperation, DiskResult } from '@polder/core';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';
-import type { ProgramFiles } from './own-files.ts';
+import type { ProgramFiles } from './program-files.ts';
 
 /** A no-op disk operation, used only to wait for the disk's latency. */
 const NOOP_OPERATION: DiskOperation = { type: 'size', file: '' };
@@ -20,7 +20,7 @@ export class Files {
   }
 
   /** Performs a call synchronously. */
-  now(name: string, ...args: unknown[]): unknown {
+  callSync(name: string, ...args: unknown[]): unknown {
     const reportAction = this.host.here();
     const steps = (CALLS[name] as Call)(this, ...args);
     for (;;) {
@@ -31,7 +31,7 @@ export class Files {
 
   /** Returns the text of a file that is on the member's disk, or null. */
   readWrittenFile(path: string): string | null {
-    return this.kernel.isWritten(path) ? (this.now('readFile', path, 'utf8') as string) : null;
+    return this.kernel.isOnSimulatedDisk(path) ? (this.callSync('readFile', path, 'utf8') as string) : null;
   }
 
   /** Starts an asynchronous call. Like Node's callback API, it throws synchronously for an invalid argument. */

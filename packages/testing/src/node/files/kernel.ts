@@ -5,12 +5,12 @@ import type { SimulatedDisk } from '@polder/core/simulator';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
-import { isInside, type ProgramFiles } from './own-files.ts';
+import { isInside, type ProgramFiles } from './program-files.ts';
 import { type Attributes, type Entry, Tree } from './tree.ts';
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
-const FILE_BYTES_MAX = 2 ** 30;
-const NAME_BYTES_MAX = 255;
+const MAX_FILE_BYTES = 2 ** 30;
+const MAX_NAME_BYTES = 255;
 const DEVICES = ['/dev/null', '/dev/stdout', '/dev/stderr'];
 
 type FileAction = Extract<Parameters<ReportAction>[0], { type: 'file' }>;
@@ -54,7 +54,7 @@ export class Kernel {
     this.#host = host;
     this.#tree = new Tree(host, programFiles);
     this.#print = print;
-    this.#cwd = programFiles.start;
+    this.#cwd = programFiles.startDirectory;
     for (const [fd, path] of DEVICES.entries())
       this.#openFiles.set(fd, { entry: createDeviceEntry(path), flags: O_RDWR, position: 0 });
   }
@@ -82,7 +82,7 @@ export class Kernel {
   }
 
   /** Whether this absolute path is a file on the member's disk. */
-  isWritten(path: string): boolean {
+  isOnSimulatedDisk(path: string): boolean {
     return this.#host.disk().find(this.#tree.toDiskName(path)) !== undefined;
   }
 
@@ -94,18 +94,19 @@ export class Kernel {
   }
 
   open(path: string, flags: number, mode = 0o666): number {
-    const writes = (flags & (O_WRONLY | O_RDWR)) !== 0;
+    const isWritable = (flags & (O_WRONLY | O_RDWR)) !== 0;
     let entry = this.find(path);
-    const problem = entry === null ? this.#getCreateError(path, flags) : getOpenError(entry, flags, writes);
+    const problem =
+      entry === null ? this.#getMissingFileOpenError(path, flags) : getOpenError(entry, flags, isWritable);
     if (problem !== null) {
-      this.#report(writes ? 'write' : 'read', this.resolve(path), { error: problem });
+      this.#report(isWritable ? 'write' : 'read', this.resolve(path), { error: problem });
       throw fileError(problem, 'open', path);
     }
     entry ??= this.#create(path, false, mode);
     let fd = 0;
     while (this.#openFiles.has(fd)) fd++;
     if (!isDevice(entry) && (flags & O_TRUNC) !== 0 && this.#tree.getSize(entry) > 0) this.#truncate(entry, 0);
-    if (writes && !isDevice(entry)) entry = this.#copyUp(entry);
+    if (isWritable && !isDevice(entry)) entry = this.#copyUp(entry);
     this.#openFiles.set(fd, { entry, flags, position: 0 });
     return fd;
   }
@@ -138,21 +139,21 @@ export class Kernel {
   }
 
   /** Without a position, writes at the descriptor's current offset. The bytes are copied. */
-  write(fd: number, given: Uint8Array, position: number | null): void {
+  write(fd: number, data: Uint8Array, position: number | null): void {
     const openFile = this.#get(fd, 'write');
     const { entry, flags } = openFile;
     if ((flags & (O_WRONLY | O_RDWR)) === 0) throw fileError('EBADF', 'write');
-    if (entry.file === null) return entry.path === '/dev/null' ? undefined : this.#print(given);
-    if (given.length === 0) return;
-    const appends = (flags & O_APPEND) !== 0;
-    const offset = appends ? this.#tree.getSize(entry) : (position ?? openFile.position);
-    checkSize(offset + given.length);
-    const bytes = new Uint8Array(given);
+    if (entry.file === null) return entry.path === '/dev/null' ? undefined : this.#print(data);
+    if (data.length === 0) return;
+    const isAppend = (flags & O_APPEND) !== 0;
+    const offset = isAppend ? this.#tree.getSize(entry) : (position ?? openFile.position);
+    checkSize(offset + data.length);
+    const bytes = new Uint8Array(data);
     const file = this.#tree.toDiskName(entry.path);
     const result = this.#host.disk().execute({ type: 'write', file, offset, bytes }, entry.file);
     this.#touch(entry);
-    const offsetDetail = !appends && offset > 0 && { offset };
-    this.#finish(result, 'write', entry, appends ? 'append' : 'write', { data: bytes, ...offsetDetail });
+    const offsetDetail = !isAppend && offset > 0 && { offset };
+    this.#finish(result, 'write', entry, isAppend ? 'append' : 'write', { data: bytes, ...offsetDetail });
     if (position === null) openFile.position = offset + bytes.length;
   }
 
@@ -177,13 +178,13 @@ export class Kernel {
    * Syncs a descriptor. `earlierResult` is the result of the operation from `createSyncOperation`, if the caller has
    * already waited for it. The sync is executed again, because the file may have been renamed meanwhile.
    */
-  sync(fd: number, submitted?: DiskResult): void {
+  sync(fd: number, earlierResult?: DiskResult): void {
     const { entry } = this.#get(fd, 'fsync');
     if (isDevice(entry)) throw fileError('EINVAL', 'fsync');
     if (entry.file === null && !entry.isDirectory) return;
-    const hasFailed = submitted?.type === 'error' && submitted.code !== 'ENOENT';
+    const hasFailed = earlierResult?.type === 'error' && earlierResult.code !== 'ENOENT';
     const result = hasFailed
-      ? submitted
+      ? earlierResult
       : this.#host.disk().execute(this.createSyncOperation(fd), entry.file ?? undefined);
     const path = entry.isDirectory ? `${entry.path.replace(/\/$/, '')}/` : entry.path;
     this.#finish(result, 'fsync', { ...entry, path }, 'sync');
@@ -212,7 +213,7 @@ export class Kernel {
   }
 
   mkdir(path: string, mode = 0o777, syscall = 'mkdir'): void {
-    const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#creationError(path) : 'EEXIST';
+    const problem = this.find(path.replace(/(.)\/+$/, '$1')) === null ? this.#getCreationError(path) : 'EEXIST';
     if (problem !== null) throw fileError(problem, syscall, path);
     this.#create(path, true, mode);
   }
@@ -230,7 +231,7 @@ export class Kernel {
 
   link(path: string, dest: string): void {
     const entry = this.getExisting(path, 'link', dest);
-    const problem = this.find(dest) === null ? this.#creationError(dest) : 'EEXIST';
+    const problem = this.find(dest) === null ? this.#getCreationError(dest) : 'EEXIST';
     if (problem !== null || entry.isDirectory) throw fileError(problem ?? 'EPERM', 'link', path, dest);
     this.#tree.link(entry, this.resolve(dest));
     this.#notify('create', this.resolve(dest));
@@ -241,7 +242,7 @@ export class Kernel {
     const replaced = this.find(dest);
     const to = this.resolve(dest);
     if (to === entry.path || (entry.file !== null && replaced?.file === entry.file)) return;
-    let problem = replaced === null ? this.#creationError(dest) : null;
+    let problem = replaced === null ? this.#getCreationError(dest) : null;
     if (entry.isDirectory && isInside(to, entry.path)) problem ??= 'EINVAL';
     if (replaced?.isDirectory === !entry.isDirectory) problem ??= entry.isDirectory ? 'ENOTDIR' : 'EISDIR';
     if (replaced?.isDirectory && this.#tree.list(to).length > 0) problem ??= 'ENOTEMPTY';
@@ -279,7 +280,7 @@ export class Kernel {
   }
 
   #unlink(entry: Entry, syscall: string, path: string, dest?: string): void {
-    if (isDevice(entry) || this.#tree.isFixed(entry.path)) throw fileError('EBUSY', syscall, path, dest);
+    if (isDevice(entry) || this.#tree.isImmovable(entry.path)) throw fileError('EBUSY', syscall, path, dest);
     const to = dest === undefined ? null : this.resolve(dest);
     const error = this.#tree.unlink(entry, to);
     const details = { ...(to !== null && { to: this.#tree.toDiskName(to) }), ...(error !== null && { error }) };
@@ -288,9 +289,9 @@ export class Kernel {
     this.#notify(to === null ? 'remove' : 'move', entry.path);
   }
 
-  #truncate(found: Entry, length: number): void {
+  #truncate(original: Entry, length: number): void {
     checkSize(length);
-    const entry = this.#copyUp(found);
+    const entry = this.#copyUp(original);
     const file = this.#tree.toDiskName(entry.path);
     const result = this.#host.disk().execute({ type: 'truncate', file, length }, entry.file ?? undefined);
     this.#touch(entry);
@@ -328,7 +329,7 @@ export class Kernel {
   }
 
   #getLookupError(path: string): string {
-    if (path.split('/').some((name) => Buffer.byteLength(name) > NAME_BYTES_MAX)) return 'ENAMETOOLONG';
+    if (path.split('/').some((name) => Buffer.byteLength(name) > MAX_NAME_BYTES)) return 'ENAMETOOLONG';
     for (let ancestor = this.resolve(path); ; ancestor = posix.dirname(ancestor)) {
       const entry = this.#tree.find(ancestor);
       if (entry !== null) return entry.isDirectory ? 'ENOENT' : 'ENOTDIR';
@@ -336,22 +337,22 @@ export class Kernel {
   }
 
   /** Returns the error code that creating this missing path would fail with, or null. */
-  #creationError(path: string): string | null {
-    const why = this.#getLookupError(path);
-    if (why !== 'ENOENT' || path === '') return why;
+  #getCreationError(path: string): string | null {
+    const errorCode = this.#getLookupError(path);
+    if (errorCode !== 'ENOENT' || path === '') return errorCode;
     const parent = posix.dirname(this.resolve(path));
-    return this.#tree.find(parent) !== null || this.#tree.isCreatedOnDemand(parent) ? null : why;
+    return this.#tree.find(parent) !== null || this.#tree.isCreatedOnDemand(parent) ? null : errorCode;
   }
 
-  #getCreateError(path: string, flags: number): string | null {
+  #getMissingFileOpenError(path: string, flags: number): string | null {
     if ((flags & O_CREAT) === 0) return this.#getLookupError(path);
-    return this.#creationError(path) ?? (path.endsWith('/') ? 'EISDIR' : null);
+    return this.#getCreationError(path) ?? (path.endsWith('/') ? 'EISDIR' : null);
   }
 }
 
-function getOpenError({ isDirectory }: Entry, flags: number, writes: boolean): string | null {
+function getOpenError({ isDirectory }: Entry, flags: number, isWritable: boolean): string | null {
   if ((flags & O_CREAT) !== 0 && (flags & O_EXCL) !== 0) return 'EEXIST';
-  if (isDirectory) return writes || (flags & (O_CREAT | O_TRUNC)) !== 0 ? 'EISDIR' : null;
+  if (isDirectory) return isWritable || (flags & (O_CREAT | O_TRUNC)) !== 0 ? 'EISDIR' : null;
   return (flags & O_DIRECTORY) === 0 ? null : 'ENOTDIR';
 }
 
@@ -364,5 +365,5 @@ function isDevice({ path, file }: Entry): boolean {
 }
 
 function checkSize(bytes: number): void {
-  if (bytes > FILE_BYTES_MAX) throw new NotSimulated('A file of more than 1 GiB', 'the simulated disk is in memory');
+  if (bytes > MAX_FILE_BYTES) throw new NotSimulated('A file of more than 1 GiB', 'the simulated disk is in memory');
 }

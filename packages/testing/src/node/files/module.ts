@@ -25,7 +25,7 @@ export function createFsModule(context: Context, files: Files, promises: unknown
   const calls: Record<string, FsFunction> = {};
   for (const name of Object.keys(CALLS)) {
     calls[name] = withCallback(files, name);
-    calls[`${name}Sync`] = (...args) => files.now(name, ...args);
+    calls[`${name}Sync`] = (...args) => files.callSync(name, ...args);
   }
   for (const name of ['realpath', 'realpathSync']) Object.assign(calls[name] as FsFunction, { native: calls[name] });
   const existsSync = (path: unknown): boolean => {
@@ -39,7 +39,7 @@ export function createFsModule(context: Context, files: Files, promises: unknown
     calls[`${name}Sync`] = (path, options) =>
       Object(options).throwIfNoEntry === false && !existsSync(parsePath(path))
         ? undefined
-        : files.now(name, path, options);
+        : files.callSync(name, path, options);
   }
   const checkAccess = async (path: unknown): Promise<unknown> => files.callAsync('access', [path]);
   const exists = (path: unknown) =>

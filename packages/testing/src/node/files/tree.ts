@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { DiskFile, SimulatedDisk } from '@polder/core/simulator';
 import type { Host } from '../../runtime/host.ts';
-import { isInside, type ProgramFiles } from './own-files.ts';
+import { isInside, type ProgramFiles } from './program-files.ts';
 
 /** A file or directory. */
 export interface Entry {
@@ -45,17 +45,17 @@ export class Tree {
   readonly #programFiles: ProgramFiles;
   #hasRestoredDirectories = false;
 
-  constructor(host: Host, own: ProgramFiles) {
+  constructor(host: Host, programFiles: ProgramFiles) {
     this.#host = host;
-    this.#programFiles = own;
+    this.#programFiles = programFiles;
   }
 
   /**
    * Converts a path to its name on the simulated disk, by removing the start directory, which differs between machines.
    */
   toDiskName(path: string): string {
-    const { start } = this.#programFiles;
-    return path.startsWith(`${start}/`) ? path.slice(start.length + 1) : path;
+    const { startDirectory } = this.#programFiles;
+    return path.startsWith(`${startDirectory}/`) ? path.slice(startDirectory.length + 1) : path;
   }
 
   find(path: string): Entry | null {
@@ -65,8 +65,10 @@ export class Tree {
     if (file !== undefined) return { path, isDirectory: false, file };
     const directory = disk.find(`${name}/`);
     if (directory !== undefined) return { path, isDirectory: true, file: directory };
-    const own = this.#programFiles.find(path);
-    return own === null || this.#isHidden(path) ? null : { path, isDirectory: own.isDirectory, file: null };
+    const programFile = this.#programFiles.find(path);
+    return programFile === null || this.#isHidden(path)
+      ? null
+      : { path, isDirectory: programFile.isDirectory, file: null };
   }
 
   /** Returns the names in a directory, sorted. */
@@ -76,8 +78,8 @@ export class Tree {
       .map((name) => this.#toPath(name))
       .filter((each) => each.startsWith(prefix));
     const names = diskPaths.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
-    const own = this.#programFiles.find(path)?.isDirectory ? this.#programFiles.list(path) : [];
-    const all = [...new Set([...names, ...own])].filter((name) => name !== '' && !name.endsWith(WHITEOUT));
+    const programFileNames = this.#programFiles.find(path)?.isDirectory ? this.#programFiles.list(path) : [];
+    const all = [...new Set([...names, ...programFileNames])].filter((name) => name !== '' && !name.endsWith(WHITEOUT));
     return all.filter((name) => this.find(prefix + name) !== null).sort();
   }
 
@@ -86,12 +88,12 @@ export class Tree {
    * outside the start directory and /tmp.
    */
   isCreatedOnDemand(path: string): boolean {
-    return !isInside(path, this.#programFiles.start) && !isInside(path, '/tmp');
+    return !isInside(path, this.#programFiles.startDirectory) && !isInside(path, '/tmp');
   }
 
   /** Whether this is the start directory or an ancestor of it. Like mount points, these cannot be moved or removed. */
-  isFixed(path: string): boolean {
-    return isInside(this.#programFiles.start, path);
+  isImmovable(path: string): boolean {
+    return isInside(this.#programFiles.startDirectory, path);
   }
 
   /** Creates an entry and the directories above it that are missing. */
@@ -197,7 +199,7 @@ export class Tree {
   }
 
   #toPath(name: string): string {
-    return name.startsWith('/') ? name : `${this.#programFiles.start}/${name}`;
+    return name.startsWith('/') ? name : `${this.#programFiles.startDirectory}/${name}`;
   }
 
   #nextInode(): number {

@@ -10,7 +10,7 @@ import type { Context, Handle } from '../network/context.ts';
 import type { Exports } from '../not-simulated.ts';
 import { checkSignal, encodeName, parseOptions, parsePath } from './arguments.ts';
 import type { ChangeListener, Kernel } from './kernel.ts';
-import { isInside } from './own-files.ts';
+import { isInside } from './program-files.ts';
 import { createStats } from './stats.ts';
 
 const NOTIFY_US = 50;
@@ -141,13 +141,16 @@ class StatWatcher extends Watcher {
 export function createWatchFunctions(context: Context, kernel: Kernel): Exports {
   const statWatchers = new Map<string, StatWatcher>();
   return {
-    watch: (file: unknown, options?: unknown, last?: Listener) => {
-      const listener = typeof options === 'function' ? (options as Listener) : last;
+    watch: (file: unknown, options?: unknown, trailingListener?: Listener) => {
+      const listener = typeof options === 'function' ? (options as Listener) : trailingListener;
       const watcher = new FSWatcher(context, kernel, file, options);
       return listener === undefined ? watcher : watcher.on('change', listener);
     },
-    watchFile: (file: unknown, options: unknown, last?: unknown) => {
-      const [path, listener] = [kernel.resolve(parsePath(file)), typeof options === 'object' ? last : options];
+    watchFile: (file: unknown, options: unknown, trailingListener?: unknown) => {
+      const [path, listener] = [
+        kernel.resolve(parsePath(file)),
+        typeof options === 'object' ? trailingListener : options,
+      ];
       if (typeof listener !== 'function') throw invalidTypeError('listener', 'of type function', listener);
       const watcher = statWatchers.get(path) ?? new StatWatcher(context, kernel, path, options);
       statWatchers.set(path, watcher);

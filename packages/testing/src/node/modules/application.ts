@@ -5,7 +5,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
-import { findPackageRoot, ProgramFiles } from '../files/own-files.ts';
+import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
 import type { Code } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
@@ -48,18 +48,18 @@ export interface Application {
   /** Returns the code of a file that the program starts as a process or thread. */
   readonly getCode: (file: string) => Code;
   /** Returns the file and line in the program at which an error was thrown, or null. */
-  readonly whereOf: (error: Error) => string | null;
+  readonly locateError: (error: Error) => string | null;
 }
 
 export async function loadApplication(
   program: string | URL,
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
-  { stubs: standIns, wrapLoad }: Harness = NO_HARNESS,
+  { stubs, wrapLoad }: Harness = NO_HARNESS,
 ): Promise<Application> {
   const file = requireExistingPath(program, 'The program');
   const sources = new Sources(await loadToolchain());
   const replacements = new Map<string, Target>([
-    ...Object.entries({ ...STUBS, ...standIns }),
+    ...Object.entries({ ...STUBS, ...stubs }),
     ...Object.entries(replace).map(
       ([key, path]) => [toReplacementKey(key), requireExistingPath(path, 'The replacement')] as const,
     ),
@@ -70,10 +70,10 @@ export async function loadApplication(
     [...preloaded, file, ...starts.map((each) => requireExistingPath(each, 'The file'))],
     options,
   );
-  const own = createOwnFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
+  const programFiles = createProgramFiles(file, cwd === undefined ? findPackageRoot(file) : toRealPath(cwd), files);
   const createCode = (entry: string, preloadedFiles: readonly string[], wrap: Harness['wrapLoad']): Code => ({
     file: entry,
-    own,
+    programFiles,
     run: (system, host) => {
       const loader = new Loader(options, system, entry);
       const load = async (): Promise<void> => {
@@ -86,7 +86,7 @@ export async function loadApplication(
   return {
     main: createCode(file, preloaded, wrapLoad),
     getCode: (entry) => createCode(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
-    whereOf: (error) => locations.whereOf(error),
+    locateError: (error) => locations.locateError(error),
   };
 }
 
@@ -96,29 +96,29 @@ export async function loadApplication(
  * on demand.
  */
 function compileAhead(entries: readonly string[], { sources, resolver, mimeTable }: LoaderOptions): Set<string> {
-  const [required, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
+  const [requiredFiles, optionalFiles, missing] = [new Set(entries), new Set<string>(), new Set<string>()];
   const importers = new Set<string>();
-  for (const files of [required, optionalFiles]) {
+  for (const files of [requiredFiles, optionalFiles]) {
     // The iteration includes files that are added during the loop.
     for (const file of files) {
       const { record, optionalImports } =
-        (files === required ? sources.compile(file) : tryCompile(sources, file)) ?? {};
+        (files === requiredFiles ? sources.compile(file) : tryCompile(sources, file)) ?? {};
       const requests = (record?.requests ?? []).map((specifier) => [specifier, 'import', files] as const);
       for (const [specifier, kind, targetSet = optionalFiles] of [...requests, ...(optionalImports ?? [])]) {
         const target = resolver.resolve(file, specifier, kind);
-        if (target === null && targetSet === required) {
+        if (target === null && targetSet === requiredFiles) {
           missing.add(specifier);
           importers.add(file);
         }
         if (typeof target !== 'string' || isBuiltin(target) || target.endsWith('.node')) continue;
         mimeTable.onImport(file, target);
-        if (!required.has(target)) targetSet.add(target);
+        if (!requiredFiles.has(target)) targetSet.add(target);
       }
     }
   }
-  if (missing.size === 0) return new Set([...required, ...optionalFiles].filter((file) => isAbsolute(file)));
-  const sentence = `${[...importers].join(', ')} needs packages or files that are not installed`;
-  throw new PolderError('MissingPackage', `${sentence}: ${[...missing].join(', ')}.`);
+  if (missing.size === 0) return new Set([...requiredFiles, ...optionalFiles].filter((file) => isAbsolute(file)));
+  const message = `${[...importers].join(', ')} needs packages or files that are not installed`;
+  throw new PolderError('MissingPackage', `${message}: ${[...missing].join(', ')}.`);
 }
 
 /** Returns null on a compile error, which is reported only if a run actually loads the file. */
@@ -167,7 +167,7 @@ function toReplacementKey(specifier: string): string {
  * Returns the real files that a program can see: its working directory, its modules' packages, and all `node_modules`
  * above it.
  */
-function createOwnFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): ProgramFiles {
+function createProgramFiles(file: string, cwd: string, loadedFiles: ReadonlySet<string>): ProgramFiles {
   const nodeModulesFolders: string[] = [];
   for (let folder = file; folder !== dirname(folder); folder = dirname(folder)) {
     nodeModulesFolders.push(join(dirname(folder), 'node_modules'));

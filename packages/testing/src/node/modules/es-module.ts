@@ -22,12 +22,12 @@ interface Export {
   readonly bind: Binding;
 }
 
-type Steps = Generator<void, void> | AsyncGenerator<void, void>;
+type ModuleGenerator = Generator<void, void> | AsyncGenerator<void, void>;
 
 export interface EsModuleOptions {
   readonly record: ModuleRecord;
   readonly meta: object;
-  readonly start: (hooks: ModuleHooks) => Steps;
+  readonly start: (hooks: ModuleHooks) => ModuleGenerator;
   readonly resolve: (specifier: string) => Importable;
   /**
    * Whether missing imports are tolerated. TypeScript can import a type without `import type`, and no such export
@@ -41,7 +41,7 @@ export class EsModule implements Importable {
   readonly #dependencies = new Map<string, Importable>();
   readonly #listeners = new Map<number, Listener[]>();
   #state: 'new' | 'instantiated' | 'evaluating' | 'running' | 'evaluated' = 'new';
-  #steps!: Steps;
+  #generator!: ModuleGenerator;
   #read!: (index: number) => unknown;
   #write!: (index: number, value: unknown) => void;
   /** The indexes of unbound imports. The names of a CommonJS module behind `export *` are unknown until it has run. */
@@ -81,7 +81,7 @@ export class EsModule implements Importable {
     this.#state = 'instantiated';
     created.push(this);
     const { record, meta, start, resolve } = this.#options;
-    this.#steps = start({
+    this.#generator = start({
       meta,
       link: (read, write) => void ([this.#read, this.#write] = [read, write]),
       changed: (index, result) => {
@@ -89,7 +89,7 @@ export class EsModule implements Importable {
         return result;
       },
     });
-    void this.#steps.next();
+    void this.#generator.next();
     for (const specifier of record.requests) this.#dependencies.set(specifier, resolve(specifier));
     for (const dependency of this.#dependencies.values()) dependency.instantiate(created);
   }
@@ -110,9 +110,10 @@ export class EsModule implements Importable {
 
   resolveExport(name: string, visited = new Set<Importable>()): Export | null {
     const { exports, starExports } = this.#options.record;
-    const own = exports.get(name);
-    if (typeof own === 'number') return { read: () => this.#read(own), bind: (listener) => this.#bind(own, listener) };
-    if (own !== undefined) return this.#resolveReference(own);
+    const ownExport = exports.get(name);
+    if (typeof ownExport === 'number')
+      return { read: () => this.#read(ownExport), bind: (listener) => this.#bind(ownExport, listener) };
+    if (ownExport !== undefined) return this.#resolveReference(ownExport);
     if (name === 'default' || visited.has(this)) return null;
     visited.add(this);
     for (const specifier of starExports) {
@@ -126,8 +127,8 @@ export class EsModule implements Importable {
     if (visited.has(this)) return [];
     visited.add(this);
     const { exports, starExports } = this.#options.record;
-    const others = starExports.flatMap((specifier) => this.#getDependency(specifier).exportedNames(visited));
-    return [...exports.keys(), ...others.filter((name) => name !== 'default')];
+    const reExportedNames = starExports.flatMap((specifier) => this.#getDependency(specifier).exportedNames(visited));
+    return [...exports.keys(), ...reExportedNames.filter((name) => name !== 'default')];
   }
 
   #run(): Promise<void> | undefined {
@@ -139,7 +140,7 @@ export class EsModule implements Importable {
       throw new SyntaxError(`The requested module '${specifier}' does not provide an export named '${name}'`);
     }
     this.#state = 'running';
-    const step = this.#steps.next();
+    const step = this.#generator.next();
     if (step instanceof Promise) return step.then(() => this.#finish());
     this.#finish();
     return undefined;
@@ -193,7 +194,7 @@ export class EsModule implements Importable {
 export class SyntheticModule implements Importable {
   readonly #load: () => unknown;
   readonly #honoursEsModule: boolean;
-  readonly #waiting: (() => void)[] = [];
+  readonly #loadCallbacks: (() => void)[] = [];
   #loaded: { readonly exports: unknown } | undefined;
   #namespace: object | undefined;
 
@@ -216,7 +217,7 @@ export class SyntheticModule implements Importable {
 
   evaluate(): undefined {
     this.#loaded ??= { exports: this.#load() };
-    for (const resume of this.#waiting.splice(0)) resume();
+    for (const resume of this.#loadCallbacks.splice(0)) resume();
   }
 
   resolveExport(name: string, visited?: Set<Importable>): Export | null {
@@ -238,9 +239,9 @@ export class SyntheticModule implements Importable {
     return isExportsObject ? exports : Object(exports)[name];
   }
 
-  #whenLoaded(act: () => void): void {
-    if (this.#loaded === undefined) this.#waiting.push(act);
-    else act();
+  #whenLoaded(callback: () => void): void {
+    if (this.#loaded === undefined) this.#loadCallbacks.push(callback);
+    else callback();
   }
 }
 

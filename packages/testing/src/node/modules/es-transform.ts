@@ -46,7 +46,7 @@ export interface ModuleHooks {
   changed<T>(index: number, result?: T): T | undefined;
 }
 
-export interface Transformed {
+export interface TransformResult {
   readonly record: ModuleRecord;
   /** The generated prologue that precedes the module's code. It is a single line, to preserve line numbers. */
   readonly head: string;
@@ -57,7 +57,7 @@ export interface Transformed {
 const DEFAULT_LOCAL = '__dflt';
 const ANONYMOUS = /^(?:Arrow)?(?:Function|Class)(?:Declaration|Expression)$/;
 
-export function transformModule(code: string, tree: SyntaxNode): Transformed {
+export function transformModule(code: string, tree: SyntaxNode): TransformResult {
   return new ModuleTransform(code).run(tree);
 }
 
@@ -78,18 +78,18 @@ class ModuleTransform {
     this.#code = code;
   }
 
-  run(tree: SyntaxNode): Transformed {
+  run(tree: SyntaxNode): TransformResult {
     const statements = children(tree, 'body');
     for (const statement of statements) this.#readStatement(statement);
     const exports = new Map([...this.#exports].map(([name, target]) => [name, this.#resolveBinding(target)]));
-    const dynamic = new DynamicImports(this.#code);
+    const importScanner = new DynamicImports(this.#code);
     // At the same offset, an edit that closes an expression must be applied before a statement-level edit.
     const statementEdits = this.#edits.splice(0);
     walk(tree, (node, isInFunction) => {
-      dynamic.visit(node);
+      importScanner.visit(node);
       this.#visit(node, isInFunction);
     });
-    const edits = [...this.#edits, ...dynamic.edits, ...statementEdits];
+    const edits = [...this.#edits, ...importScanner.edits, ...statementEdits];
     const hoisted = new Set<number>();
     for (const statement of statements) {
       const declaration = child(statement, 'declaration') ?? statement;
@@ -111,7 +111,7 @@ class ModuleTransform {
       record,
       head: this.#buildPrologue(),
       body: applyEdits(this.#code, edits),
-      dynamicImports: dynamic.specifiers,
+      dynamicImports: importScanner.specifiers,
     };
   }
 
@@ -175,8 +175,8 @@ class ModuleTransform {
     if (type === 'MetaProperty' && getName(child(node, 'meta')) === 'import') {
       this.#edits.push(overwrite(this.#code, start, end, '__es.meta'));
     }
-    const awaits = type === 'AwaitExpression' || node['await'] === true || node['kind'] === 'await using';
-    if (awaits && !isInFunction) this.#hasTopLevelAwait = true;
+    const isAwait = type === 'AwaitExpression' || node['await'] === true || node['kind'] === 'await using';
+    if (isAwait && !isInFunction) this.#hasTopLevelAwait = true;
     if (type !== 'AssignmentExpression' && type !== 'UpdateExpression') return;
     for (const index of this.#getExportIndexes(boundNames(child(node, 'left') ?? child(node, 'argument')))) {
       // If the next line starts with a bracket, add a semicolon so that it is not parsed as a continuation of the

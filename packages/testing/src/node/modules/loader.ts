@@ -10,7 +10,7 @@ import type { ModuleHooks } from './es-transform.ts';
 import type { MimeTable } from './mime-table.ts';
 import { createModuleClass, type Module, type ModuleClass, type ResolveOptions } from './module-class.ts';
 import type { Resolver, Stub, Target } from './resolver.ts';
-import { type Compiled, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
+import { type CompiledFile, compileJson, isTranspiled, type ResolveKind, type Sources } from './sources.ts';
 import { IMPORT } from './syntax.ts';
 
 /** The state that all processes of a program share. */
@@ -43,9 +43,9 @@ export class Loader {
   }
 
   /** Runs a file as Node runs its main script. The promise is fulfilled when the top level has run. */
-  run(given: string): Promise<unknown> {
+  run(path: string): Promise<unknown> {
     return new Promise((done, fail) => {
-      const file = String(this.#resolve(given, given, 'require'));
+      const file = String(this.#resolve(path, path, 'require'));
       if (this.#compile(file).record !== null) return done(this.import(file, file));
       // Node does not start CommonJS inside a microtask, so its `nextTick` callbacks run before its promise callbacks.
       process.nextTick(() => {
@@ -73,7 +73,7 @@ export class Loader {
     const from = parent?.filename ?? this.entry;
     const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
     const found = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
-    return found ?? this.#resolveWritten(from, specifier, 'require');
+    return found ?? this.#resolveOnSimulatedDisk(from, specifier, 'require');
   };
 
   /**
@@ -82,7 +82,7 @@ export class Loader {
   #load(specifier: string, parent: Module | null): unknown {
     const { resolver, mimeTable } = this.#options;
     const from = parent?.filename ?? this.entry;
-    const isAliased = this.#Module._resolveFilename !== this.#resolveFilename && !resolver.replaces(from, specifier);
+    const isAliased = this.#Module._resolveFilename !== this.#resolveFilename && !resolver.isReplaced(from, specifier);
     const name = isAliased ? this.#Module._resolveFilename(specifier, parent, false) : specifier;
     return mimeTable.loadCached(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
   }
@@ -99,11 +99,11 @@ export class Loader {
   }
 
   #resolve(from: string, specifier: string, kind: ResolveKind): Target {
-    return this.#options.resolver.resolve(from, specifier, kind) ?? this.#resolveWritten(from, specifier, kind);
+    return this.#options.resolver.resolve(from, specifier, kind) ?? this.#resolveOnSimulatedDisk(from, specifier, kind);
   }
 
   /** Returns the path of a file that exists only on the simulated disk, or throws Node's error. */
-  #resolveWritten(from: string, specifier: string, kind: ResolveKind): string {
+  #resolveOnSimulatedDisk(from: string, specifier: string, kind: ResolveKind): string {
     const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : resolve(dirname(from), specifier);
     if (/^(?:[./]|file:)/.test(specifier) && this.system.readWrittenFile(path) !== null) return path;
     throw kind === 'import'
@@ -122,9 +122,9 @@ export class Loader {
   }
 
   /** Returns the cached module, or creates it. Each `suffix` (the URL's query or fragment) gets a separate instance. */
-  #getEsModule(file: string, compiled: Compiled, suffix = ''): EsModule {
-    const known = this.#esModules.get(file + suffix);
-    if (known !== undefined) return known;
+  #getEsModule(file: string, compiled: CompiledFile, suffix = ''): EsModule {
+    const cached = this.#esModules.get(file + suffix);
+    if (cached !== undefined) return cached;
     const module = new EsModule({
       record: compiled.record as EsModuleOptions['record'],
       meta: this.#createImportMeta(file, suffix),
@@ -144,7 +144,7 @@ export class Loader {
       if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
       if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
       const found = this.#options.sources.resolve(file, specifier, 'import');
-      return pathToFileURL(found ?? this.#resolveWritten(file, specifier, 'import')).href;
+      return pathToFileURL(found ?? this.#resolveOnSimulatedDisk(file, specifier, 'import')).href;
     };
     return {
       dirname: dirname(file),
@@ -187,7 +187,7 @@ export class Loader {
     return module;
   }
 
-  #call({ bind }: Compiled, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
+  #call({ bind }: CompiledFile, file: string, hooks: ModuleHooks | null, module: Module | null): unknown {
     const load = (specifier: unknown): Promise<object> => this.import(file, specifier);
     const { globals } = this.system;
     // Replaces `Function` so that generated code can use `import()`; see `DynamicImports`. Callers may use `new`.
@@ -212,10 +212,10 @@ export class Loader {
     );
   }
 
-  #compile(file: string): Compiled {
-    const written = this.system.readWrittenFile(file);
-    if (written !== null && extname(file) === '.json') return compileJson(written);
-    if (written !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
+  #compile(file: string): CompiledFile {
+    const writtenSource = this.system.readWrittenFile(file);
+    if (writtenSource !== null && extname(file) === '.json') return compileJson(writtenSource);
+    if (writtenSource !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
     if (extname(file) === '.node')
       throw new NotSimulated(`The native addon ${file}`, undefined, suggestReplacement(file));
     return this.#options.sources.compile(file);
@@ -231,8 +231,8 @@ function requireEsModule(module: EsModule, file: string): unknown {
   const { namespace } = module;
   if ('module.exports' in namespace) return namespace['module.exports'];
   if (!('default' in namespace) || '__esModule' in namespace) return namespace;
-  const marked = { __esModule: { value: true, enumerable: true }, ...Object.getOwnPropertyDescriptors(namespace) };
-  return Object.create(null, marked);
+  const descriptors = { __esModule: { value: true, enumerable: true }, ...Object.getOwnPropertyDescriptors(namespace) };
+  return Object.create(null, descriptors);
 }
 
 function suggestReplacement(addon: string): string {
@@ -241,8 +241,8 @@ function suggestReplacement(addon: string): string {
 }
 
 /** Converts the argument of `createRequire` to a file path. Returns null if it is not an absolute path or file URL. */
-function toBasePath(given: string | URL): string | null {
-  const text = String(given);
+function toBasePath(location: string | URL): string | null {
+  const text = String(location);
   const path = text.startsWith('file:') ? fileURLToPath(text) : text;
   if (!isAbsolute(path)) return null;
   return path.endsWith('/') ? `${path}_` : path;

@@ -32,7 +32,7 @@ export class Resolver {
   }
 
   /** Whether the specifier is replaced by name or stubbed. The original file need not exist. */
-  replaces(importer: string, specifier: string): boolean {
+  isReplaced(importer: string, specifier: string): boolean {
     return findAddonStub(importer, specifier) !== null || this.#findReplacement(specifier, importer) !== null;
   }
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { findPackageRoot } from '../files/own-files.ts';
+import { findPackageRoot } from '../files/program-files.ts';
 import type { Sources } from './sources.ts';
 
 const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):(\d+)\)?$/gm;
@@ -25,7 +25,7 @@ export class SourceLocations {
   }
 
   /** Returns `file:line` of the first frame that belongs to the program or its packages, or null. */
-  whereOf({ stack = '' }: Error): string | null {
+  locateError({ stack = '' }: Error): string | null {
     for (const [, name = '', line, column] of stack.matchAll(FRAME)) {
       const file = name.startsWith('file:') ? fileURLToPath(name) : name;
       if (this.#sources.find(file) === undefined) continue;
@@ -41,8 +41,11 @@ export class SourceLocations {
     const entry = loaded?.map.findEntry(line - 1, column - 1);
     if (!loaded || !entry || !('originalSource' in entry)) return null;
     // Webpack names its sources webpack://PROJECT/./src/main.ts.
-    const [, fromProject] = /^webpack:\/\/[^/]*\/(.*)/.exec(entry.originalSource) ?? [];
-    const url = URL.parse(fromProject ?? entry.originalSource, (fromProject ? getProjectUrl(file) : loaded.base).href);
+    const [, projectRelativePath] = /^webpack:\/\/[^/]*\/(.*)/.exec(entry.originalSource) ?? [];
+    const url = URL.parse(
+      projectRelativePath ?? entry.originalSource,
+      (projectRelativePath ? getProjectUrl(file) : loaded.base).href,
+    );
     return url?.protocol === 'file:' && existsSync(url)
       ? { file: fileURLToPath(url), line: entry.originalLine + 1 }
       : null;

@@ -8,7 +8,7 @@ import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
-import { findPackageRoot } from '../files/own-files.ts';
+import { findPackageRoot } from '../files/program-files.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { type ModuleRecord, transformModule } from './es-transform.ts';
 import { applyEdits, DynamicImports, IMPORT, walk } from './syntax.ts';
@@ -24,7 +24,7 @@ const COMMONJS_NAMES = 'exports, require, module, __filename, __dirname';
 
 export type ResolveKind = 'import' | 'require';
 
-export interface Compiled {
+export interface CompiledFile {
   /**
    * Binds the file's code to a process's globals. The returned function takes the `import()` implementation, the ES
    * module hooks, and the arguments of Node's module wrapper. For an ES module, it returns the module's generator
@@ -44,7 +44,7 @@ export interface Compiled {
 
 export class Sources {
   readonly #toolchain: Toolchain;
-  readonly #compiledFiles = new Map<string, Compiled>();
+  readonly #compiledFiles = new Map<string, CompiledFile>();
   readonly #resolutionCache = new Map<string, Map<string, string | null>>();
   readonly #isInModulePackage = new Map<string, boolean>();
 
@@ -53,11 +53,11 @@ export class Sources {
   }
 
   /** Returns the file's compiled form, or undefined if it has not been compiled. */
-  find(file: string): Compiled | undefined {
+  find(file: string): CompiledFile | undefined {
     return this.#compiledFiles.get(file);
   }
 
-  compile(file: string): Compiled {
+  compile(file: string): CompiledFile {
     const compiled = this.#compiledFiles.get(file) ?? this.#compile(file);
     this.#compiledFiles.set(file, compiled);
     return compiled;
@@ -93,7 +93,7 @@ export class Sources {
     }
   }
 
-  #compile(file: string): Compiled {
+  #compile(file: string): CompiledFile {
     const helper = this.#toolchain.helpers.get(file);
     if (helper !== undefined) return this.#compileModule(file, helper);
     const source = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
@@ -116,7 +116,7 @@ export class Sources {
     }
   }
 
-  #compileCommonJs(file: string, code: string, map?: object): Compiled {
+  #compileCommonJs(file: string, code: string, map?: object): CompiledFile {
     const importScanner = new DynamicImports(code);
     if (/\bimport\s*\(/.test(code.replace(COMMENT_LINES, ''))) {
       walk(this.#toolchain.parse(file, code, 'commonjs'), (node) => importScanner.visit(node));
@@ -126,7 +126,7 @@ export class Sources {
     return { bind, record: null, optionalImports: findOptionalSpecifiers(code, importScanner.specifiers), map };
   }
 
-  #compileModule(file: string, code: string, map?: object): Compiled {
+  #compileModule(file: string, code: string, map?: object): CompiledFile {
     const { record, head, body, dynamicImports } = transformModule(code, this.#toolchain.parse(file, code, 'module'));
     // TypeScript sources also get `require` and friends, because they are often written to be compiled to CommonJS.
     const names = `${IMPORT}, __es${map === undefined ? '' : `, ${COMMONJS_NAMES}`}`;
@@ -146,13 +146,13 @@ export function isTranspiled(file: string): boolean {
   return TRANSPILED.test(file);
 }
 
-export function compileJson(source: string): Compiled {
+export function compileJson(source: string): CompiledFile {
   const run = (...[, , , , module]: unknown[]): void => void (Object(module).exports = JSON.parse(source));
   return { bind: () => run, record: null, optionalImports: [] };
 }
 
 /** Compiles the wrapper function of a file. `head` must be a single line, to preserve line numbers. */
-function compileFunction(filename: string, head: string, body: string, map?: object): Compiled['bind'] {
+function compileFunction(filename: string, head: string, body: string, map?: object): CompiledFile['bind'] {
   const names = GLOBALS.join(', ');
   const code = `(function (__on, ${names}) { __on((__all) => { [${names}] = __all; }); return ${head}\n${body} })`;
   if (map === undefined || debuggerUrl() === undefined) {
@@ -164,7 +164,7 @@ function compileFunction(filename: string, head: string, body: string, map?: obj
   return new Script(codeWithMap, { filename, lineOffset: -1 }).runInThisContext();
 }
 
-function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): Compiled['optionalImports'] {
+function findOptionalSpecifiers(code: string, importSpecifiers: readonly string[]): CompiledFile['optionalImports'] {
   const requireCalls = [...code.replace(COMMENT_LINES, '').matchAll(REQUIRE)];
   return [
     ...requireCalls.map(([, , specifier = '']) => [specifier, 'require'] as const),

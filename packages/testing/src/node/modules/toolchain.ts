@@ -23,8 +23,8 @@ export async function loadToolchain(): Promise<Toolchain> {
     import('rolldown/utils'),
     import('rolldown/experimental'),
   ]).catch((cause) => {
-    const sentence = 'The simulator loads Node programs with the package rolldown';
-    throw new PolderError('MissingPackage', `${sentence}. Install it: npm install --save-dev rolldown`, { cause });
+    const message = 'The simulator loads Node programs with the package rolldown';
+    throw new PolderError('MissingPackage', `${message}. Install it: npm install --save-dev rolldown`, { cause });
   });
   const createResolver = (kind: string) =>
     new ResolverFactory({

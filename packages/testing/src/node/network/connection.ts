@@ -21,7 +21,7 @@ const EMPTY = new Uint8Array();
 export interface Wire {
   send(peer: number, segment: Segment): void;
   nowUs(): number;
-  setTimer(afterUs: number, expired: () => void): () => void;
+  setTimer(afterUs: number, callback: () => void): () => void;
   /** Called when the connection is fully closed. */
   onClosed(connection: Connection): void;
 }
@@ -45,7 +45,7 @@ export interface ConnectionAddress {
   readonly remote: Endpoint;
 }
 
-type Unacknowledged = Pick<Segment, 'kind' | 'sequence' | 'payload'>;
+type OutgoingSegment = Pick<Segment, 'kind' | 'sequence' | 'payload'>;
 
 /**
  * One end of a simulated TCP connection (RFC 9293). The network loses, duplicates and reorders frames, so the
@@ -64,7 +64,7 @@ export class Connection {
   readonly #wire: Wire;
   #peerId: number;
   #nextSequence = 0;
-  #unacknowledged: Unacknowledged[] = [];
+  #unacknowledged: OutgoingSegment[] = [];
   #retransmissions = 0;
   #cancelRetransmit: (() => void) | null = null;
   /** Writes that do not fit into the peer's receive window yet. */
@@ -122,7 +122,7 @@ export class Connection {
   }
 
   /** Sends keep-alive probes after this much idle time. 0 disables them. */
-  keepAlive(afterUs: number): void {
+  setKeepAlive(afterUs: number): void {
     if (afterUs === this.#keepAliveUs) return;
     this.#keepAliveUs = afterUs;
     this.#scheduleProbe(afterUs);
@@ -231,13 +231,13 @@ export class Connection {
   }
 
   #onAck(count: number): void {
-    const left = this.#unacknowledged.filter(({ sequence }) => sequence >= count);
-    if (left.length === this.#unacknowledged.length) return;
-    this.#unacknowledged = left;
+    const remaining = this.#unacknowledged.filter(({ sequence }) => sequence >= count);
+    if (remaining.length === this.#unacknowledged.length) return;
+    this.#unacknowledged = remaining;
     this.#retransmissions = 0;
     this.#cancelRetransmit?.();
     this.#cancelRetransmit = null;
-    if (left.length > 0) this.#startRetransmitTimer();
+    if (remaining.length > 0) this.#startRetransmitTimer();
   }
 
   #onReset(): void {
@@ -260,7 +260,7 @@ export class Connection {
     if (!this.#isClosed) this.#transmit({ kind, sequence: 0, payload: EMPTY });
   }
 
-  #transmit(segment: Unacknowledged): void {
+  #transmit(segment: OutgoingSegment): void {
     this.#cancelDelayedAck?.();
     this.#cancelDelayedAck = null;
     this.#advertisedBytes = this.#readBytes;
@@ -296,8 +296,8 @@ export class Connection {
     const idleUs = isBlocked ? PROBE_US : this.#keepAliveUs;
     // Pending retransmissions already detect a dead peer.
     if (idleUs === 0 || this.#unacknowledged.length > 0) return this.#scheduleProbe(idleUs);
-    const leftUs = this.#lastReceivedUs + idleUs - this.#wire.nowUs();
-    if (leftUs > 0) return this.#scheduleProbe(leftUs);
+    const remainingUs = this.#lastReceivedUs + idleUs - this.#wire.nowUs();
+    if (remainingUs > 0) return this.#scheduleProbe(remainingUs);
     if (this.#probes++ >= PROBES_MAX[isBlocked ? 'blocked' : 'idle']) return this.#timeOut();
     this.#sendControl('probe');
     this.#scheduleProbe(PROBE_US);

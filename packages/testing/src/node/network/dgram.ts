@@ -34,7 +34,7 @@ class Socket extends EventEmitter {
   readonly type: string;
   readonly #context: Context;
   readonly #isShared: boolean;
-  readonly #joined = new Set<string>();
+  readonly #multicastGroups = new Set<string>();
   #state: 'unbound' | 'binding' | 'bound' | 'closed' = 'unbound';
   #receiver: Receiver | null = null;
   #remote: Endpoint | null = null;
@@ -50,9 +50,10 @@ class Socket extends EventEmitter {
     },
   };
 
-  constructor(context: Context, given: string | Options, onMessage?: () => void) {
+  constructor(context: Context, typeOrOptions: string | Options, onMessage?: () => void) {
     super();
-    const options = typeof given === 'object' && given !== null ? given : { type: given };
+    const options =
+      typeof typeOrOptions === 'object' && typeOrOptions !== null ? typeOrOptions : { type: typeOrOptions };
     rejectOptions('`dgram.createSocket`', options, UNSUPPORTED);
     if (options.type !== 'udp4' && options.type !== 'udp6') {
       throw nodeError('ERR_SOCKET_BAD_TYPE', 'Bad socket type specified. Valid types are: udp4, udp6', TypeError);
@@ -92,20 +93,20 @@ class Socket extends EventEmitter {
     return this;
   }
 
-  #open(at: Endpoint, isShared: boolean): void {
+  #open(endpoint: Endpoint, isShared: boolean): void {
     const { network, handles } = this.#context;
     const dispatch = createDispatcher(this.#context);
     const receive: Receiver['receive'] = (bytes, from) => {
       const remote = this.#remote;
       if (remote !== null && (remote.port !== from.port || remote.address !== from.address)) return;
-      const isOwn = from.address === network.address && from.port === this.#receiver?.port;
-      if (isOwn && !this.#hasMulticastLoopback) return;
+      const isFromSelf = from.address === network.address && from.port === this.#receiver?.port;
+      if (isFromSelf && !this.#hasMulticastLoopback) return;
       dispatch(() => {
         this.#context.host.here()?.({ type: 'socket', action: 'receive', peer: from.address, data: bytes });
         this.emit('message', Buffer.from(bytes), { ...toAddressInfo(from), size: bytes.length });
       });
     };
-    this.#receiver = network.bind({ ...at, isShared, joined: this.#joined, receive });
+    this.#receiver = network.bind({ ...endpoint, isShared, multicastGroups: this.#multicastGroups, receive });
     this.#state = 'bound';
     handles.add(this.#handle);
   }
@@ -118,19 +119,23 @@ class Socket extends EventEmitter {
   }
 
   /** Runs `action` once the socket is bound. An unbound socket is first bound to a free port. */
-  #whenBound(act: () => void): void {
+  #whenBound(action: () => void): void {
     this.#requireRunning();
     if (this.#state === 'unbound') this.bind({ port: 0, exclusive: true });
     // `bind` also takes one tick, so it completes first. Skip `action` if the socket has been closed by then.
-    process.nextTick(() => this.#receiver !== null && act());
+    process.nextTick(() => this.#receiver !== null && action());
   }
 
   send(message: unknown, ...args: readonly unknown[]): void {
-    const given = args.filter((argument) => typeof argument !== 'function');
-    const hasRange = this.#remote === null ? given.length > 2 && given[2] !== undefined : typeof given[1] === 'number';
-    const [port, host] = hasRange ? given.slice(2) : given;
+    const positionalArgs = args.filter((argument) => typeof argument !== 'function');
+    const hasRange =
+      this.#remote === null
+        ? positionalArgs.length > 2 && positionalArgs[2] !== undefined
+        : typeof positionalArgs[1] === 'number';
+    const [port, host] = hasRange ? positionalArgs.slice(2) : positionalArgs;
     let bytes = Buffer.concat((Array.isArray(message) ? message : [message]).map(toBytes));
-    if (hasRange) bytes = bytes.subarray(Number(given[0]), Number(given[0]) + Number(given[1]));
+    if (hasRange)
+      bytes = bytes.subarray(Number(positionalArgs[0]), Number(positionalArgs[0]) + Number(positionalArgs[1]));
     if (this.#remote !== null && hasRange && (port || host))
       throw nodeError('ERR_SOCKET_DGRAM_IS_CONNECTED', 'Already connected');
     const to = this.#remote ?? { port: validatePort(port, 'Port', 1), address: (host as string) || 'localhost' };
@@ -189,7 +194,7 @@ class Socket extends EventEmitter {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#state !== 'closed') await new Promise<void>((closed) => this.close(closed));
+    if (this.#state !== 'closed') await new Promise<void>((resolve) => this.close(resolve));
   }
 
   address(): object {
@@ -210,11 +215,11 @@ class Socket extends EventEmitter {
     this.#requireRunning();
     if (address.includes(':')) throw new NotSimulated('An IPv6 multicast group', UNSUPPORTED.ipv6Only);
     if (!isMulticast(address)) throw systemError('addMembership', 'EINVAL');
-    this.#joined.add(address);
+    this.#multicastGroups.add(address);
   }
 
   dropMembership(address: string): void {
-    if (!this.#joined.delete(address)) throw systemError('dropMembership', 'EADDRNOTAVAIL');
+    if (!this.#multicastGroups.delete(address)) throw systemError('dropMembership', 'EADDRNOTAVAIL');
   }
 
   addSourceSpecificMembership(): never {
@@ -277,8 +282,8 @@ class Socket extends EventEmitter {
 function toBytes(part: unknown): Uint8Array {
   if (typeof part === 'string') return Buffer.from(part);
   if (ArrayBuffer.isView(part)) return new Uint8Array(part.buffer, part.byteOffset, part.byteLength);
-  const wanted = 'of type string or an instance of Buffer, TypedArray, or DataView';
-  throw nodeError('ERR_INVALID_ARG_TYPE', `The "buffer" argument must be ${wanted}.`, TypeError);
+  const expectedType = 'of type string or an instance of Buffer, TypedArray, or DataView';
+  throw nodeError('ERR_INVALID_ARG_TYPE', `The "buffer" argument must be ${expectedType}.`, TypeError);
 }
 
 /** Returns the simulated `node:dgram`. */

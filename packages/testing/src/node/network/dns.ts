@@ -6,7 +6,7 @@ import { type Exports, withStubs } from '../not-simulated.ts';
 import { type Context, createDispatcher, findCallback } from './context.ts';
 import { lookupError } from './error.ts';
 
-const LOOKUP_US = 100;
+const LOOKUP_LATENCY_US = 100;
 /** Members have only IPv4 addresses, so queries for other records return no data. */
 const RECORDS = { 4: 'A', 6: 'Aaaa', Cname: 'Cname', Mx: 'Mx', Ns: 'Ns', Srv: 'Srv', Txt: 'Txt' };
 
@@ -44,14 +44,17 @@ function createQueries({ network }: Context): { lookup: Query; records: Record<s
   };
   const resolve = (hostname: string, type = 'A'): unknown =>
     query(type.slice(0, 1) + type.slice(1).toLowerCase(), hostname);
-  const byRecord = Object.entries(RECORDS).map(([suffix, record]) => [`resolve${suffix}`, query.bind(null, record)]);
-  return { lookup, records: { ...Object.fromEntries(byRecord), resolve, reverse } };
+  const resolveMethods = Object.entries(RECORDS).map(([suffix, record]) => [
+    `resolve${suffix}`,
+    query.bind(null, record),
+  ]);
+  return { lookup, records: { ...Object.fromEntries(resolveMethods), resolve, reverse } };
 }
 
 /** Creates the simulated `node:dns`. Its `promises` property also serves as `node:dns/promises`. */
 export function createDnsModule(context: Context): Exports {
   const withCallback =
-    (query: Query, spread = (result: unknown): unknown[] => [result]) =>
+    (query: Query, toCallbackArgs = (result: unknown): unknown[] => [result]) =>
     (...args: unknown[]): void => {
       const callback = findCallback<Callback>(args);
       if (callback === undefined || typeof args[0] !== 'string') {
@@ -63,14 +66,14 @@ export function createDnsModule(context: Context): Exports {
       }
       let outcome: Parameters<Callback>;
       try {
-        outcome = [null, ...spread(query(...(args.filter((argument) => argument !== callback) as never[])))];
+        outcome = [null, ...toCallbackArgs(query(...(args.filter((argument) => argument !== callback) as never[])))];
       } catch (error) {
         outcome = [error];
       }
       afterLookupDelay(context, () => callback(...outcome));
     };
   const { lookup, records } = createQueries(context);
-  const spread = (result: unknown): unknown[] =>
+  const toLookupCallbackArgs = (result: unknown): unknown[] =>
     Array.isArray(result) ? [result] : Object.values(result as LookupResult);
   const createModule = (name: string, adapt: (query: Query) => unknown, extraExports: Exports): Exports => {
     const methods = Object.fromEntries(Object.entries(records).map(([key, query]) => [key, adapt(query)]));
@@ -83,7 +86,7 @@ export function createDnsModule(context: Context): Exports {
   };
   const toPromiseApi = (query: Query): unknown => promisify(withCallback(query));
   return createModule('node:dns', (query) => withCallback(query), {
-    lookup: Object.assign(withCallback(lookup, spread), { [promisify.custom]: toPromiseApi(lookup) }),
+    lookup: Object.assign(withCallback(lookup, toLookupCallbackArgs), { [promisify.custom]: toPromiseApi(lookup) }),
     promises: createModule('node:dns/promises', toPromiseApi, { lookup: toPromiseApi(lookup) }),
   });
 }
@@ -91,7 +94,7 @@ export function createDnsModule(context: Context): Exports {
 /** Calls back after the latency of a lookup. */
 export function afterLookupDelay(context: Context, callback: () => void): void {
   const dispatch = createDispatcher(context);
-  context.host.setTimer(LOOKUP_US, () => dispatch(callback));
+  context.host.setTimer(LOOKUP_LATENCY_US, () => dispatch(callback));
 }
 
 /** Returns the network-related functions of `node:os`. */

@@ -28,9 +28,9 @@ export type SystemCode = keyof typeof ERRNO;
 
 /** Creates the error of a system call, such as `connect ECONNREFUSED 10.0.0.2:80`. */
 export function systemError(syscall: string, code: SystemCode, endpoint?: Endpoint): Error {
-  const meaning = syscall === 'listen' ? `: ${LISTEN_MESSAGES[code]}` : '';
+  const description = syscall === 'listen' ? `: ${LISTEN_MESSAGES[code]}` : '';
   const location = endpoint === undefined ? '' : ` ${endpoint.address}${endpoint.port > 0 ? `:${endpoint.port}` : ''}`;
-  const error = Object.assign(new Error(`${syscall} ${code}${meaning}${location}`), {
+  const error = Object.assign(new Error(`${syscall} ${code}${description}${location}`), {
     errno: ERRNO[code],
     code,
     syscall,

@@ -9,14 +9,14 @@ import { rejectOptions } from './error.ts';
 import { createAgentClass, type Scheme } from './http.ts';
 import { SimulatedResponse } from './response.ts';
 
-const REDIRECTS = [301, 302, 303, 307, 308];
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 20;
 const METHODS_WITH_BODY = ['POST', 'PUT', 'PATCH'];
 const STATUSES_WITHOUT_BODY = [101, 204, 205, 304];
-const CONNECT_US = 10_000_000;
+const CONNECT_TIMEOUT_US = 10_000_000;
 /** undici's `headersTimeout` and `bodyTimeout`. */
 const IDLE_TIMEOUT_MS = 300_000;
-const AGENT = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
+const AGENT_OPTIONS = { keepAlive: true, keepAliveMsecs: 60_000, scheduling: 'lifo', timeout: 4_000 } as const;
 
 const UNSUPPORTED = {
   dispatcher: "it would use undici's connections; pass the dispatcher to undici's own `fetch` instead",
@@ -42,8 +42,8 @@ export function createFetch(context: Context): typeof fetch {
       throw new NotSimulated(`\`fetch\` of a ${scheme}: URL`, 'it only speaks HTTP');
     if (scheme !== 'http' && scheme !== 'https') throw new Error('unknown scheme');
     checkHeaders(call);
-    agents[scheme] ??= new (createAgentClass(context, scheme))(AGENT);
-    return exchange(call, agents[scheme], context);
+    agents[scheme] ??= new (createAgentClass(context, scheme))(AGENT_OPTIONS);
+    return sendRequest(call, agents[scheme], context);
   };
   return async function fetch(input, init) {
     rejectOptions('`fetch`', init ?? {}, UNSUPPORTED);
@@ -65,7 +65,7 @@ export function createFetch(context: Context): typeof fetch {
       };
       for (; ; redirects++) {
         const incoming = await send(call);
-        const isRedirect = REDIRECTS.includes(incoming.statusCode ?? 0) && request.redirect !== 'manual';
+        const isRedirect = REDIRECT_STATUSES.includes(incoming.statusCode ?? 0) && request.redirect !== 'manual';
         const isFollowed = isRedirect && (incoming.headers.location !== undefined || request.redirect === 'error');
         if (!isFollowed) return createResponse(incoming, call, redirects > 0);
         incoming.on('error', () => {}).resume();
@@ -90,21 +90,23 @@ async function getHeadersAndBody(
   init: RequestInit,
   { host }: Context,
 ): Promise<Pick<Call, 'headers' | 'body'>> {
-  const given = Array.isArray(init.headers) ? init.headers.map(([name]) => name) : Object.keys(init.headers ?? {});
-  const names = [...new Set([...given.map((name) => String(name).toLowerCase()), ...request.headers.keys()])];
-  const getOriginalCase = (name: string): string => given.find((each) => each?.toLowerCase() === name) ?? name;
+  const originalNames = Array.isArray(init.headers)
+    ? init.headers.map(([name]) => name)
+    : Object.keys(init.headers ?? {});
+  const names = [...new Set([...originalNames.map((name) => String(name).toLowerCase()), ...request.headers.keys()])];
+  const getOriginalCase = (name: string): string => originalNames.find((each) => each?.toLowerCase() === name) ?? name;
   const headers = Object.fromEntries(names.map((name) => [getOriginalCase(name), request.headers.get(name) ?? '']));
   if (typeof init.body === 'string') return { headers, body: Buffer.from(init.body) };
   const isStream = typeof init.body === 'object' && init.body !== null && Symbol.asyncIterator in init.body;
   if (request.body === null || isStream) return { headers, body: request.body };
   const body = Buffer.from(await request.arrayBuffer());
-  const [, real] = /boundary=(----formdata-undici-\d+)/.exec(headers['content-type'] ?? '') ?? [];
-  if (real === undefined) return { headers, body };
+  const [, randomBoundary] = /boundary=(----formdata-undici-\d+)/.exec(headers['content-type'] ?? '') ?? [];
+  if (randomBoundary === undefined) return { headers, body };
   // Node generates the multipart boundary from real randomness, so replace it with a seeded one.
-  const seeded = real.replace(/\d/g, () => String(host.draw(10)));
+  const seededBoundary = randomBoundary.replace(/\d/g, () => String(host.draw(10)));
   return {
-    headers: { ...headers, 'content-type': `multipart/form-data; boundary=${seeded}` },
-    body: Buffer.from(body.toString('latin1').replaceAll(real, seeded), 'latin1'),
+    headers: { ...headers, 'content-type': `multipart/form-data; boundary=${seededBoundary}` },
+    body: Buffer.from(body.toString('latin1').replaceAll(randomBoundary, seededBoundary), 'latin1'),
   };
 }
 
@@ -133,14 +135,14 @@ function buildHeaders({ url, method, headers, body }: Call): Record<string, stri
       ? { 'transfer-encoding': 'chunked' }
       : needsContentLength && { 'content-length': `${length}` }),
   };
-  const given = Object.entries(headers).filter(([name]) => !/^host$/i.test(name));
-  const names = given.map(([name]) => name.toLowerCase().replace('content-length', 'transfer-encoding'));
+  const callerHeaders = Object.entries(headers).filter(([name]) => !/^host$/i.test(name));
+  const names = callerHeaders.map(([name]) => name.toLowerCase().replace('content-length', 'transfer-encoding'));
   const missing = Object.entries(defaults).filter(([name]) => !names.includes(name));
-  return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...given, ...missing]);
+  return Object.fromEntries([['host', url.host], ['connection', 'keep-alive'], ...callerHeaders, ...missing]);
 }
 
 /** Sends one request. Returns the response as soon as its headers have arrived; later errors go to its body. */
-function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
+function sendRequest(call: Call, agent: http.Agent, { host }: Context): Promise<http.IncomingMessage> {
   const { url, method, body, signal } = call;
   signal?.throwIfAborted();
   return new Promise((resolve, reject) => {
@@ -157,7 +159,7 @@ function exchange(call: Call, agent: http.Agent, { host }: Context): Promise<htt
     outgoing.once('timeout', () => fail(undiciError(response === null ? 'Headers' : 'Body')));
     outgoing.once('socket', (socket) => {
       if (!socket.connecting) return;
-      const cancel = host.setTimer(CONNECT_US, () => fail(undiciError('Connect')));
+      const cancel = host.setTimer(CONNECT_TIMEOUT_US, () => fail(undiciError('Connect')));
       socket.once('connect', cancel).once('close', cancel);
     });
     if (!(body instanceof ReadableStream)) return void outgoing.end(body);
@@ -213,8 +215,8 @@ function createResponse(incoming: http.IncomingMessage, call: Call, isRedirected
     url: call.url.href.replace(/#.*/, ''),
     isRedirected,
   });
-  for (let at = 0; at < rawHeaders.length; at += 2)
-    response.headers.append(rawHeaders[at] ?? '', rawHeaders[at + 1] ?? '');
+  for (let index = 0; index < rawHeaders.length; index += 2)
+    response.headers.append(rawHeaders[index] ?? '', rawHeaders[index + 1] ?? '');
   return response as unknown as Response;
 }
 
@@ -263,13 +265,13 @@ function createDecoder(encoding = ''): (chunk: Buffer) => Buffer {
     .split(/\s*,\s*/);
   if (!names.every((name) => Object.hasOwn(DECODERS, name))) return (chunk) => chunk;
   let compressed = Buffer.alloc(0);
-  let given = 0;
+  let emittedBytes = 0;
   return (chunk) => {
     compressed = Buffer.concat([compressed, chunk]);
-    const added = names
+    const newBytes = names
       .reduceRight<Buffer>((bytes, name) => DECODERS[name]?.(bytes) ?? bytes, compressed)
-      .subarray(given);
-    given += added.length;
-    return added;
+      .subarray(emittedBytes);
+    emittedBytes += newBytes.length;
+    return newBytes;
   };
 }

@@ -8,7 +8,7 @@ import { type Context, findCallback, findOptions } from './context.ts';
 import { rejectOptions } from './error.ts';
 import { createServerClass, matchInstancesOf } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
-import { connectSecurely, enableTls, type TlsOptions } from './tls.ts';
+import { connectTls, enableTls, type TlsOptions } from './tls.ts';
 
 export type Scheme = 'http' | 'https';
 type AgentClass = new (options?: http.AgentOptions) => http.Agent;
@@ -27,7 +27,7 @@ export function createAgentClass(context: Context, scheme: Scheme): AgentClass {
   }
   Object.setPrototypeOf(Agent.prototype, http.Agent.prototype);
   Agent.prototype.createConnection = (options: TlsOptions): Socket =>
-    scheme === 'https' ? connectSecurely(context, options) : connectSocket(new Socket(context, options), [options]);
+    scheme === 'https' ? connectTls(context, options) : connectSocket(new Socket(context, options), [options]);
   return (scheme === 'http' ? matchInstancesOf(Agent, http.Agent) : Agent) as unknown as AgentClass;
 }
 
@@ -86,7 +86,7 @@ export function formatHttpDate({ host }: Context): string {
   return latestDate.text;
 }
 
-interface Head {
+interface ResponseInternals {
   sendDate: boolean;
   _header: string;
   _storeHeader(firstLine: string, headers: object | null): void;
@@ -97,12 +97,12 @@ interface Head {
  * each instance, because Express replaces the prototype of responses.
  */
 export function createDatedResponseClass(Base: new (...args: never[]) => object, context: Context): unknown {
-  function storeHeader(this: Head, firstLine: string, headers: object | null): void {
+  function storeHeader(this: ResponseInternals, firstLine: string, headers: object | null): void {
     const { sendDate } = this;
     const names = Array.isArray(headers)
       ? headers.flat().filter((_, index) => index % 2 === 0)
       : Object.keys(headers ?? {});
-    (Base.prototype as Head)._storeHeader.call(this, firstLine, headers);
+    (Base.prototype as ResponseInternals)._storeHeader.call(this, firstLine, headers);
     if (!sendDate || names.some((name) => /^date$/i.test(name))) return;
     this._header = this._header.replace(/\r\nDate: [^\r]*/, `\r\nDate: ${formatHttpDate(context)}`);
   }
@@ -129,7 +129,7 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
  */
 export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };
-  let requestStarts = new Map<Socket, { readonly sinceUs: number; readonly written: number }>();
+  let requestStarts = new Map<Socket, { readonly sinceUs: number; readonly bytesWritten: number }>();
   let cancel = (): void => {};
   const check = (): void => {
     cancel = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
@@ -140,9 +140,9 @@ export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
       const previousStart = previousStarts.get(socket);
       const hasHeaders = incoming?.complete === false;
       // If the socket has written a response since the last check, this may be a new request.
-      const isSameRequest = previousStart !== undefined && previousStart.written === socket.bytesWritten;
+      const isSameRequest = previousStart !== undefined && previousStart.bytesWritten === socket.bytesWritten;
       const sinceUs = isSameRequest ? previousStart.sinceUs : host.nowUs();
-      requestStarts.set(socket, { sinceUs, written: socket.bytesWritten });
+      requestStarts.set(socket, { sinceUs, bytesWritten: socket.bytesWritten });
       const limitMs = (!hasHeaders && server.headersTimeout) || server.requestTimeout;
       if (limitMs > 0 && host.nowUs() - sinceUs >= 1_000 * limitMs) {
         socket.emit('error', nodeError('ERR_HTTP_REQUEST_TIMEOUT', 'Request timeout'));

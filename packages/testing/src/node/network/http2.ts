@@ -4,7 +4,7 @@ import { type Context, createDispatcher, findCallback, findOptions } from './con
 import { createDatedResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
 import { createListen } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
-import { connectSecurely, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
+import { connectTls, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
 
 /** Returns the simulated `node:http2`: Node's own client and server on simulated connections. */
 export function createHttp2Module(context: Context): Record<string, unknown> {
@@ -19,7 +19,7 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     const createConnection = (): Socket =>
       protocol === 'http:'
         ? connectSocket(new Socket(context, target), [target])
-        : connectSecurely(context, { servername: hostname, ...target, ALPNProtocols: ['h2'] });
+        : connectTls(context, { servername: hostname, ...target, ALPNProtocols: ['h2'] });
     const options = { createConnection, ...userOptions } as http2.ClientSessionOptions;
     const session = http2.connect(authority, options, findCallback(args));
     const request = session.request.bind(session);
@@ -40,9 +40,9 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
       ([name]) => !/^(?:ca|cert|crl|dhparam|key|passphrase|pfx)$/.test(name),
     );
     const ServerResponse = createDatedResponseClass(http.ServerResponse, context);
-    const responses = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
+    const responseOptions = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
     const server = http2.createSecureServer(
-      { ...responses, ...Object.fromEntries(optionsWithoutKeys) } as object,
+      { ...responseOptions, ...Object.fromEntries(optionsWithoutKeys) } as object,
       findCallback<() => void>(args),
     );
     enableTls(server, context, {

@@ -114,9 +114,9 @@ it('accepts a connection once, even if its SYN is duplicated', () => {
   const accepted: Connection[] = [];
   server.listen({ address: '::', port: 7, accept: (connection) => accepted.push(connection) });
   const connection = client.connect({ address: '10.0.0.2', port: 7 });
-  const [opening] = frames;
+  const [syn] = frames;
   deliver();
-  if (opening !== undefined) frames.push(opening);
+  if (syn !== undefined) frames.push(syn);
   connection.write(new Uint8Array(1), () => {});
   deliver();
   expect(accepted).toHaveLength(1);
@@ -264,6 +264,6 @@ it.each([
   [`require('tls').connect(1).getPeerCertificate()`, 'TLSSocket.getPeerCertificate'],
   [`require('dgram').createSocket({ type: 'udp6', ipv6Only: true })`, '`ipv6Only` of `dgram.createSocket`'],
   [`fetch('http://localhost', { dispatcher: {} })`, '`dispatcher` of `fetch`'],
-])('rejects %s and names the unsupported feature', async (source, what) => {
-  expect((await runProgram(source)).report.violation?.sentence).toContain(`${what} is not simulated`);
+])('rejects %s and names the unsupported feature', async (source, feature) => {
+  expect((await runProgram(source)).report.violation?.sentence).toContain(`${feature} is not simulated`);
 });

@@ -7,10 +7,10 @@ import { decodeSegment, encodeSegment, type Segment } from './segment.ts';
 
 export const LOOPBACK_US = 10;
 /** The first port for servers that listen on port 0. Ephemeral client ports are below it. */
-const FIRST_FREE_PORT = 49_152;
+const FIRST_DYNAMIC_PORT = 49_152;
 const FIRST_EPHEMERAL_PORT = 32_768;
 
-const EMPTY = { sequence: 0, acknowledged: 0, windowEdge: 0, payload: new Uint8Array() };
+const SEGMENT_DEFAULTS = { sequence: 0, acknowledged: 0, windowEdge: 0, payload: new Uint8Array() };
 
 /** A socket's binding to an address and port. */
 export interface Binding extends Endpoint {
@@ -26,7 +26,7 @@ export interface Listener extends Binding {
 
 export interface Receiver extends Binding {
   /** The multicast groups that the socket has joined. */
-  readonly joined: ReadonlySet<string>;
+  readonly multicastGroups: ReadonlySet<string>;
   readonly receive: (bytes: Uint8Array, from: Endpoint) => void;
 }
 
@@ -52,7 +52,7 @@ export class Network {
     this.#wire = {
       send: (peer, segment) => this.#send(peer, segment),
       nowUs: () => this.#host.nowUs(),
-      setTimer: (afterUs, expired) => this.#host.setTimer(afterUs, expired),
+      setTimer: (afterUs, callback) => this.#host.setTimer(afterUs, callback),
       onClosed: (connection) => {
         const key = toConnectionKey(connection.peer, connection.peerId);
         this.#connections.delete(connection.id);
@@ -83,13 +83,13 @@ export class Network {
    * Registers a listener and returns it with its actual port. Port 0 selects a free port. Throws the same errors as the
    * `listen` system call.
    */
-  listen(wanted: Listener): Listener {
-    return this.#bind('listen', this.#listeners, wanted);
+  listen(listener: Listener): Listener {
+    return this.#bind('listen', this.#listeners, listener);
   }
 
   /** Like `listen`, for datagrams. */
-  bind(wanted: Receiver): Receiver {
-    return this.#bind('bind', this.#receivers, wanted);
+  bind(receiver: Receiver): Receiver {
+    return this.#bind('bind', this.#receivers, receiver);
   }
 
   unbind(binding: Listener | Receiver): void {
@@ -98,17 +98,17 @@ export class Network {
   }
 
   /** Opens a connection. Throws the same error as the `connect` system call if no member has the address. */
-  connect(wanted: Endpoint, localPort = 0): Connection {
-    const remote = { address: normalizeDestination(wanted.address), port: wanted.port };
-    const isPath = remote.port === NO_PORT;
-    if (isPath && !this.isListening(remote)) throw systemError('connect', 'ENOENT', remote);
-    const peer = isPath ? this.#host.member : this.#memberAt(remote.address);
+  connect(destination: Endpoint, localPort = 0): Connection {
+    const remote = { address: normalizeDestination(destination.address), port: destination.port };
+    const isUnixSocket = remote.port === NO_PORT;
+    if (isUnixSocket && !this.isListening(remote)) throw systemError('connect', 'ENOENT', remote);
+    const peer = isUnixSocket ? this.#host.member : this.#memberAt(remote.address);
     if (peer === undefined) throw systemError('connect', 'ENETUNREACH', remote);
-    if (!isPath && [...this.#listeners].some((listener) => listener.port === localPort)) {
+    if (!isUnixSocket && [...this.#listeners].some((listener) => listener.port === localPort)) {
       throw systemError('connect', 'EADDRINUSE', remote);
     }
     const id = this.#newId();
-    const port = isPath ? NO_PORT : localPort || this.#ephemeralPort(id);
+    const port = isUnixSocket ? NO_PORT : localPort || this.#ephemeralPort(id);
     const local = { address: getSourceAddress(this.#host.member, remote.address), port };
     const synPayload = Buffer.from(`....${remote.address}`);
     synPayload.writeUInt16BE(Math.max(0, remote.port));
@@ -125,7 +125,7 @@ export class Network {
     const member = this.#memberAt(address);
     const peers = isBroadcast(address) || isMulticast(address) ? this.#host.members : member ? [member] : [];
     const sequence = address === '::1' ? 0 : address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-    const segment = { ...EMPTY, kind: 'datagram', from: fromPort, to: to.port, sequence, payload } as const;
+    const segment = { ...SEGMENT_DEFAULTS, kind: 'datagram', from: fromPort, to: to.port, sequence, payload } as const;
     for (const peer of peers) this.#send(peer, segment);
     return peers.length > 0;
   }
@@ -184,33 +184,34 @@ export class Network {
     const address = sequence === 0 ? '::1' : [24, 16, 8, 0].map((shift) => (sequence >>> shift) & 255).join('.');
     const isBroadcastOrMulticast = isBroadcast(address) || isMulticast(address);
     const receivers = [...this.#receivers].filter(
-      (each) => reaches({ address, port }, each) && (!isMulticast(address) || each.joined.has(address)),
+      (each) => reaches({ address, port }, each) && (!isMulticast(address) || each.multicastGroups.has(address)),
     );
     for (const receiver of isBroadcastOrMulticast ? receivers : receivers.slice(-1)) {
       receiver.receive(payload, { address: mapAddressFor(receiver, getSourceAddress(from, address)), port: fromPort });
     }
   }
 
-  #bind<Bound extends Binding>(syscall: string, all: Set<Bound>, wanted: Bound): Bound {
-    const { address, group } = wanted;
+  #bind<Bound extends Binding>(syscall: string, bindings: Set<Bound>, requested: Bound): Bound {
+    const { address, group } = requested;
     const isLocalAddress =
       isWildcard(address) || isLoopback(address) || address === this.address || isMulticast(address);
-    if (!isLocalAddress && wanted.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', wanted);
-    let port = wanted.port || FIRST_FREE_PORT;
+    if (!isLocalAddress && requested.port !== NO_PORT) throw systemError(syscall, 'EADDRNOTAVAIL', requested);
+    let port = requested.port || FIRST_DYNAMIC_PORT;
     const isTaken = (other: Bound): boolean => other.port === port;
-    while (wanted.port === 0 && [...all].some(isTaken)) port++;
-    if (wanted.port === 0 && group !== undefined) port = [...all].find((other) => other.group === group)?.port ?? port;
-    const others = [...all].filter(({ isShared }) => isShared !== true || wanted.isShared !== true);
-    const bound = { ...wanted, port };
+    while (requested.port === 0 && [...bindings].some(isTaken)) port++;
+    if (requested.port === 0 && group !== undefined)
+      port = [...bindings].find((other) => other.group === group)?.port ?? port;
+    const others = [...bindings].filter(({ isShared }) => isShared !== true || requested.isShared !== true);
+    const bound = { ...requested, port };
     if (others.some((other) => reaches(bound, other) || reaches(other, bound))) {
-      throw systemError(syscall, 'EADDRINUSE', wanted);
+      throw systemError(syscall, 'EADDRINUSE', requested);
     }
-    all.add(bound);
+    bindings.add(bound);
     return bound;
   }
 
   #sendReset(peer: number, { kind, from, to }: Segment): void {
-    if (kind !== 'reset') this.#send(peer, { ...EMPTY, kind: 'reset', from: to, to: from });
+    if (kind !== 'reset') this.#send(peer, { ...SEGMENT_DEFAULTS, kind: 'reset', from: to, to: from });
   }
 
   #newId(): number {
@@ -219,17 +220,17 @@ export class Network {
 
   #ephemeralPort(id: number): number {
     const used = new Set([...this.#connections.values()].map(({ local }) => local.port));
-    const count = FIRST_FREE_PORT - FIRST_EPHEMERAL_PORT;
-    for (let tried = 0; tried < count; tried++) {
-      const port = FIRST_EPHEMERAL_PORT + ((id + tried) % count);
+    const count = FIRST_DYNAMIC_PORT - FIRST_EPHEMERAL_PORT;
+    for (let attempt = 0; attempt < count; attempt++) {
+      const port = FIRST_EPHEMERAL_PORT + ((id + attempt) % count);
       if (!used.has(port)) return port;
     }
     throw systemError('connect', 'EADDRNOTAVAIL');
   }
 
-  #add(ends: ConnectionAddress, synPayload?: Uint8Array): Connection {
-    const connection = new Connection(this.#wire, ends, synPayload);
-    this.#connections.set(ends.id, connection);
+  #add(address: ConnectionAddress, synPayload?: Uint8Array): Connection {
+    const connection = new Connection(this.#wire, address, synPayload);
+    this.#connections.set(address.id, connection);
     return connection;
   }
 

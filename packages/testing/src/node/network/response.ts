@@ -2,7 +2,7 @@
  * The `Response` of the simulated `fetch`. Streams are slow, so a fully received body becomes a stream only on demand.
  */
 
-interface Head {
+interface ResponseMetadata {
   readonly status: number;
   readonly statusText: string;
   readonly url: string;
@@ -16,23 +16,23 @@ const UTF8 = new TextDecoder();
 const Base: new (body: null, init: ResponseInit) => Pick<Response, 'headers'> = Response;
 
 export class SimulatedResponse extends Base {
-  readonly #head: Head;
+  readonly #metadata: ResponseMetadata;
   /** The complete body, or a real `Response` that holds the body. */
   #content: Uint8Array | Response;
   #isRead = false;
 
-  constructor(body: Body | Response, head: Head) {
-    super(null, head);
-    this.#head = head;
+  constructor(body: Body | Response, metadata: ResponseMetadata) {
+    super(null, metadata);
+    this.#metadata = metadata;
     this.#content = body instanceof Uint8Array || body instanceof Response ? body : new Response(body);
   }
 
   get url(): string {
-    return this.#head.url;
+    return this.#metadata.url;
   }
 
   get redirected(): boolean {
-    return this.#head.isRedirected;
+    return this.#metadata.isRedirected;
   }
 
   get type(): string {
@@ -74,7 +74,7 @@ export class SimulatedResponse extends Base {
   }
 
   clone(): SimulatedResponse {
-    const copy = new SimulatedResponse(this.#getRealResponse().clone(), this.#head);
+    const copy = new SimulatedResponse(this.#getRealResponse().clone(), this.#metadata);
     for (const [name, value] of this.headers) copy.headers.append(name, value);
     return copy;
   }

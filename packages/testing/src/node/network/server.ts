@@ -113,7 +113,7 @@ function accept(server: Server, context: Context, connection: Connection): void 
   }
   const options = { allowHalfOpen, highWaterMark, keepAlive, keepAliveInitialDelay: seconds * 1_000 };
   const socket = Object.assign(new Socket(context, options), { server, _server: server });
-  socket.use(connection);
+  socket.attach(connection);
   if (server.pauseOnConnect) {
     socket.pause();
     connection.isReading = false;

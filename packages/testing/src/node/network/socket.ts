@@ -11,7 +11,7 @@ import { LOOPBACK_US } from './network.ts';
 /** Linux's default idle time before the first keep-alive probe. */
 const KEEP_ALIVE_US = 7_200_000_000;
 /** How long Node tries each address of a host before it moves on to the next. */
-const ATTEMPT_MS = 250;
+const ATTEMPT_TIMEOUT_MS = 250;
 
 const UNSUPPORTED = {
   fd: 'simulated sockets have no file descriptors',
@@ -127,7 +127,7 @@ export class Socket extends Duplex {
     if (onConnect !== undefined) this.once('connect', onConnect);
     this.connecting = true;
     this.#open();
-    if (options.path) this.#attempt([{ address: options.path, port }], options, []);
+    if (options.path) this.#tryAddresses([{ address: options.path, port }], options, []);
     else this.#resolve(options, port);
     return this;
   }
@@ -135,18 +135,18 @@ export class Socket extends Duplex {
   #resolve(options: ConnectOptions, port: number): void {
     const { network, isClient = false } = this.#context;
     const host = options.host || 'localhost';
-    const proceed = (error: Error | null, addresses: readonly string[]): void => {
+    const onResolved = (error: Error | null, addresses: readonly string[]): void => {
       const [first] = addresses;
       if (isIP(host) === 0) process.nextTick(() => this.emit('lookup', error, first, first && isIP(first), host));
       if (error !== null) return this.#schedule(LOOPBACK_US, () => this.destroy(error));
       const targets = addresses
         .slice(0, options.autoSelectFamily === false ? 1 : undefined)
         .map((address) => ({ address, port }));
-      if (this.connecting) this.#attempt(targets, options, []);
+      if (this.connecting) this.#tryAddresses(targets, options, []);
     };
     if (options.lookup !== undefined && isIP(host) === 0) {
       return options.lookup(host, { family: options.family, all: true }, (error, found) =>
-        proceed(error ?? null, typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address)),
+        onResolved(error ?? null, typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address)),
       );
     }
     // Node tries both addresses of `localhost`.
@@ -156,39 +156,39 @@ export class Socket extends Duplex {
       !options.family &&
       localAddresses.find((address) => network.isListening({ address, port }));
     const addresses = listeningAddress ? [listeningAddress] : network.lookup(host, options.family);
-    proceed(addresses.length === 0 ? lookupError(host) : null, addresses);
+    onResolved(addresses.length === 0 ? lookupError(host) : null, addresses);
   }
 
   /** Tries the addresses one after the other, as Node's `autoSelectFamily` does. */
-  #attempt([target, ...others]: readonly Endpoint[], options: ConnectOptions, errors: readonly Error[]): void {
+  #tryAddresses([target, ...others]: readonly Endpoint[], options: ConnectOptions, errors: readonly Error[]): void {
     if (target === undefined) {
       const [first] = errors as readonly NodeJS.ErrnoException[];
       return void this.destroy(
         errors.length === 1 ? first : Object.assign(new AggregateError(errors), { code: first?.code }),
       );
     }
-    const next = (error: Error): void => {
+    const tryNext = (error: Error): void => {
       this.#cancelAttempt?.();
       this.#connection?.close();
-      this.#attempt(others, options, [...errors, error]);
+      this.#tryAddresses(others, options, [...errors, error]);
     };
     try {
-      this.#listenTo(this.#context.network.connect(target, options.localPort), next);
+      this.#listenTo(this.#context.network.connect(target, options.localPort), tryNext);
       if (others.length > 0)
-        this.#schedule(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_MS), () =>
-          next(systemError('connect', 'ETIMEDOUT', target)),
+        this.#schedule(1_000 * (options.autoSelectFamilyAttemptTimeout ?? ATTEMPT_TIMEOUT_MS), () =>
+          tryNext(systemError('connect', 'ETIMEDOUT', target)),
         );
     } catch (error) {
-      this.#schedule(LOOPBACK_US, () => next(error as Error));
+      this.#schedule(LOOPBACK_US, () => tryNext(error as Error));
     }
   }
 
-  #schedule(afterUs: number, act: () => void): void {
-    this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#dispatch(act));
+  #schedule(afterUs: number, action: () => void): void {
+    this.#cancelAttempt = this.#context.host.setTimer(afterUs, () => this.#dispatch(action));
   }
 
   /** Attaches this socket to an open connection, such as one that a server has accepted. */
-  use(connection: Connection): void {
+  attach(connection: Connection): void {
     this.#open();
     this.#listenTo(connection, (error) => this.destroy(error));
   }
@@ -268,15 +268,15 @@ export class Socket extends Duplex {
   #readInto({ buffer, callback }: OnRead): void {
     const emit = this.emit.bind(this);
     // As Node does, ask for each buffer before its data arrives.
-    const next = (): Uint8Array => (typeof buffer === 'function' ? buffer() : buffer);
-    let target = next();
+    const nextBuffer = (): Uint8Array => (typeof buffer === 'function' ? buffer() : buffer);
+    let target = nextBuffer();
     const deliver = (chunk: Buffer): boolean => {
       let rest = chunk;
       while (rest.length > 0 && !this.isPaused() && !this.destroyed) {
         const length = rest.copy(target);
         rest = rest.subarray(length);
         if (callback.call(this, length, target) === false) this.pause();
-        target = next();
+        target = nextBuffer();
       }
       if (rest.length > 0) this.unshift(rest);
       return true;
@@ -336,7 +336,7 @@ export class Socket extends Duplex {
       'Socket closed before the connection was established',
     ] as const;
     if (this.#isReported || error) this.#report('close', error ? { error: Object(error).code ?? error.name } : {});
-    const [writing, wasConnecting] = [this.#writeCallback, this.connecting];
+    const [writeCallback, wasConnecting] = [this.#writeCallback, this.connecting];
     this.connecting = false;
     this.#writeCallback = null;
     this.#deferredWrite = null;
@@ -345,7 +345,7 @@ export class Socket extends Duplex {
     this.#cancelAttempt?.();
     this.#connection?.close();
     done(error);
-    writing?.(wasConnecting ? nodeError(...closedBeforeConnect) : (error ?? systemError('write', 'ECANCELED')));
+    writeCallback?.(wasConnecting ? nodeError(...closedBeforeConnect) : (error ?? systemError('write', 'ECANCELED')));
     // Node closes the handle in a later phase of its loop, so promises settle between `error` and `close`.
     host.setTimer(0, () =>
       this.#dispatch(() => {
@@ -368,8 +368,8 @@ export class Socket extends Duplex {
     if (reportAction === null) return;
     this.#isReported = true;
     const { peer, local, remote } = this.#connection;
-    const ends = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];
-    const route = (action === 'receive' ? ends.reverse() : ends).join(' ');
+    const endpoints = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];
+    const route = (action === 'receive' ? endpoints.reverse() : endpoints).join(' ');
     reportAction({ type: 'socket', action, peer: `member ${peer}`, route, ...details });
   }
 
@@ -411,12 +411,12 @@ export class Socket extends Duplex {
 
   #startIdleTimer(): void {
     const { host } = this.#context;
-    const leftUs = (): number => this.#lastActivityUs + 1_000 * Math.ceil(this.timeout ?? 0) - host.nowUs();
+    const remainingUs = (): number => this.#lastActivityUs + 1_000 * Math.ceil(this.timeout ?? 0) - host.nowUs();
     this.#cancelIdle = host.setTimer(
-      leftUs(),
+      remainingUs(),
       () => {
         this.#cancelIdle = null;
-        if (leftUs() > 0) this.#startIdleTimer();
+        if (remainingUs() > 0) this.#startIdleTimer();
         else this.#dispatch(() => this.emit('timeout'));
       },
       () => false,
@@ -432,7 +432,7 @@ export class Socket extends Duplex {
 
   #applyKeepAlive(): void {
     // The local kernel always responds, so loopback needs no keep-alive.
-    if (this.#connection?.peer !== this.#context.host.member) this.#connection?.keepAlive(this.#keepAliveUs);
+    if (this.#connection?.peer !== this.#context.host.member) this.#connection?.setKeepAlive(this.#keepAliveUs);
   }
 
   /** Does nothing, because simulated connections have no Nagle algorithm. */
@@ -453,9 +453,9 @@ export class Socket extends Duplex {
   // ── Properties ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #getAddress(side: 'local' | 'remote'): Partial<ReturnType<typeof toAddressInfo>> {
-    const end = this.#connection?.[side];
+    const endpoint = this.#connection?.[side];
     const isKnown = side === 'local' ? !this.destroyed : this.#connection?.isOpen === true;
-    return end === undefined || end.port === NO_PORT || !isKnown ? {} : toAddressInfo(end);
+    return endpoint === undefined || endpoint.port === NO_PORT || !isKnown ? {} : toAddressInfo(endpoint);
   }
 
   address(): object {
@@ -506,7 +506,7 @@ export class Socket extends Duplex {
 }
 
 /** Applies the timeout option to a new socket and connects it, as `net.connect` does. */
-export function connectSocket<Kind extends Socket>(socket: Kind, args: readonly unknown[]): Kind {
+export function connectSocket<SocketType extends Socket>(socket: SocketType, args: readonly unknown[]): SocketType {
   if (socket.destroyed) return socket;
   const { timeout } = parseConnectArguments(args);
   if (timeout) socket.setTimeout(timeout);

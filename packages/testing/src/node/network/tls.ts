@@ -15,7 +15,7 @@ import { type ConnectOptions, connectSocket, parseConnectArguments, Socket } fro
 /** The prefix of a handshake line. Real handshakes begin with the same byte, so protocol sniffing works. */
 const HELLO = '\x16TLS ';
 
-const HANDSHAKE_MS = 120_000;
+const HANDSHAKE_TIMEOUT_MS = 120_000;
 
 const NO_CERTIFICATES = 'simulated TLS has no certificates or keys';
 const UNSUPPORTED = {
@@ -81,7 +81,7 @@ export class TLSSocket extends Socket {
   #takeOver(inner: Socket): void {
     const { connection, unread } = inner.detach();
     if (connection === null || this.destroyed) return connection?.close();
-    this.use(connection);
+    this.attach(connection);
     this.#sendClientHello();
     // Let the program add its listeners first.
     process.nextTick(() => {
@@ -129,9 +129,9 @@ export class TLSSocket extends Socket {
     const { requestCert = false, rejectUnauthorized = true } = this.#options;
     const supported = getAlpnProtocols(this.#options);
     const chosen = supported.find((protocol) => protocols.includes(protocol));
-    const reject = (alert: string, code: string, why: string): boolean => {
+    const reject = (alert: string, code: string, reason: string): boolean => {
       this.#sendHello({ protocols: [], alert });
-      return this.#fail(code, why);
+      return this.#fail(code, reason);
     };
     if (chosen === undefined && supported.length > 0 && protocols.length > 0) {
       return reject('TLSV1_ALERT_NO_APPLICATION_PROTOCOL', 'NO_APPLICATION_PROTOCOL', 'no common ALPN protocol');
@@ -158,8 +158,8 @@ export class TLSSocket extends Socket {
     return true;
   }
 
-  #fail(code: string, why: string): false {
-    this.destroy(nodeError(`ERR_SSL_${code}`, `The TLS handshake failed: ${why}`));
+  #fail(code: string, reason: string): false {
+    this.destroy(nodeError(`ERR_SSL_${code}`, `The TLS handshake failed: ${reason}`));
     return false;
   }
 
@@ -206,7 +206,7 @@ function getAlpnProtocols({ ALPNProtocols = [] }: TlsOptions): string[] {
 }
 
 /** Implements `tls.connect`. */
-export function connectSecurely(context: Context, ...args: readonly unknown[]): TLSSocket {
+export function connectTls(context: Context, ...args: readonly unknown[]): TLSSocket {
   const options = { ...parseConnectArguments<TlsOptions>(args), ...findOptions<TlsOptions>(args), isServer: false };
   const socket = new TLSSocket(context, options.socket, options);
   const onSecure = findCallback(args);
@@ -220,16 +220,16 @@ export function connectSecurely(context: Context, ...args: readonly unknown[]): 
  */
 export function enableTls(server: EventEmitter, context: Context, options: TlsOptions): ((socket: Socket) => void)[] {
   checkOptions(options);
-  const before = server.listeners('connection') as ((socket: Socket) => void)[];
+  const previousListeners = server.listeners('connection') as ((socket: Socket) => void)[];
   server.removeAllListeners('connection').on('connection', (raw: Socket) => {
     const socket = Object.assign(new TLSSocket(context, raw, { ...options, isServer: true }), { server });
     const onError = (error: Error): void => void server.emit('tlsClientError', error, socket);
     const onTimeout = (): void => onError(nodeError('ERR_TLS_HANDSHAKE_TIMEOUT', 'TLS handshake timeout'));
-    socket.setTimeout(options.handshakeTimeout ?? HANDSHAKE_MS, onTimeout).on('error', onError);
+    socket.setTimeout(options.handshakeTimeout ?? HANDSHAKE_TIMEOUT_MS, onTimeout).on('error', onError);
     socket.once('secure', () => server.emit('secureConnection', socket.setTimeout(0, onTimeout).off('error', onError)));
   });
   Object.assign(server, { setSecureContext: () => {}, addContext: () => {} });
-  return before;
+  return previousListeners;
 }
 
 /** Returns the simulated `node:tls`. */
@@ -250,7 +250,7 @@ export function createTlsModule(context: Context): Record<string, unknown> {
     Server,
     TLSSocket: matchInstancesOf(Object.defineProperty(BoundTlsSocket, 'name', { value: 'TLSSocket' }), TLSSocket),
     checkServerIdentity,
-    connect: (...args: readonly unknown[]) => connectSecurely(context, ...args),
+    connect: (...args: readonly unknown[]) => connectTls(context, ...args),
     createSecureContext: ({ cert, pfx }: TlsOptions = {}) => ({ cert, pfx, context: {} }),
     createServer: (...args: readonly unknown[]) => new Server(...args),
   };

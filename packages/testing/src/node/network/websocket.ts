@@ -7,8 +7,8 @@ import { rejectOptions } from './error.ts';
 import { createAgentClass } from './http.ts';
 
 const STATES = { CONNECTING: 0, OPEN: 1, CLOSING: 2, CLOSED: 3 };
-const OPCODES = { more: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 };
-const CODES = { none: 1_005, abnormal: 1_006 };
+const OPCODES = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 };
+const CLOSE_CODES = { noStatus: 1_005, abnormal: 1_006 };
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
 type Protocols = string | readonly string[];
@@ -129,14 +129,14 @@ class Client extends EventTarget {
     if (opcode === OPCODES.ping) return this.#send(OPCODES.pong, payload);
     if (opcode === OPCODES.close) {
       this.#closeFrame = {
-        code: payload.length < 2 ? CODES.none : payload.readUInt16BE(0),
+        code: payload.length < 2 ? CLOSE_CODES.noStatus : payload.readUInt16BE(0),
         reason: payload.toString('utf8', 2),
       };
       if (this.readyState === STATES.OPEN) this.#send(OPCODES.close, payload.subarray(0, 2));
       this.readyState = STATES.CLOSING;
       return;
     }
-    if (opcode !== OPCODES.more) this.#isText = opcode === OPCODES.text;
+    if (opcode !== OPCODES.continuation) this.#isText = opcode === OPCODES.text;
     this.#fragments.push(payload);
     if (!isLast) return;
     const message = new Uint8Array(Buffer.concat(this.#fragments.splice(0)));
@@ -151,7 +151,9 @@ class Client extends EventTarget {
     this.readyState = STATES.CLOSED;
     const wasClean = this.#closeFrame !== null;
     if (!wasClean) this.#fire(Object.assign(new Event('error'), { message: '', error: new TypeError('') }));
-    this.#fire(Object.assign(new Event('close'), { wasClean, code: CODES.abnormal, reason: '', ...this.#closeFrame }));
+    this.#fire(
+      Object.assign(new Event('close'), { wasClean, code: CLOSE_CODES.abnormal, reason: '', ...this.#closeFrame }),
+    );
   }
 
   #fire(event: Event): void {

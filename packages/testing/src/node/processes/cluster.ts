@@ -61,17 +61,17 @@ class Primary extends EventEmitter {
   readonly isWorker = false;
   readonly workers: Record<number, Worker> = {};
   settings: Partial<Settings> = {};
-  readonly #running: RunningProcess;
+  readonly #process: RunningProcess;
   #lastId = 0;
 
-  constructor(running: RunningProcess) {
+  constructor(primaryProcess: RunningProcess) {
     super();
-    this.#running = running;
+    this.#process = primaryProcess;
   }
 
   // These methods are arrow-function fields, because programs import them by name and call them unbound.
   readonly setupPrimary = (overrides: Partial<Settings> = {}): void => {
-    const { code, args } = this.#running.launch;
+    const { code, args } = this.#process.launchOptions;
     this.settings = { exec: code.file, args, execArgv: [], ...this.settings, ...overrides };
     process.nextTick(() => this.emit('setup', this.settings));
   };
@@ -80,7 +80,7 @@ class Primary extends EventEmitter {
 
   readonly fork = (env: object = {}): Worker => {
     this.setupPrimary();
-    const running = this.#running;
+    const primaryProcess = this.#process;
     const { exec, args, ...options } = this.settings as Settings;
     const id = ++this.#lastId;
     const emitOnBoth = (event: string, ...rest: readonly unknown[]): void => {
@@ -89,12 +89,14 @@ class Primary extends EventEmitter {
     };
     let requestDisconnect = (): void => {};
     const child = new ChildProcess(
-      running,
+      primaryProcess,
       exec,
       args,
-      { ...options, env: { ...createChildEnv(running), ...env } },
+      { ...options, env: { ...createChildEnv(primaryProcess), ...env } },
       (workerProcess) => {
-        const self = becomeWorker(workerProcess, id, (report) => running.schedule(() => report(worker, emitOnBoth)));
+        const self = becomeWorker(workerProcess, id, (callback) =>
+          primaryProcess.schedule(() => callback(worker, emitOnBoth)),
+        );
         requestDisconnect = () => workerProcess.schedule(() => self.disconnect());
       },
     );
@@ -124,39 +126,43 @@ class Primary extends EventEmitter {
 }
 
 /** A callback that a worker sends to its primary, which runs it with the primary's `Worker` object. */
-type Report = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
+type PrimaryCallback = (worker: Worker, emitOnBoth: (event: string, ...rest: readonly unknown[]) => void) => void;
 
 /** Turns a new process into a worker, and returns its `cluster.worker`. */
-function becomeWorker(running: RunningProcess, id: number, report: (callback: Report) => void): Worker {
-  const channel = running.process as unknown as Channel;
+function becomeWorker(
+  workerProcess: RunningProcess,
+  id: number,
+  sendToPrimary: (callback: PrimaryCallback) => void,
+): Worker {
+  const channel = workerProcess.process as unknown as Channel;
   const servers = new Set<Server>();
   const requestDisconnect = (): void => {
-    report((worker) => (worker.exitedAfterDisconnect = true));
+    sendToPrimary((worker) => (worker.exitedAfterDisconnect = true));
     const openServers = [...servers].filter(({ listening }) => listening);
     const closePromises = openServers.map((server) => new Promise((done) => server.close(done)));
     void Promise.all(closePromises).then(() => channel.connected && channel.disconnect());
   };
   const self: Worker = new Worker(id, channel, requestDisconnect, () => {
     self.exitedAfterDisconnect = true;
-    report((worker) => (worker.exitedAfterDisconnect = true));
-    running.schedule(() => running.exit(0));
+    sendToPrimary((worker) => (worker.exitedAfterDisconnect = true));
+    workerProcess.schedule(() => workerProcess.exit(0));
   });
   self.state = 'online';
   channel.once('disconnect', () => {
     self.emit('disconnect');
     // As in Node, a worker exits if its channel closes unexpectedly.
-    if (self.exitedAfterDisconnect !== true) running.exit(0);
+    if (self.exitedAfterDisconnect !== true) workerProcess.exit(0);
   });
-  running.roles.cluster = { worker: self };
-  running.context.onListening = (server, { address, port }) => {
+  workerProcess.workerExports.cluster = { worker: self };
+  workerProcess.context.onListening = (server, { address, port }) => {
     servers.add(server);
     const addressType = port === NO_PORT ? -1 : 4;
-    report((worker, emitOnBoth) => {
+    sendToPrimary((worker, emitOnBoth) => {
       worker.state = 'listening';
       emitOnBoth('listening', { addressType, address: address === '::' ? null : address, port, fd: undefined });
     });
   };
-  report((worker, emitOnBoth) => {
+  sendToPrimary((worker, emitOnBoth) => {
     worker.state = 'online';
     emitOnBoth('online');
   });
@@ -164,8 +170,8 @@ function becomeWorker(running: RunningProcess, id: number, report: (callback: Re
 }
 
 /** Returns the simulated `node:cluster`. */
-export function createClusterModule(running: RunningProcess): object {
-  const { cluster: role } = running.roles;
-  if (role === undefined) return Object.assign(new Primary(running), POLICIES, { Worker });
+export function createClusterModule(currentProcess: RunningProcess): object {
+  const { cluster: role } = currentProcess.workerExports;
+  if (role === undefined) return Object.assign(new Primary(currentProcess), POLICIES, { Worker });
   return Object.assign(new EventEmitter(), role, { isPrimary: false, isMaster: false, isWorker: true, Worker });
 }

@@ -34,19 +34,23 @@ export interface ForkOptions {
 type SendCallback = (error: Error | null) => void;
 
 /** Returns the code of the file that a program starts. */
-export function resolveCode(running: RunningProcess, file: string | URL): Code {
-  const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(running.process.cwd(), file);
-  return running.machine.options.getCode(path);
+export function resolveCode(parent: RunningProcess, file: string | URL): Code {
+  const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(parent.process.cwd(), file);
+  return parent.machine.options.getCode(path);
 }
 
 /** Returns the environment that a new process or thread gets. */
-export function createChildEnv(parent: RunningProcess, given?: object): Record<string, string> {
-  const entries = Object.entries<string | number | undefined>(given ?? Reflect.get(parent.process, 'env'));
+export function createChildEnv(parent: RunningProcess, env?: object): Record<string, string> {
+  const entries = Object.entries<string | number | undefined>(env ?? Reflect.get(parent.process, 'env'));
   return Object.fromEntries(entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]])));
 }
 
-export function rejectFlags(what: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
-  rejectOptions(what, { execArgv: execArgv[0] }, { execArgv: 'all simulated processes share one real Node process' });
+export function rejectFlags(apiName: string, { execArgv = [] }: Pick<ForkOptions, 'execArgv'>): void {
+  rejectOptions(
+    apiName,
+    { execArgv: execArgv[0] },
+    { execArgv: 'all simulated processes share one real Node process' },
+  );
 }
 
 /**
@@ -54,18 +58,19 @@ export function rejectFlags(what: string, { execArgv = [] }: Pick<ForkOptions, '
  * `ChildProcess`.
  */
 class ChannelEnd {
-  other: ChannelEnd = this;
-  readonly #running: RunningProcess;
+  peer: ChannelEnd = this;
+  readonly #process: RunningProcess;
   readonly #emitter: EventEmitter & { connected: boolean };
   readonly #dispatch: (event: () => void) => void;
   /** As in Node, messages are buffered until the first listener is added. */
-  readonly #waiting: unknown[] = [];
+  readonly #bufferedMessages: unknown[] = [];
   #isClosed = false;
 
-  constructor(running: RunningProcess, emitter: EventEmitter, isAdvanced: boolean) {
-    this.#running = running;
-    this.#dispatch = createDispatcher(running.context);
-    const send = (message: unknown, ...rest: readonly unknown[]): boolean => this.#send(message, rest, isAdvanced);
+  constructor(ownerProcess: RunningProcess, emitter: EventEmitter, usesAdvancedSerialization: boolean) {
+    this.#process = ownerProcess;
+    this.#dispatch = createDispatcher(ownerProcess.context);
+    const send = (message: unknown, ...rest: readonly unknown[]): boolean =>
+      this.#send(message, rest, usesAdvancedSerialization);
     const disconnect = (): void => {
       if (this.#emitter.connected) this.close();
       else emitter.emit('error', nodeError('ERR_IPC_DISCONNECTED', 'IPC channel is already disconnected'));
@@ -83,7 +88,7 @@ class ChannelEnd {
   /** Closes both ends, after the in-flight messages are delivered. */
   close(): void {
     this.#emitter.connected = false;
-    for (const side of [this, this.other]) side.#running.schedule(() => side.#onClosed());
+    for (const side of [this, this.peer]) side.#process.schedule(() => side.#onClosed());
   }
 
   #onClosed(): void {
@@ -93,7 +98,7 @@ class ChannelEnd {
     this.#dispatch(() => this.#emitter.emit('disconnect'));
   }
 
-  #send(message: unknown, rest: readonly unknown[], isAdvanced: boolean): boolean {
+  #send(message: unknown, rest: readonly unknown[], usesAdvancedSerialization: boolean): boolean {
     if (message === undefined)
       throw nodeError('ERR_MISSING_ARGS', 'The "message" argument must be specified', TypeError);
     if (typeof rest[0] === 'object' && rest[0] !== null) {
@@ -105,20 +110,20 @@ class ChannelEnd {
       process.nextTick(() => (onSent === undefined ? this.#emitter.emit('error', error) : onSent(error)));
       return false;
     }
-    const copy: unknown = isAdvanced ? structuredClone(message) : JSON.parse(JSON.stringify(message));
-    const { other } = this;
-    if (this.#running.hasEnded) return false;
-    other.#running.schedule(() => {
-      other.#waiting.push(copy);
-      other.#deliver();
+    const copy: unknown = usesAdvancedSerialization ? structuredClone(message) : JSON.parse(JSON.stringify(message));
+    const { peer } = this;
+    if (this.#process.hasEnded) return false;
+    peer.#process.schedule(() => {
+      peer.#bufferedMessages.push(copy);
+      peer.#deliver();
     });
     if (onSent !== undefined) process.nextTick(onSent, null);
     return true;
   }
 
   #deliver(): void {
-    while (this.#waiting.length > 0 && this.#emitter.listenerCount('message') > 0) {
-      this.#dispatch(() => this.#emitter.emit('message', this.#waiting.shift(), undefined));
+    while (this.#bufferedMessages.length > 0 && this.#emitter.listenerCount('message') > 0) {
+      this.#dispatch(() => this.#emitter.emit('message', this.#bufferedMessages.shift(), undefined));
     }
   }
 }
@@ -178,12 +183,12 @@ export class ChildProcess extends EventEmitter {
     this.#child = child;
     this.pid = child.pid;
     const parentEnd = new ChannelEnd(parent, this, options.serialization === 'advanced');
-    parentEnd.other = new ChannelEnd(child, child.process, options.serialization === 'advanced');
-    parentEnd.other.other = parentEnd;
+    parentEnd.peer = new ChannelEnd(child, child.process, options.serialization === 'advanced');
+    parentEnd.peer.peer = parentEnd;
     parent.context.handles.add(handle);
     child.context.handles.add({
-      keepsAlive: () => parentEnd.other.hasListeners,
-      release: () => parentEnd.other.close(),
+      keepsAlive: () => parentEnd.peer.hasListeners,
+      release: () => parentEnd.peer.close(),
     });
     child.process.chdir(posix.resolve(parent.process.cwd(), options.cwd ?? ''));
     prepare?.(child);

@@ -5,9 +5,9 @@ import { runProgram } from '../lines.test-support.ts';
 import type { ProgramOptions } from '../program.ts';
 
 /** Injects a single fault within the first half second. */
-function singleFault(act: Fault): FaultSource {
+function singleFault(fault: Fault): FaultSource {
   let rounds = 0;
-  return { name: 'one fault', weight: 1, plan: () => (rounds++ > 0 ? [] : [{ afterUs: 1, act }]) };
+  return { name: 'one fault', weight: 1, plan: () => (rounds++ > 0 ? [] : [{ afterUs: 1, act: fault }]) };
 }
 
 describe('the peer of a member', () => {
@@ -137,6 +137,6 @@ it.each([
   [`require('child_process').fork(__filename, { stdio: 'pipe' })`, /`stdio` of `fork`/],
   [`new (require('worker_threads').Worker)('1', { eval: true })`, /`eval` of `Worker`/],
   [`process.kill(process.pid, 'SIGSTOP')`, /SIGSTOP is not simulated/],
-])('rejects %s and names the unsupported feature', async (source, sentence) => {
-  expect((await runProgram(source)).report.violation?.sentence).toMatch(sentence);
+])('rejects %s and names the unsupported feature', async (source, message) => {
+  expect((await runProgram(source)).report.violation?.sentence).toMatch(message);
 });

@@ -29,14 +29,14 @@ const MAX_PROCESSES = 256;
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGUSR1', 'SIGWINCH'];
 
 /** A file that a process can run. `programFiles` holds the real files that the program can see. */
-export interface Code extends Pick<StartOptions, 'file' | 'own'> {
+export interface Code extends Pick<StartOptions, 'file' | 'programFiles'> {
   readonly run: (system: System, host: Host) => void | Promise<void>;
 }
 
 /** How a process ended: with a code, or by a signal. */
 export type Exit = readonly [code: number | null, signal: string | null];
 
-export interface Launch {
+export interface LaunchOptions {
   readonly code: Code;
   readonly args: readonly string[];
   readonly env: StartOptions['env'];
@@ -53,16 +53,16 @@ export interface Launch {
 export interface MachineOptions extends Pick<StartOptions, 'polder' | 'print'> {
   readonly host: Host;
   readonly network: Network;
-  readonly main: Pick<Launch, 'code' | 'args' | 'env'>;
+  readonly main: Pick<LaunchOptions, 'code' | 'args' | 'env'>;
   /** Returns the code of a file that the program starts, or throws. */
   readonly getCode: (file: string) => Code;
 }
 
 export class Machine {
   readonly options: MachineOptions;
-  readonly running = new Set<RunningProcess>();
+  readonly processes = new Set<RunningProcess>();
   /** The handles of processes that have exited. */
-  readonly released: Handle[] = [];
+  readonly releasedHandles: Handle[] = [];
   #current: RunningProcess | null = null;
   #main: RunningProcess;
   #launchCount = 0;
@@ -79,9 +79,9 @@ export class Machine {
     return this.#current;
   }
 
-  set current(running: RunningProcess | null) {
-    this.#current = running;
-    Realm.enter(running?.system.realm ?? null);
+  set current(runningProcess: RunningProcess | null) {
+    this.#current = runningProcess;
+    Realm.enter(runningProcess?.system.realm ?? null);
   }
 
   /** Whether the member's program is running and has not been told to stop. */
@@ -90,22 +90,22 @@ export class Machine {
   }
 
   /** Creates a process or thread. Its program runs when the caller calls `run`. */
-  launch(launch: Launch): RunningProcess {
-    if (this.running.size >= MAX_PROCESSES) {
+  launch(launch: LaunchOptions): RunningProcess {
+    if (this.processes.size >= MAX_PROCESSES) {
       throw new NotSimulated(
         `A member with more than ${MAX_PROCESSES} processes and threads`,
         'they share one real process',
       );
     }
-    const number = this.#launchCount++;
-    const running = new RunningProcess(
+    const launchIndex = this.#launchCount++;
+    const newProcess = new RunningProcess(
       this,
       launch,
-      launch.owner?.pid ?? this.options.host.member + PID_STRIDE * number,
-      number,
+      launch.owner?.pid ?? this.options.host.member + PID_STRIDE * launchIndex,
+      launchIndex,
     );
-    this.running.add(running);
-    return running;
+    this.processes.add(newProcess);
+    return newProcess;
   }
 
   /** Sends SIGTERM, and SIGKILL after `graceMs`. When the process has ended, a new one starts. */
@@ -125,12 +125,12 @@ export class Machine {
   /** Frees all resources without running any exit handlers. Call it after the member's last event. */
   end(): void {
     this.releaseAll();
-    for (const handle of this.released.splice(0)) handle.free?.();
+    for (const handle of this.releasedHandles.splice(0)) handle.free?.();
   }
 
   /** Ends all processes. It may be called in the middle of an event. */
   releaseAll(): void {
-    for (const running of [...this.running]) running.release();
+    for (const runningProcess of [...this.processes]) runningProcess.release();
   }
 
   #startMain(): RunningProcess {
@@ -162,36 +162,43 @@ type Process = EventEmitter & { exitCode?: number | string; cwd(): string; chdir
 /** A process or a thread. */
 export class RunningProcess {
   readonly machine: Machine;
-  readonly launch: Launch;
+  readonly launchOptions: LaunchOptions;
   readonly pid: number;
   /** The zero-based index among the member's processes and threads, in launch order. */
-  readonly number: number;
+  readonly launchIndex: number;
   readonly context: { -readonly [Name in keyof Context]: Context[Name] };
   readonly system: System;
   /** The worker-specific exports of `node:cluster` and `node:worker_threads`. The creator sets them before `run`. */
-  readonly roles: { cluster?: Exports; thread?: Exports } = {};
+  readonly workerExports: { cluster?: Exports; thread?: Exports } = {};
   /** Whether the process exits when its event loop is empty. A member's main process does so only after SIGTERM. */
   endsWhenIdle = true;
   hasEnded = false;
   readonly #timers = new Map<() => void, () => boolean>();
-  #diskOperations = 0;
+  #pendingDiskOperations = 0;
   #isExiting = false;
   #cancelIdleCheck: (() => void) | null = null;
 
-  constructor(machine: Machine, launch: Launch, pid: number, number: number) {
+  constructor(machine: Machine, launch: LaunchOptions, pid: number, launchIndex: number) {
     const { network, polder, print } = machine.options;
     const { code, args, env, parent, isSilent } = launch;
     this.machine = machine;
-    this.launch = launch;
+    this.launchOptions = launch;
     this.pid = pid;
-    this.number = number;
+    this.launchIndex = launchIndex;
     const handles = new Set<Handle>();
     this.context = { host: this.#createHost(), network, handles, enter: () => this.#enter() };
     const printLine = (line: string): void => void (this.hasEnded || isSilent || print(line));
     const channels = createChannelGlobals(this);
     this.system = createSystem(
       this.context,
-      { file: code.file, ...(code.own && { own: code.own }), args, env, polder, print: printLine },
+      {
+        file: code.file,
+        ...(code.programFiles && { programFiles: code.programFiles }),
+        args,
+        env,
+        polder,
+        print: printLine,
+      },
       {
         globals: channels,
         modules: {
@@ -203,7 +210,7 @@ export class RunningProcess {
     );
     Object.assign(this.process, {
       pid,
-      ppid: launch.owner?.launch.parent?.pid ?? parent?.pid ?? 0,
+      ppid: launch.owner?.launchOptions.parent?.pid ?? parent?.pid ?? 0,
       exit: (exitCode?: number | string): never => {
         this.exit(exitCode);
         // Abort the caller. If it catches this error, its further actions have no effect.
@@ -219,7 +226,7 @@ export class RunningProcess {
 
   run(): void {
     this.#enter();
-    void this.launch.code.run(this.system, this.context.host);
+    void this.launchOptions.code.run(this.system, this.context.host);
   }
 
   /** Schedules a callback in this process, in FIFO order. It is dropped if the process exits first. */
@@ -247,7 +254,7 @@ export class RunningProcess {
   }
 
   onError(error: unknown, event: UncaughtEvent): boolean {
-    const { process, launch } = this;
+    const { process, launchOptions } = this;
     if (this.hasEnded) return true;
     try {
       if (process.emit(process.listenerCount(event) > 0 ? event : 'uncaughtException', error, event)) return true;
@@ -255,8 +262,8 @@ export class RunningProcess {
       // A listener that calls `process.exit` also throws. Any other exception leaves the original error unhandled.
       if (this.hasEnded) return true;
     }
-    if (launch.onError === undefined) return false;
-    launch.onError(error);
+    if (launchOptions.onError === undefined) return false;
+    launchOptions.onError(error);
     this.exit(1);
     return true;
   }
@@ -264,27 +271,27 @@ export class RunningProcess {
   end(exit: Exit): void {
     if (this.hasEnded) return;
     const [code, signal] = exit;
-    const child = this.launch.parent === undefined ? null : this.pid;
-    if (this.launch.owner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
+    const child = this.launchOptions.parent === undefined ? null : this.pid;
+    if (this.launchOptions.owner === undefined) this.context.host.here()?.({ type: 'exit', child, code, signal });
     this.release();
-    this.launch.onExit(exit);
+    this.launchOptions.onExit(exit);
   }
 
   /** Releases the process's timers and handles, as the kernel would. */
   release(): void {
     this.hasEnded = true;
-    this.machine.running.delete(this);
+    this.machine.processes.delete(this);
     for (const cancel of this.#timers.keys()) cancel();
     this.#timers.clear();
     this.#cancelIdleCheck?.();
-    for (const other of [...this.machine.running]) if (other.launch.owner === this) other.release();
+    for (const other of [...this.machine.processes]) if (other.launchOptions.owner === this) other.release();
     const { handles } = this.context;
     for (const handle of handles) handle.release();
-    this.machine.released.push(...handles);
+    this.machine.releasedHandles.push(...handles);
     handles.clear();
     // The process's pending promises may still settle and open new handles.
     handles.add = (handle) => {
-      this.machine.released.push(handle);
+      this.machine.releasedHandles.push(handle);
       globalThis.process.nextTick(() => handle.release());
       return handles;
     };
@@ -293,7 +300,7 @@ export class RunningProcess {
   #kill(pid: number, signal: string | number = 'SIGTERM'): true {
     const name = parseSignal(signal);
     if (pid <= 0) throw new NotSimulated('`process.kill` on a process group', 'simulated processes have no groups');
-    const target = [...this.machine.running].find((each) => each.pid === Number(pid));
+    const target = [...this.machine.processes].find((each) => each.pid === Number(pid));
     if (target === undefined) throw Object.assign(nodeError('ESRCH', 'kill ESRCH'), { errno: -3, syscall: 'kill' });
     if (name !== null && !this.hasEnded) target.signal(name);
     return true;
@@ -309,7 +316,11 @@ export class RunningProcess {
   #endIfIdle(hasEmittedBeforeExit: boolean): void {
     this.#cancelIdleCheck = null;
     const hasActiveTimer = [...this.#timers.values()].some((keepsAlive) => keepsAlive());
-    if (hasActiveTimer || this.#diskOperations > 0 || [...this.context.handles].some((each) => each.keepsAlive()))
+    if (
+      hasActiveTimer ||
+      this.#pendingDiskOperations > 0 ||
+      [...this.context.handles].some((each) => each.keepsAlive())
+    )
       return;
     this.machine.current = this;
     if (hasEmittedBeforeExit || this.process.listenerCount('beforeExit') === 0) return this.exit();
@@ -338,9 +349,9 @@ export class RunningProcess {
       submit: (operation) =>
         new Promise((done) => {
           if (this.hasEnded) return;
-          this.#diskOperations++;
+          this.#pendingDiskOperations++;
           void host.submit(operation).then((result) => {
-            this.#diskOperations--;
+            this.#pendingDiskOperations--;
             if (this.hasEnded) return;
             this.#enter();
             done(result);

@@ -36,19 +36,19 @@ type PackedMessage = (receiver: RunningProcess) => { readonly data: unknown; rea
  */
 interface ChannelEnd {
   readonly queue: (PackedMessage | null)[];
-  other: ChannelEnd;
+  peer: ChannelEnd;
   notify: () => void;
 }
 
 function createEnds(): [ChannelEnd, ChannelEnd] {
   const first = { queue: [], notify: () => {} } as unknown as ChannelEnd;
-  first.other = { queue: [], notify: () => {}, other: first };
-  return [first, first.other];
+  first.peer = { queue: [], notify: () => {}, peer: first };
+  return [first, first.peer];
 }
 
-function packMessage(value: unknown, transferred: readonly unknown[] = []): PackedMessage {
-  const ports = transferred.filter((each) => each instanceof MessagePort);
-  const transfer = transferred.filter((each) => !(each instanceof MessagePort)) as ArrayBuffer[];
+function packMessage(value: unknown, transferList: readonly unknown[] = []): PackedMessage {
+  const ports = transferList.filter((each) => each instanceof MessagePort);
+  const transfer = transferList.filter((each) => !(each instanceof MessagePort)) as ArrayBuffer[];
   // Replace each port with a placeholder object. Cloning the placeholder list along with the value identifies their
   // copies.
   const placeholders = ports.map(() => ({}));
@@ -57,8 +57,8 @@ function packMessage(value: unknown, transferred: readonly unknown[] = []): Pack
   });
   const ends = ports.map((port) => MessagePort.detach(port));
   return (receiver) => {
-    const arrived = ends.map((end) => new MessagePort(receiver, end));
-    return { data: replaceDeep(copy, copiedPlaceholders, arrived), ports: arrived };
+    const receivedPorts = ends.map((end) => new MessagePort(receiver, end));
+    return { data: replaceDeep(copy, copiedPlaceholders, receivedPorts), ports: receivedPorts };
   };
 }
 
@@ -78,7 +78,7 @@ type Listener = (event: Event) => void;
 
 /** Supports both of Node's APIs: `on` listeners get the message, and `addEventListener` listeners get an event. */
 class MessagePort extends EventEmitter {
-  readonly #running: RunningProcess;
+  readonly #owner: RunningProcess;
   #end: ChannelEnd | null;
   #isReferenced = true;
   #onmessage: Listener | null = null;
@@ -90,13 +90,13 @@ class MessagePort extends EventEmitter {
     release: () => this.#end !== null && post(this.#end, null),
   };
 
-  constructor(running: RunningProcess, end: ChannelEnd) {
+  constructor(owner: RunningProcess, end: ChannelEnd) {
     super();
-    const dispatch = createDispatcher(running.context);
-    this.#running = running;
+    const dispatch = createDispatcher(owner.context);
+    this.#owner = owner;
     this.#end = end;
-    end.notify = () => running.schedule(() => dispatch(() => this.#deliver()));
-    running.context.handles.add(this.#handle);
+    end.notify = () => owner.schedule(() => dispatch(() => this.#deliver()));
+    owner.context.handles.add(this.#handle);
     this.on('newListener', (event) => event === 'message' && end.queue.length > 0 && end.notify());
   }
 
@@ -109,9 +109,9 @@ class MessagePort extends EventEmitter {
   }
 
   /** Implements `receiveMessageOnPort`. */
-  static take(port: MessagePort): { message: unknown } | undefined {
+  static receiveMessage(port: MessagePort): { message: unknown } | undefined {
     const packed = port.#end?.queue[0] && port.#end.queue.shift();
-    return packed ? { message: packed(port.#running).data } : undefined;
+    return packed ? { message: packed(port.#owner).data } : undefined;
   }
 
   /** Delivers a single message, so that microtasks run between messages. */
@@ -123,14 +123,14 @@ class MessagePort extends EventEmitter {
     const packed = hasListener ? end.queue.shift() : undefined;
     if (!packed) return;
     if (end.queue.length > 0) end.notify();
-    const { data, ports } = packed(this.#running);
+    const { data, ports } = packed(this.#owner);
     this.#ports = ports;
     this.emit('message', data);
   }
 
   #closeLocally(): void {
     this.#end = null;
-    this.#running.context.handles.delete(this.#handle);
+    this.#owner.context.handles.delete(this.#handle);
     process.nextTick(() => this.emit('close'));
   }
 
@@ -139,7 +139,7 @@ class MessagePort extends EventEmitter {
       value,
       Array.isArray(list) ? list : (list as { transfer?: unknown[] } | undefined)?.transfer,
     );
-    if (this.#end !== null && !this.#running.hasEnded) post(this.#end, packed);
+    if (this.#end !== null && !this.#owner.hasEnded) post(this.#end, packed);
   }
 
   close(): void {
@@ -188,9 +188,9 @@ class MessagePort extends EventEmitter {
   }
 }
 
-function post({ other }: ChannelEnd, packed: PackedMessage | null): void {
-  other.queue.push(packed);
-  other.notify();
+function post({ peer }: ChannelEnd, packed: PackedMessage | null): void {
+  peer.queue.push(packed);
+  peer.notify();
 }
 
 class Worker extends EventEmitter {
@@ -207,10 +207,10 @@ class Worker extends EventEmitter {
     const dispatch = createDispatcher(owner.context);
     const handle: Handle = { keepsAlive: () => this.#isReferenced, release: () => {} };
     const workerData = packMessage(options.workerData, options.transferList);
-    const [outer, inner] = createEnds();
+    const [ownerEnd, threadEnd] = createEnds();
     /** Runs `action` in the owner, once all of the thread's messages have been delivered. */
-    const notifyOwner = (act: () => void): void =>
-      owner.schedule(() => (outer.queue.some(Boolean) ? notifyOwner(act) : dispatch(act)));
+    const notifyOwner = (action: () => void): void =>
+      owner.schedule(() => (ownerEnd.queue.some(Boolean) ? notifyOwner(action) : dispatch(action)));
     const exited = Promise.withResolvers<number>();
     const thread = owner.machine.launch({
       code: resolveCode(owner, file),
@@ -228,20 +228,20 @@ class Worker extends EventEmitter {
     });
     this.#thread = thread;
     this.#exited = exited.promise;
-    this.threadId = thread.number;
-    this.#port = new MessagePort(owner, outer).on('message', (message) => this.emit('message', message));
+    this.threadId = thread.launchIndex;
+    this.#port = new MessagePort(owner, ownerEnd).on('message', (message) => this.emit('message', message));
     this.#port.unref();
     owner.context.handles.add(handle);
     if (options.env === SHARE_ENV) Reflect.set(thread.process, 'env', Reflect.get(owner.process, 'env'));
     thread.process.chdir(owner.process.cwd());
-    const threadExports = { parentPort: new MessagePort(thread, inner), workerData: workerData(thread).data };
-    thread.roles.thread = { ...threadExports, isMainThread: false, threadId: thread.number };
+    const threadExports = { parentPort: new MessagePort(thread, threadEnd), workerData: workerData(thread).data };
+    thread.workerExports.thread = { ...threadExports, isMainThread: false, threadId: thread.launchIndex };
     thread.schedule(() => thread.run());
     owner.schedule(() => dispatch(() => this.emit('online')));
   }
 
-  postMessage(value: unknown, transferred?: readonly unknown[]): void {
-    this.#port.postMessage(value, transferred);
+  postMessage(value: unknown, transferList?: readonly unknown[]): void {
+    this.#port.postMessage(value, transferList);
   }
 
   terminate(): Promise<number | undefined> {
@@ -265,25 +265,25 @@ class Worker extends EventEmitter {
 }
 
 /** Returns the globals `MessageChannel` and `MessagePort`. */
-export function createChannelGlobals(running: RunningProcess): Exports {
+export function createChannelGlobals(owner: RunningProcess): Exports {
   class MessageChannel {
     readonly port1: MessagePort;
     readonly port2: MessagePort;
 
     constructor() {
       const [first, second] = createEnds();
-      this.port1 = new MessagePort(running, first);
-      this.port2 = new MessagePort(running, second);
+      this.port1 = new MessagePort(owner, first);
+      this.port2 = new MessagePort(owner, second);
     }
   }
   return { MessageChannel, MessagePort };
 }
 
 /** Returns the simulated `node:worker_threads`. */
-export function createWorkerThreadsModule(running: RunningProcess, { MessageChannel }: Exports): Exports {
+export function createWorkerThreadsModule(owner: RunningProcess, { MessageChannel }: Exports): Exports {
   const BoundWorker = class extends Worker {
     constructor(file: string | URL, options?: WorkerOptions) {
-      super(running, file, options);
+      super(owner, file, options);
     }
   };
   return withStubs('node:worker_threads', {
@@ -296,7 +296,7 @@ export function createWorkerThreadsModule(running: RunningProcess, { MessageChan
     ...{ isMainThread: true, parentPort: null, threadId: 0, workerData: null, resourceLimits: {} },
     markAsUncloneable: () => {},
     markAsUntransferable: () => {},
-    receiveMessageOnPort: (port: MessagePort) => MessagePort.take(port),
-    ...running.roles.thread,
+    receiveMessageOnPort: (port: MessagePort) => MessagePort.receiveMessage(port),
+    ...owner.workerExports.thread,
   });
 }

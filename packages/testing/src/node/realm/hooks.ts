@@ -16,9 +16,9 @@ export function createDiagnosticsChannelModule(realm: Realm): Exports {
   const channel = (name: Name) => {
     if (typeof name !== 'string' && typeof name !== 'symbol')
       throw invalidTypeError('channel', 'of type string or symbol', name);
-    const existingOrNew = channelsByName.get(name) ?? createChannel(realm, name);
-    channelsByName.set(name, existingOrNew);
-    return existingOrNew;
+    const namedChannel = channelsByName.get(name) ?? createChannel(realm, name);
+    channelsByName.set(name, namedChannel);
+    return namedChannel;
   };
   const getTracingChannels = (name: string) =>
     Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));

@@ -31,7 +31,7 @@ export function createIntrinsics(host: Host, realm: Realm, scope: () => Exports)
   const { clock } = realm;
   const compilers = FUNCTION_CONSTRUCTORS.map((real) => createFunctionConstructor(real, scope));
   const date = createDate(clock);
-  for (const own of [date, ...compilers]) realm.setConstructor(own);
+  for (const processClass of [date, ...compilers]) realm.setConstructor(processClass);
   return {
     AbortSignal: withStatic(AbortSignal, 'timeout', (ms: number) => clock.abortAfter(ms)),
     Date: date,
@@ -58,17 +58,17 @@ function createMath(host: Host): object {
 
 /** Copies `Reflect` without what packages have added in the real process, such as the registry of reflect-metadata. */
 function createReflect(): object {
-  const own = Object.defineProperty({}, Symbol.toStringTag, { value: 'Reflect', configurable: true });
+  const copy = Object.defineProperty({}, Symbol.toStringTag, { value: 'Reflect', configurable: true });
   for (const name of REFLECT_FUNCTIONS) {
-    Object.defineProperty(own, name, { value: Reflect.get(Reflect, name), writable: true, configurable: true });
+    Object.defineProperty(copy, name, { value: Reflect.get(Reflect, name), writable: true, configurable: true });
   }
-  return own;
+  return copy;
 }
 
 /** Returns a proxy for a class with one per-process static function, which the program may replace. */
 function withStatic<T extends object>(real: T, name: string, initial: unknown, traps: ProxyHandler<T> = {}): T {
-  const own = { [name]: initial };
-  const getOwner = (key: PropertyKey): object => (key === name ? own : real);
+  const overrides = { [name]: initial };
+  const getOwner = (key: PropertyKey): object => (key === name ? overrides : real);
   return new Proxy(real, {
     ...traps,
     get: (_, key, self) => Reflect.get(getOwner(key), key, self),
@@ -87,8 +87,8 @@ function createDate(clock: Clock): DateConstructor {
 function createDateTimeFormat(clock: Clock): unknown {
   const withClock = (formatter: Intl.DateTimeFormat): object => {
     const [format, formatToParts] = [formatter.format.bind(formatter), formatter.formatToParts.bind(formatter)];
-    const defaultToNow = (act: (date: number) => unknown): PropertyDescriptor => ({
-      value: (date = clock.wallMs()) => act(date),
+    const defaultToNow = (formatDate: (date: number) => unknown): PropertyDescriptor => ({
+      value: (date = clock.wallMs()) => formatDate(date),
       configurable: true,
       writable: true,
     });
@@ -105,32 +105,33 @@ function createDateTimeFormat(clock: Clock): unknown {
 
 function createTemporalNow(clock: Clock): object {
   const instant = () => TEMPORAL.Instant.fromEpochMilliseconds(clock.wallMs());
-  const zoned = (zone = new Intl.DateTimeFormat().resolvedOptions().timeZone) => instant().toZonedDateTimeISO(zone);
+  const zonedDateTime = (zone = new Intl.DateTimeFormat().resolvedOptions().timeZone) =>
+    instant().toZonedDateTimeISO(zone);
   return createOverlay(TEMPORAL.Now, {
     instant,
-    zonedDateTimeISO: zoned,
-    plainDateISO: (zone?: string) => zoned(zone).toPlainDate(),
-    plainDateTimeISO: (zone?: string) => zoned(zone).toPlainDateTime(),
-    plainTimeISO: (zone?: string) => zoned(zone).toPlainTime(),
+    zonedDateTimeISO: zonedDateTime,
+    plainDateISO: (zone?: string) => zonedDateTime(zone).toPlainDate(),
+    plainDateTimeISO: (zone?: string) => zonedDateTime(zone).toPlainDateTime(),
+    plainTimeISO: (zone?: string) => zonedDateTime(zone).toPlainTime(),
   });
 }
 
 /** Returns a constructor such as `Function` whose functions see the process's globals. */
 function createFunctionConstructor(real: FunctionConstructor, scope: () => Exports): FunctionConstructor {
   const compile = (args: unknown[], target: Function = real): Function => {
-    const plain: Function = Reflect.construct(real, args, target);
-    const source = Function.prototype.toString.call(plain);
+    const unbound: Function = Reflect.construct(real, args, target);
+    const source = Function.prototype.toString.call(unbound);
     const globals = scope();
     const names = Object.keys(globals).filter((name) => source.includes(name));
     const bind = (): Function =>
       Reflect.construct(FUNCTION_CONSTRUCTORS[0] as FunctionConstructor, [...names, `return ${source}`])(
         ...names.map((name) => globals[name]),
       );
-    const bound = names.length === 0 ? plain : Object.setPrototypeOf(bind(), Object.getPrototypeOf(plain));
+    const bound = names.length === 0 ? unbound : Object.setPrototypeOf(bind(), Object.getPrototypeOf(unbound));
     // Only sloppy code gets the global object as `this`.
     if (!/\bthis\b/.test(source) || /^\s*(['"])use strict\1/.test(String(args.at(-1)))) return bound;
     return new Proxy(bound, {
-      apply: (target, self, given) => Reflect.apply(target, self ?? globals['globalThis'], given),
+      apply: (target, self, callArgs) => Reflect.apply(target, self ?? globals['globalThis'], callArgs),
     });
   };
   return new Proxy(real, {
@@ -161,9 +162,9 @@ export function interceptBuiltins(): void {
       return real(object, key, interceptDefinition(object, key, descriptor));
     } as never;
   }
-  replace(Object, 'defineProperties', (_real, _self, [object, given]) => {
-    if (!isWatched(object)) return defineProperties(object, given as PropertyDescriptorMap);
-    const descriptors: Record<PropertyKey, PropertyDescriptor> = { ...(given as PropertyDescriptorMap) };
+  replace(Object, 'defineProperties', (_real, _self, [object, properties]) => {
+    if (!isWatched(object)) return defineProperties(object, properties as PropertyDescriptorMap);
+    const descriptors: Record<PropertyKey, PropertyDescriptor> = { ...(properties as PropertyDescriptorMap) };
     for (const key of Reflect.ownKeys(descriptors))
       Object.defineProperty(object, key, descriptors[key] as PropertyDescriptor);
     return object;
@@ -174,19 +175,19 @@ export function interceptBuiltins(): void {
   });
   // Node sets these timestamps from the real clock in many places. Each object instead gets the member's time on first
   // access.
-  const stamps = new WeakMap<object, number>();
-  const stamp = (self: unknown, time: number): number => {
-    if (!stamps.has(self as object)) stamps.set(self as object, time);
-    return stamps.get(self as object) as number;
+  const timestamps = new WeakMap<object, number>();
+  const getOrSetTimestamp = (self: unknown, time: number): number => {
+    if (!timestamps.has(self as object)) timestamps.set(self as object, time);
+    return timestamps.get(self as object) as number;
   };
   replace(Event.prototype, 'timeStamp', (real, self) => {
     const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
-    return realm === null ? time : stamp(self, realm.clock.now());
+    return realm === null ? time : getOrSetTimestamp(self, realm.clock.now());
   });
   const processStartMs = Math.floor(performance.timeOrigin);
   replace(File.prototype, 'lastModified', (real, self) => {
     const [time, realm] = [Reflect.apply(real, self, []), currentRealm()];
     const isReal = time >= processStartMs && time <= Reflect.apply(real, new File([], ''), []);
-    return realm === null || !isReal ? time : stamp(self, realm.clock.wallMs());
+    return realm === null || !isReal ? time : getOrSetTimestamp(self, realm.clock.wallMs());
   });
 }

@@ -18,7 +18,7 @@ const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name))
  * Source code of a function that lists all globals and modules, their members and their prototypes, as `[path,
  * object]`.
  */
-const EVERYTHING = `
+const LIST_BUILTINS_SOURCE = `
   function everything(globals, modules) {
     const found = new Map();
     const visit = (path, value, depth) => {
@@ -37,7 +37,7 @@ const EVERYTHING = `
     return [...found].map(([value, path]) => [path, value]);
   }`;
 const GLOBAL_NAMES = Object.getOwnPropertyNames(globalThis).filter((name) => !/^_|^[a-z]+Storage$/.test(name));
-const ALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.stringify(MODULES)})`;
+const LIST_BUILTINS_CALL = `everything(${JSON.stringify(GLOBAL_NAMES)}, ${JSON.stringify(MODULES)})`;
 
 /**
  * Runs `change` in the first incarnation of member 1. Returns the value of the expression `probe` there, in member 2,
@@ -72,8 +72,8 @@ it.each([
   ['assigns', 'object[key] = true'],
   ['defines as non-configurable', 'Object.defineProperty(object, key, { value: true })'],
 ])('a property is private to the process that %s it on a global or module at startup', async (_title, write) => {
-  const prelude = `${EVERYTHING} const key = Symbol.for('tainted'); const tainted = () => ${ALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
-  const change = `for (const [path, object] of ${ALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
+  const prelude = `${LIST_BUILTINS_SOURCE} const key = Symbol.for('tainted'); const tainted = () => ${LIST_BUILTINS_CALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
+  const change = `for (const [path, object] of ${LIST_BUILTINS_CALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
   const { own, ...others } = await observeChange(change, 'tainted()', { prelude });
   expect(own).toEqual(
     expect.arrayContaining([
@@ -182,7 +182,7 @@ describe('the real time and real randomness', () => {
   });
 
   it('are not revealed by any function, constructor or getter that works without arguments', async () => {
-    const source = `${EVERYTHING}
+    const source = `${LIST_BUILTINS_SOURCE}
       const { inspect } = require('node:util');
       const attempt = (path, act) => {
         try {
@@ -194,7 +194,7 @@ describe('the real time and real randomness', () => {
       };
       // These end the process, or count what the real process has created.
       const skipped = /^globalThis|^async_hooks|^process\\.(exit|kill)|^cluster|^RegExp\\.|prototype|Error|getCallSites|AsyncResource|^console\\.group|^console\\.trace/;
-      for (const [path, object] of ${ALL}) {
+      for (const [path, object] of ${LIST_BUILTINS_CALL}) {
         if (!skipped.test(path)) attempt(path, () => new object());
         for (const key of Object.keys(Object.getOwnPropertyDescriptors(object))) {
           if (!skipped.test(path + '.' + key)) attempt(path + '.' + key, () => (typeof object[key] === 'function' ? object[key]() : Number(object[key])));

@@ -26,18 +26,18 @@ interface Slot {
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor } = Reflect;
 
 /** The slots of properties, by their object and key. */
-const properties = new Map<object, Map<PropertyKey, Slot>>();
+const propertySlots = new Map<object, Map<PropertyKey, Slot>>();
 /**
  * The slots that were created for programs' changes. They are dropped when the last realm ends, so no run influences
  * the next.
  */
-const discovered = new Map<Slot, readonly [object, PropertyKey]>();
+const discoveredSlots = new Map<Slot, readonly [object, PropertyKey]>();
 const slots = new Set<Slot>();
 /** The real process's values, which scenario clients and simulated databases also see. */
 const realValues = new Map<Slot, unknown>();
-const ranSinceScan = new Set<Realm>();
+const realmsRunSinceScan = new Set<Realm>();
 let current: Realm | null = null;
-let livingRealmCount = 0;
+let liveRealmCount = 0;
 /** Whether the current realm has loaded a module since it became current. */
 let hasLoaded = false;
 
@@ -48,13 +48,13 @@ export function currentRealm(): Realm | null {
 export class Realm implements Handle {
   readonly clock: Clock;
   /** Called with the name of each unsupported call, so that it is recorded even if the program catches the error. */
-  readonly onRejected: (what: string) => void;
+  readonly onUnsupportedCall: (apiName: string) => void;
   readonly #values = new Map<Slot, unknown>();
   readonly #cleanups = new Set<() => void>();
   #state: 'unused' | 'living' | 'ended' = 'unused';
 
-  constructor(clock: Clock, onRejected: Realm['onRejected']) {
-    this.onRejected = onRejected;
+  constructor(clock: Clock, onRejected: Realm['onUnsupportedCall']) {
+    this.onUnsupportedCall = onRejected;
     this.clock = clock;
   }
 
@@ -65,14 +65,14 @@ export class Realm implements Handle {
   static enter(realm: Realm | null): void {
     const next = realm !== null && realm.#state === 'living' ? realm : null;
     Realm.#switchTo(next);
-    if (next !== null) ranSinceScan.add(next);
+    if (next !== null) realmsRunSinceScan.add(next);
   }
 
   /** Must be called before the top level of a module runs. */
   onLoad(): void {
     if (this.#state === 'ended') return;
-    if (livingRealmCount === 0 || [...ranSinceScan].some((realm) => realm !== this)) Realm.#scan();
-    if (this.#state === 'unused') livingRealmCount++;
+    if (liveRealmCount === 0 || [...realmsRunSinceScan].some((realm) => realm !== this)) Realm.#scan();
+    if (this.#state === 'unused') liveRealmCount++;
     this.#state = 'living';
     Realm.enter(this);
     hasLoaded = true;
@@ -90,24 +90,24 @@ export class Realm implements Handle {
   }
 
   /** Makes this process's version of a built-in class the `constructor` of that class's instances. */
-  setConstructor(own: { readonly prototype: object }): void {
-    this.#values.set(properties.get(own.prototype)?.get('constructor') as Slot, own);
+  setConstructor(processClass: { readonly prototype: object }): void {
+    this.#values.set(propertySlots.get(processClass.prototype)?.get('constructor') as Slot, processClass);
   }
 
   /**
    * Makes a new property of the process's `globalThis` visible as a bare name. `isForeign` means that the real process
    * has a global of the same name.
    */
-  declareGlobal(own: Record<string, unknown>, name: string, isForeign: boolean): void {
-    const isBuiltIn = !isForeign && name in globalThis && !properties.get(globalThis)?.has(name);
+  declareGlobal(processGlobals: Record<string, unknown>, name: string, isForeign: boolean): void {
+    const isBuiltIn = !isForeign && name in globalThis && !propertySlots.get(globalThis)?.has(name);
     if (current !== this || isBuiltIn) return;
-    const slot = discover(globalThis, name, getOwnPropertyDescriptor(globalThis, name));
+    const slot = getOrCreateSlot(globalThis, name, getOwnPropertyDescriptor(globalThis, name));
     const accessor = {
-      get: () => own[name],
-      set: (value: unknown) => Reflect.set(own, name, value),
+      get: () => processGlobals[name],
+      set: (value: unknown) => Reflect.set(processGlobals, name, value),
       configurable: true,
     };
-    slot.write(Object.hasOwn(own, name) ? accessor : undefined);
+    slot.write(Object.hasOwn(processGlobals, name) ? accessor : undefined);
   }
 
   /** Registers a cleanup that removes a reference from the real process to this realm. */
@@ -126,63 +126,63 @@ export class Realm implements Handle {
     this.#cleanups.clear();
     if (this.#state !== 'living') return;
     if (current === this) Realm.#switchTo(null);
-    if (ranSinceScan.has(this)) Realm.#scan();
+    if (realmsRunSinceScan.has(this)) Realm.#scan();
     this.#state = 'ended';
-    if (--livingRealmCount > 0) return;
+    if (--liveRealmCount > 0) return;
     // A snapshot must not keep a function of an ended process alive.
-    for (const object of properties.keys()) if (isWatched(object)) takeSnapshot(object);
-    for (const [slot, [object, key]] of discovered) {
+    for (const object of propertySlots.keys()) if (isWatched(object)) takeSnapshot(object);
+    for (const [slot, [object, key]] of discoveredSlots) {
       slots.delete(slot);
       realValues.delete(slot);
-      properties.get(object)?.delete(key);
-      if (properties.get(object)?.size === 0) properties.delete(object);
+      propertySlots.get(object)?.delete(key);
+      if (propertySlots.get(object)?.size === 0) propertySlots.delete(object);
     }
-    discovered.clear();
+    discoveredSlots.clear();
   }
 
   static #switchTo(next: Realm | null): void {
     if (next === current) return;
     if (hasLoaded) Realm.#scan();
     hasLoaded = false;
-    const [saved, restored] = [
+    const [outgoingValues, incomingValues] = [
       current === null ? realValues : current.#values,
       next === null ? realValues : next.#values,
     ];
     // Save all slots before writing any, because a class and its proxy can have two slots for one property.
-    for (const slot of slots) saved.set(slot, slot.read());
+    for (const slot of slots) outgoingValues.set(slot, slot.read());
     for (const slot of slots) {
-      const wanted = (restored.has(slot) ? restored : realValues).get(slot);
-      if (wanted !== saved.get(slot)) slot.write(wanted);
+      const nextValue = (incomingValues.has(slot) ? incomingValues : realValues).get(slot);
+      if (nextValue !== outgoingValues.get(slot)) slot.write(nextValue);
     }
     current = next;
   }
 
   static #scan(): void {
-    findDifferences((object, key, before) => {
+    findDifferences((object, key, originalDescriptor) => {
       // Programs have their own `globalThis`, and can modify the real one only by assigning to undeclared variables.
       // Any other change to it was made by the real process.
-      const isForeign = object === globalThis && (before !== undefined || typeof key === 'symbol');
-      if (ranSinceScan.size === 0 || isForeign || properties.get(object)?.has(key)) return;
-      const slot = discover(object, key, before);
-      for (const realm of ranSinceScan) realm.#values.set(slot, slot.read());
-      if (current === null || !ranSinceScan.has(current)) slot.write(before);
+      const isForeign = object === globalThis && (originalDescriptor !== undefined || typeof key === 'symbol');
+      if (realmsRunSinceScan.size === 0 || isForeign || propertySlots.get(object)?.has(key)) return;
+      const slot = getOrCreateSlot(object, key, originalDescriptor);
+      for (const realm of realmsRunSinceScan) realm.#values.set(slot, slot.read());
+      if (current === null || !realmsRunSinceScan.has(current)) slot.write(originalDescriptor);
     });
-    const isRunning = current !== null && ranSinceScan.has(current);
-    ranSinceScan.clear();
-    if (current !== null && isRunning) ranSinceScan.add(current);
+    const isRunning = current !== null && realmsRunSinceScan.has(current);
+    realmsRunSinceScan.clear();
+    if (current !== null && isRunning) realmsRunSinceScan.add(current);
   }
 }
 
 function register(object: object, key: PropertyKey, slot: Slot): Slot {
-  properties.set(object, (properties.get(object) ?? new Map()).set(key, slot));
+  propertySlots.set(object, (propertySlots.get(object) ?? new Map()).set(key, slot));
   slots.add(slot);
   return slot;
 }
 
 /** Returns or creates the slot for a property that a program changes. */
-function discover(object: object, key: PropertyKey, before: PropertyDescriptor | undefined): Slot {
-  const known = properties.get(object)?.get(key);
-  if (known !== undefined) return known;
+function getOrCreateSlot(object: object, key: PropertyKey, originalDescriptor: PropertyDescriptor | undefined): Slot {
+  const existing = propertySlots.get(object)?.get(key);
+  if (existing !== undefined) return existing;
   const slot = register(object, key, {
     read: () => getOwnPropertyDescriptor(object, key),
     write: (descriptor) =>
@@ -190,8 +190,8 @@ function discover(object: object, key: PropertyKey, before: PropertyDescriptor |
         ? deleteProperty(object, key)
         : defineProperty(object, key, descriptor as PropertyDescriptor),
   });
-  discovered.set(slot, [object, key]);
-  realValues.set(slot, before);
+  discoveredSlots.set(slot, [object, key]);
+  realValues.set(slot, originalDescriptor);
   return slot;
 }
 
@@ -204,9 +204,9 @@ export function interceptDefinition(
   descriptor: PropertyDescriptor,
 ): PropertyDescriptor {
   if (current === null || !isWatched(object)) return descriptor;
-  const before = getOwnPropertyDescriptor(object as object, key);
-  discover(object as object, key, before);
-  return before?.configurable === false ? descriptor : { ...descriptor, configurable: true };
+  const originalDescriptor = getOwnPropertyDescriptor(object as object, key);
+  getOrCreateSlot(object as object, key, originalDescriptor);
+  return originalDescriptor?.configurable === false ? descriptor : { ...descriptor, configurable: true };
 }
 
 /** The constructors that compile strings into functions. Only the first, `Function`, is a global. */

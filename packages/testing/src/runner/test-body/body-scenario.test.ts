@@ -140,13 +140,17 @@ test("Vitest's globals are replaced while a body's file runs, and restored after
 });
 
 test('a body sees no singleton that real code has put on the global object', async () => {
-  const [real, registered] = [new Map([['real', true]]), Symbol.for('polder.singleton')];
-  vi.stubGlobal('cache', real).stubGlobal(registered, real);
+  const [realCache, singletonKey] = [new Map([['real', true]]), Symbol.for('polder.singleton')];
+  vi.stubGlobal('cache', realCache).stubGlobal(singletonKey, realCache);
   const source = `globalThis.cache ??= new Map();
     test('it', simulate(() => {
       assert.deepEqual([cache.size, globalThis.cache.size, Symbol.for('polder.singleton') in globalThis], [0, 0, false]);
       cache.set('simulated', true);
     }));`;
-  expect([await simulateTestFile(source), Reflect.get(globalThis, 'cache'), real.size]).toEqual(['passed', real, 1]);
+  expect([await simulateTestFile(source), Reflect.get(globalThis, 'cache'), realCache.size]).toEqual([
+    'passed',
+    realCache,
+    1,
+  ]);
   vi.unstubAllGlobals();
 });

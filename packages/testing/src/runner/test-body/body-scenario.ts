@@ -38,7 +38,7 @@ const GRACE_US = seconds(1);
 
 /** Rejects with `InvalidOptions` if the simulator cannot find the body. */
 export async function createBodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
-  const { env = {}, timeoutUs = seconds(60), ...others } = options;
+  const { env = {}, timeoutUs = seconds(60), ...programOptions } = options;
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
   const delayUs = hasPrograms ? HEAD_START_US : 0;
   const harness = new BodyHarness(
@@ -48,16 +48,16 @@ export async function createBodyScenario(test: TestLocation, options: BodyOption
     timeoutUs,
   );
   const replicas = await programWithHarness(harness, test.path, {
-    ...others,
+    ...programOptions,
     members: 1,
     env: () => env,
     operation: () => null,
   });
   // The harness's own timeout fires before this limit.
   const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: counted(TEST_ENDED) };
-  const built = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
-  await harness.verify(() => play(built, 1));
-  return built as never;
+  const bodyScenario = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
+  await harness.verify(() => play(bodyScenario, 1));
+  return bodyScenario as never;
 }
 
 class BodyHarness implements Harness {

@@ -56,8 +56,8 @@ export class TestCollector {
       if (typeof body === 'function') this.#bodies.add(body);
       return body;
     };
-    const own = { milliseconds, postgres: INERT, redis: INERT, seconds, simulate };
-    return new Proxy(own, { get: (_, name) => Reflect.get(own, name) ?? Reflect.get(INERT, name) });
+    const stubs = { milliseconds, postgres: INERT, redis: INERT, seconds, simulate };
+    return new Proxy(stubs, { get: (_, name) => Reflect.get(stubs, name) ?? Reflect.get(INERT, name) });
   }
 
   nodeTestExports(): object {
@@ -70,7 +70,7 @@ export class TestCollector {
   vitestExports(real: Readonly<Record<string, unknown>>): object {
     const [beforeAll, afterAll] = [this.#createHookRegistrar('before'), this.#createHookRegistrar('after')];
     this.#isVitest = true;
-    const onTestFinished = (finisher: TestBody): void => void this.#onFinishedCallbacks.push(finisher);
+    const onTestFinished = (callback: TestBody): void => void this.#onFinishedCallbacks.push(callback);
     const vi = createAllowlistProxy('vi', Object(real['vi']), MOCK_FUNCTIONS);
     return {
       ...real,
@@ -145,8 +145,8 @@ function createDeclarer(add: (title: string, body: TestBody) => void): object {
     return self;
   };
   const self: object = new Proxy(declare, {
-    get: (own, name) => {
-      if (name in own || name === 'then' || typeof name === 'symbol') return Reflect.get(own, name);
+    get: (target, name) => {
+      if (name in target || name === 'then' || typeof name === 'symbol') return Reflect.get(target, name);
       // Table tests are ignored, because only the real runner knows how their titles are formatted.
       return name === 'each' || name === 'for' ? INERT : self;
     },
@@ -160,12 +160,13 @@ function createDeclarer(add: (title: string, body: TestBody) => void): object {
  */
 function wrapExpect(real: unknown): unknown {
   if (typeof real !== 'function') return real;
-  const own: Record<PropertyKey, unknown> = { poll: Reflect.get(createAllowlistProxy('expect', {}, []), 'poll') };
-  const guarded = new Proxy(real, {
+  const overrides: Record<PropertyKey, unknown> = { poll: Reflect.get(createAllowlistProxy('expect', {}, []), 'poll') };
+  const wrappedExpect = new Proxy(real, {
     apply: (_, self, args) => withoutSnapshots(Reflect.apply(real, self, args)),
-    get: (_, name): unknown => (name === 'soft' ? guarded : Reflect.get(Object.hasOwn(own, name) ? own : real, name)),
+    get: (_, name): unknown =>
+      name === 'soft' ? wrappedExpect : Reflect.get(Object.hasOwn(overrides, name) ? overrides : real, name),
   });
-  return guarded;
+  return wrappedExpect;
 }
 
 function withoutSnapshots(assertion: object): object {

@@ -11,7 +11,7 @@ import { QUEUE_NAME, type Simulation, Violation } from './simulation.ts';
 
 const LIST_LIMIT = 10_000;
 /** The maximum time that a fault-free worker needs to record the end of an attempt. */
-const RECORD_MS = 2_000;
+const MAX_ACK_DELAY_MS = 2_000;
 
 export interface ListedJob {
   readonly state: 'waiting' | 'running' | 'failed';
@@ -60,7 +60,7 @@ export class Auditor {
     for (const job of this.#model.jobs) this.#reconcile(job, snapshot.get(job));
     await this.#checkGet(snapshot);
     const isPaused = this.#model.isPaused === 'maybe' ? status.isPaused : this.#model.isPaused === 'yes';
-    this.#expect('status', status, { waiting: waiting.length, running: running.length, isPaused });
+    this.#expectFields('status', status, { waiting: waiting.length, running: running.length, isPaused });
     return snapshot;
   }
 
@@ -72,7 +72,7 @@ export class Auditor {
     const read = (name: string): number =>
       Number(new RegExp(`^polder_queue_${name}\\{.*\\} (.+)$`, 'm').exec(text)?.[1]);
     for (const state of ['waiting', 'running', 'failed']) {
-      this.#expect(
+      this.#expectFields(
         'A gauge',
         { [state]: read(`${state}_jobs`) },
         { [state]: states.filter((each) => each === state).length },
@@ -81,10 +81,10 @@ export class Auditor {
     const { workers, graceUntilMs } = this.#model;
     const liveWorkers = workers.filter(({ state }) => state === 'working' || state === 'stopping');
     const isSteady = liveWorkers.every(
-      ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - RECORD_MS,
+      ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - MAX_ACK_DELAY_MS,
     );
     if (!isSteady || simulation.nowMs < graceUntilMs) return;
-    this.#expect('A gauge', { workers: read('workers') }, { workers: liveWorkers.length });
+    this.#expectFields('A gauge', { workers: read('workers') }, { workers: liveWorkers.length });
   }
 
   /**
@@ -149,8 +149,9 @@ export class Auditor {
       job.isMissing ||= job.mustExist;
       return;
     }
-    if (job.isStored === 'no') throw new Violation('Q1', `The ${job.name} exists, although its add reported that nothing was stored.`, job);
-    if (job.isHeldBack && listing.state === 'running') {
+    if (job.isStored === 'no')
+      throw new Violation('Q1', `The ${job.name} exists, although its add reported that nothing was stored.`, job);
+    if (job.isBlockedByPause && listing.state === 'running') {
       throw new Violation('Q7', `The ${job.name} was claimed while the queue was paused.`, job);
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
@@ -158,7 +159,7 @@ export class Auditor {
     const isRecorded =
       lastAttempt?.endedMs != null &&
       isUndisturbed(lastAttempt) &&
-      lastAttempt.endedMs < this.#simulation.nowMs - RECORD_MS;
+      lastAttempt.endedMs < this.#simulation.nowMs - MAX_ACK_DELAY_MS;
     if (isRecorded && lastAttempt.outcome === 'done')
       throw violation(`has succeeded, but is listed as ${listing.state}`);
     job.isStored = 'yes';
@@ -168,7 +169,7 @@ export class Auditor {
     this.#safety.checkDeadLetter(job);
   }
 
-  #expect(
+  #expectFields(
     source: string,
     reported: Readonly<Record<string, unknown>>,
     expected: Readonly<Record<string, unknown>>,

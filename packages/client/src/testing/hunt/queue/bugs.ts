@@ -271,7 +271,7 @@ function workUntilRetryThrows(
   queue: Queue<unknown>,
   ...[handler, options]: Parameters<Queue<unknown>['work']>
 ): Promise<void> {
-  const { promise: failed, reject } = Promise.withResolvers<never>();
+  const { promise: retryFailure, reject } = Promise.withResolvers<never>();
   const retry: WorkOptions['retry'] = (...input) => {
     try {
       return options?.retry?.(...input);
@@ -280,5 +280,5 @@ function workUntilRetryThrows(
       return undefined;
     }
   };
-  return Promise.race([queue.work(handler, { ...options, retry }), failed]);
+  return Promise.race([queue.work(handler, { ...options, retry }), retryFailure]);
 }

@@ -6,7 +6,7 @@ import type { Job, JobEnd, Lease, Priority } from '../../../store/types.ts';
 import type { Group } from './settings.ts';
 import { type ClientProcess, type Simulation, Violation } from './simulation.ts';
 
-export type Knowledge = 'no' | 'maybe' | 'yes';
+export type Certainty = 'no' | 'maybe' | 'yes';
 
 /** A `work` call running in its own process. */
 export interface ModelWorker {
@@ -54,7 +54,7 @@ export interface JobPlan {
   readonly afterMs: number;
   readonly id: string | undefined;
   /** Extra data in the job's value, besides the serial number. */
-  readonly cargo: unknown;
+  readonly extraData: unknown;
 }
 
 /** When a call began or ended: the model's sequence number, and the wall-clock time of the calling process. */
@@ -78,11 +78,11 @@ export class ModelJob {
   /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
-  isStored: Knowledge = 'maybe';
+  isStored: Certainty = 'maybe';
   /** Whether `cancel`, `replace` or `discard` has removed the job. */
-  isRemoved: Knowledge = 'no';
+  isRemoved: Certainty = 'no';
   /** Whether `cancel` may have removed the job while it was claimed. */
-  mayBeCancelledRunning = false;
+  mayBeCancelledWhileRunning = false;
   /** When the cancellation of the running job was confirmed. */
   cancelledRunningMs: number | null = null;
   /**
@@ -114,19 +114,19 @@ export class ModelJob {
   /** Whether the job was missing from a snapshot although it had to exist. */
   isMissing = false;
   /** Whether the job was waiting during the current pause of the queue, and so must not start. */
-  isHeldBack = false;
+  isBlockedByPause = false;
 
-  constructor(serial: number, plan: JobPlan, producer: ClientProcess, addCalled: Stamp) {
+  constructor(serial: number, plan: JobPlan, producer: ClientProcess, addCallStamp: Stamp) {
     this.serial = serial;
     this.plan = plan;
     this.group = plan.group;
-    this.value = plan.cargo === undefined ? serial : { serial, cargo: plan.cargo };
+    this.value = plan.extraData === undefined ? serial : { serial, cargo: plan.extraData };
     this.json = JSON.stringify(this.value);
     this.producer = producer;
     this.createdMs = producer.clock.monotonicMs();
-    this.addCallStamp = addCalled;
+    this.addCallStamp = addCallStamp;
     this.id = plan.id;
-    this.minDueMs = plan.afterMs === 0 ? 0 : addCalled.wallMs + plan.afterMs;
+    this.minDueMs = plan.afterMs === 0 ? 0 : addCallStamp.wallMs + plan.afterMs;
     this.maxDueMs = this.minDueMs;
   }
 
@@ -160,7 +160,7 @@ export class Model {
   readonly workers: ModelWorker[] = [];
   /** The ids for which a `replace` may still take effect. */
   readonly replacingIds = new Set<string | undefined>();
-  isPaused: Knowledge = 'no';
+  isPaused: Certainty = 'no';
   /** Q8 and Q9 are not checked before this time, because of faults, a killed worker or a pause. */
   graceUntilMs = 0;
   readonly #simulation: Simulation;
@@ -178,7 +178,7 @@ export class Model {
   /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
     const job = new ModelJob(this.jobs.length, plan, producer, this.stamp(producer));
-    job.isHeldBack = this.isPaused === 'yes';
+    job.isBlockedByPause = this.isPaused === 'yes';
     this.jobs.push(job);
     this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);
     return job;

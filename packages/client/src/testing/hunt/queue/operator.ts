@@ -49,7 +49,7 @@ export class Operator {
       ['deadLetters', () => (random.chance(0.3) ? this.#handleAllFailed() : Promise.resolve())],
       ['pause', () => (random.chance(0.4) ? this.#pause(stop) : Promise.resolve())],
     ];
-    const actions = actionsByFeature.filter(([feature]) => simulation.has(feature)).map(([, action]) => action);
+    const actions = actionsByFeature.filter(([feature]) => simulation.hasFeature(feature)).map(([, action]) => action);
     for (;;) {
       await this.#process.clock.sleep(
         random.between(1, Math.min(MAX_IDLE_MS, 2 * simulation.settings.addEveryMs)),
@@ -97,12 +97,12 @@ export class Operator {
 
   async #cancelRunning(target: Target): Promise<void> {
     const { job, id, process } = target;
-    const { mayBeCancelledRunning } = job;
-    job.mayBeCancelledRunning = true;
+    const { mayBeCancelledWhileRunning } = job;
+    job.mayBeCancelledWhileRunning = true;
     await this.#remove(target, 'cancel with running', ['waiting', 'running'], () =>
       process.queue.cancel(id, { running: true }),
     );
-    if (job.isRemoved === 'no') job.mayBeCancelledRunning = mayBeCancelledRunning;
+    if (job.isRemoved === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
     if (job.isRemoved === 'yes') job.cancelledRunningMs ??= this.#simulation.nowMs;
   }
 
@@ -215,12 +215,12 @@ export class Operator {
     // The snapshot immediately follows the observer's pause, so it also exposes claims that were in flight.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.isPaused === 'yes') {
-      for (const [job, { state }] of await this.#auditor.snapshot()) job.isHeldBack = state === 'waiting';
+      for (const [job, { state }] of await this.#auditor.snapshot()) job.isBlockedByPause = state === 'waiting';
       await clock.sleep(this.#simulation.settings.maxLatencyMs);
       await this.#auditor.snapshot();
     }
     await clock.sleep(this.#simulation.random.pick([20, 300, MAX_PAUSE_MS]), stop);
-    for (const job of model.jobs) job.isHeldBack = false;
+    for (const job of model.jobs) job.isBlockedByPause = false;
     await this.#setPaused(this.#process, false);
   }
 

@@ -37,11 +37,11 @@ export class Producer {
     for (;;) {
       await this.#process.clock.sleep(random.between(1, 2 * settings.addEveryMs), stop);
       if (stop.aborted) return;
-      if (this.#simulation.uses('addAll', 0.25)) await this.addAll(random.between(2, MAX_BATCH));
-      else if (this.#simulation.uses('transactions', 0.3))
+      if (this.#simulation.shouldUse('addAll', 0.25)) await this.addAll(random.between(2, MAX_BATCH));
+      else if (this.#simulation.shouldUse('transactions', 0.3))
         await this.#addInTransaction(random.pick([1, 1, 2, 3, 3, 20]));
-      else if (this.#simulation.uses('replace', 0.4)) await this.#replace();
-      else if (this.#simulation.uses('ids', 0.1)) await this.#addDuplicate();
+      else if (this.#simulation.shouldUse('replace', 0.4)) await this.#replace();
+      else if (this.#simulation.shouldUse('ids', 0.1)) await this.#addDuplicate();
       else await Promise.all(Array.from({ length: random.pick([1, 1, 3]) }, () => this.#add()));
     }
   }
@@ -50,13 +50,14 @@ export class Producer {
     const { random } = this.#simulation;
     const plan = this.#createPlan();
     const largeBytes = random.pick([600_000, MAX_REQUEST_BYTES - random.between(0, 60_000)]);
-    const cargo = this.#simulation.uses('largeValues', 0.05) ? 'x'.repeat(largeBytes) : plan.cargo;
-    const job = this.#createJob('add', { ...plan, cargo });
+    const extraData = this.#simulation.shouldUse('largeValues', 0.05) ? 'x'.repeat(largeBytes) : plan.extraData;
+    const job = this.#createJob('add', { ...plan, extraData });
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
       const isStored = retries === 0 ? 'no' : job.isStored;
       const isAdded = await this.#call([job], isStored === 'no', async () => {
         const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
-        if (!isNew && isStored === 'no') this.#simulation.violate('Q1', `The new ${job.name} was reported as a duplicate.`, job);
+        if (!isNew && isStored === 'no')
+          this.#simulation.violate('Q1', `The new ${job.name} was reported as a duplicate.`, job);
         job.id ??= id;
       });
       if (isAdded) break;
@@ -176,7 +177,8 @@ export class Producer {
       for (const job of jobs) {
         simulation.log(`the add of ${job.name} fails with ${code}, outcome ${outcome}`, job);
         if (!isAtomic || outcome !== 'notApplied') continue;
-        if (job.isStored === 'yes') simulation.violate('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
+        if (job.isStored === 'yes')
+          simulation.violate('Q1', `The add of ${job.name} reported notApplied, but the job was stored.`, job);
         job.isStored = 'no';
       }
       return false;
@@ -211,14 +213,18 @@ export class Producer {
     const isKeyed = settings.groups.length > 0 && random.chance(settings.keyedShare);
     const group = burstGroup ?? (isKeyed ? random.pick(settings.groups) : null);
     const serial = this.#model.jobs.length;
-    const shortDelayMs = simulation.uses('delays', 0.25) ? random.between(1, 4_000) : 0;
+    const shortDelayMs = simulation.shouldUse('delays', 0.25) ? random.between(1, 4_000) : 0;
     return {
       group,
       limit: group === null ? undefined : random.pick(group.limits),
-      priority: group?.priority ?? (simulation.has('priorities') ? random.pick(PRIORITIES) : 'normal'),
-      afterMs: simulation.uses('longDelays', 0.1) ? HOUR_MS : shortDelayMs,
-      id: simulation.uses('ids', 0.6) ? (simulation.has('oddInput') ? oddName(serial) : `id${serial}`) : undefined,
-      cargo: simulation.uses('oddInput', 0.5) ? random.pick(UNUSUAL_PAYLOADS) : undefined,
+      priority: group?.priority ?? (simulation.hasFeature('priorities') ? random.pick(PRIORITIES) : 'normal'),
+      afterMs: simulation.shouldUse('longDelays', 0.1) ? HOUR_MS : shortDelayMs,
+      id: simulation.shouldUse('ids', 0.6)
+        ? simulation.hasFeature('oddInput')
+          ? oddName(serial)
+          : `id${serial}`
+        : undefined,
+      extraData: simulation.shouldUse('oddInput', 0.5) ? random.pick(UNUSUAL_PAYLOADS) : undefined,
     };
   }
 }

@@ -24,7 +24,7 @@ const SUSPICIOUS_MS = 600;
  */
 const MAX_PREFETCHED_MS = 3_000;
 /** How long a worker may stop claiming while it runs the last attempt of a job whose previous worker died. */
-const ISOLATION_MS = 1_400;
+const MAX_QUARANTINE_MS = 1_400;
 
 /** A job that could start, or the next job of a group that has a free slot. */
 interface Wait {
@@ -55,7 +55,7 @@ export class ProgressChecker {
    * For each snapshot, the number of jobs that may have been quarantined (see `queue/quarantine.ts`). Each such job can
    * keep one worker idle.
    */
-  readonly #isolations: { readonly atMs: number; readonly jobs: number }[] = [];
+  readonly #quarantineSamples: { readonly atMs: number; readonly jobs: number }[] = [];
 
   constructor(simulation: Simulation, model: Model, auditor: Auditor) {
     this.#simulation = simulation;
@@ -110,7 +110,9 @@ export class ProgressChecker {
     const isOverdue = Math.max(wait.sinceMs, wait.claimedMs) < nowMs - MAX_READY_MS;
     const waitedMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
     const idleWorkers = wait.sinceMs < nowMs - waitedMs ? this.#findFreeWorkers(nowMs - waitedMs) : [];
-    const isExcused = this.#isolations.some(({ atMs, jobs }) => atMs >= nowMs - waitedMs && jobs >= idleWorkers.length);
+    const isExcused = this.#quarantineSamples.some(
+      ({ atMs, jobs }) => atMs >= nowMs - waitedMs && jobs >= idleWorkers.length,
+    );
     if (idleWorkers.length === 0 || isExcused) return;
     const names = idleWorkers.map(({ process }) => process.name).join(', ');
     const state = `${isOverdue ? 'ready' : 'prefetched'} for ${nowMs - wait.sinceMs} ms`;
@@ -150,8 +152,8 @@ export class ProgressChecker {
     const possiblyCrashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
     const onLastAttempt = possiblyCrashed.filter(([, { chargedAttempts }]) => chargedAttempts >= settings.attempts - 1);
     const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean =>
-      endedMs === null && startedMs < nowMs - ISOLATION_MS;
-    this.#isolations.push({
+      endedMs === null && startedMs < nowMs - MAX_QUARANTINE_MS;
+    this.#quarantineSamples.push({
       atMs: nowMs,
       jobs: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length,
     });
@@ -181,8 +183,8 @@ export class ProgressChecker {
 
   #sampleJobs(): void {
     const { nowMs } = this.#simulation;
-    const working = this.#model.workers.filter(({ state }) => state === 'working');
-    const wallMs = Math.min(...working.map(({ process }) => process.clock.wallMs()));
+    const activeWorkers = this.#model.workers.filter(({ state }) => state === 'working');
+    const wallMs = Math.min(...activeWorkers.map(({ process }) => process.clock.wallMs()));
     const isDue = (job: ModelJob): boolean =>
       job.isPending && job.isStored !== 'no' && job.latestDueMs <= wallMs && this.#countOccupied(job.attempts) === 0;
     const dueJobs = this.#model.jobs.filter(isDue);
@@ -197,12 +199,12 @@ export class ProgressChecker {
     for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);
     for (const group of this.#simulation.settings.groups) {
       const queued = this.#model.jobsInGroup(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
-      if (queued.length > 0 && this.#hasRoom(group)) recordWait(group, queued);
+      if (queued.length > 0 && this.#hasFreeSlot(group)) recordWait(group, queued);
     }
     this.#waits = waits;
   }
 
-  #hasRoom(group: Group): boolean {
+  #hasFreeSlot(group: Group): boolean {
     const mayHoldSlot = (job: ModelJob): boolean => {
       if (this.#countOccupied(job.attempts) > 0) return true;
       return job.isPending && (job.isMoved ? !this.#dueSince.has(job) : job.attempts.length > 0);

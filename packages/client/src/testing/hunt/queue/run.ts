@@ -110,14 +110,14 @@ class Run {
   async #replaceWorkers(stop: AbortSignal): Promise<void> {
     const simulation = this.#simulation;
     const { random, clock } = simulation;
-    const stopMethods = (['stops', 'closes', 'kills'] as const).filter((method) => simulation.has(method));
+    const stopMethods = (['stops', 'closes', 'kills'] as const).filter((method) => simulation.hasFeature(method));
     while (stopMethods.length > 0) {
       await clock.sleep(random.between(1, Math.min(MAX_REPLACE_MS, 10 * simulation.settings.addEveryMs)), stop);
       if (stop.aborted) return;
       // A rolling deployment replaces all workers, oldest first.
-      const { working } = this.#pool;
+      const { activeWorkers } = this.#pool;
       const method = random.pick(stopMethods);
-      for (const worker of random.chance(0.2) ? working.slice(0, 5) : [random.pick(working)]) {
+      for (const worker of random.chance(0.2) ? activeWorkers.slice(0, 5) : [random.pick(activeWorkers)]) {
         if (worker.state !== 'working') continue;
         if (method === 'kills') this.#pool.kill(worker);
         else simulation.runInBackground(this.#pool.stop(worker, method === 'stops' ? 'signal' : 'close'));

@@ -28,7 +28,7 @@ export class SafetyChecker {
     if (job.isCommitted) this.#violate('Q2', job, 'starts after its job.done was committed');
     if (job.isMissing) this.#violate('Q11', job, 'starts, although no list showed it earlier');
     if (job.isDeadLettered && !job.isRevived) this.#violate('Q11', job, 'starts, although it was listed as failed');
-    if (job.isHeldBack) this.#violate('Q7', job, 'was claimed while the queue was paused');
+    if (job.isBlockedByPause) this.#violate('Q7', job, 'was claimed while the queue was paused');
     const previous = job.attempts.findLast(({ isZombie }) => !isZombie);
     if (previous !== undefined) this.#checkSuccession(previous, attempt);
     if (handle.attempt > this.#simulation.settings.attempts) this.#violate('Q3', job, 'starts more often than allowed');

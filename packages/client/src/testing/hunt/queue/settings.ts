@@ -107,7 +107,7 @@ export function oddName(number: number): string {
   return `${ODD_NAMES[number % ODD_NAMES.length]}${number < ODD_NAMES.length ? '' : number}`;
 }
 
-export function drawSettings(random: Random): Settings {
+export function randomSettings(random: Random): Settings {
   const features = [...random.subset(FEATURES, random.pick([0.15, 0.4, 0.7])), ...random.subset(RARE_FEATURES, 0.06)];
   const faults = random.chance(0.6) ? random.subset(FAULTS, random.pick([0.3, 0.7])) : [];
   const workerCount = random.chance(0.08) ? random.between(6, 20) : random.between(1, 4);
@@ -158,7 +158,7 @@ export function drawSettings(random: Random): Settings {
  * cheap.
  */
 function withLongBacklog(random: Random, settings: Settings): Settings {
-  const short = {
+  const shortRunSettings = {
     ...settings,
     features: settings.features.filter((feature) => !['slowJobs', 'crashingJobs', 'delays'].includes(feature)),
     faultPhaseMs: Math.min(settings.faultPhaseMs, 2_000),
@@ -181,23 +181,30 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
     };
     // A fault phase would drain the backlog before fairness is checked.
     const faults = random.chance(0.7) ? [] : settings.faults;
-    return { ...short, ...bursts, groups, faults, workers: fewWorkers.map((concurrency) => Math.min(concurrency, 4)) };
+    return {
+      ...shortRunSettings,
+      ...bursts,
+      groups,
+      faults,
+      workers: fewWorkers.map((concurrency) => Math.min(concurrency, 4)),
+    };
   }
-  if (shape <= 85) return { ...short, groups: wideGroups, workers: wideWorkers, backlog: random.between(150, 300) };
+  if (shape <= 85)
+    return { ...shortRunSettings, groups: wideGroups, workers: wideWorkers, backlog: random.between(150, 300) };
   if (shape <= 97) {
     const groups = createGroups(random, settings.features, random.between(50, 200));
-    return { ...short, groups, workers: wideWorkers, backlog: random.between(150, 300) };
+    return { ...shortRunSettings, groups, workers: wideWorkers, backlog: random.between(150, 300) };
   }
   // A prefix with this many keys is read by a different code path.
-  const deep = { groups: random.pick([[], wideGroups]), keyedShare: 1, backlog: random.between(1_200, 1_500) };
-  return { ...short, ...deep, workers: wideWorkers };
+  const deepBacklog = { groups: random.pick([[], wideGroups]), keyedShare: 1, backlog: random.between(1_200, 1_500) };
+  return { ...shortRunSettings, ...deepBacklog, workers: wideWorkers };
 }
 
 function createGroups(random: Random, features: readonly Feature[], count: number): Group[] {
   const firstName = random.between(0, ODD_NAMES.length - 1);
   const pickLimit = (): number => random.pick([1, 1, 1, 2, 3, 5]);
-  return Array.from({ length: count }, (_, at) => ({
-    key: features.includes('oddInput') ? oddName(firstName + at) : `g${at}`,
+  return Array.from({ length: count }, (_, index) => ({
+    key: features.includes('oddInput') ? oddName(firstName + index) : `g${index}`,
     limits: features.includes('mixedLimits') ? [pickLimit(), pickLimit()] : [pickLimit()],
     priority: features.includes('priorities') ? random.pick([...PRIORITIES, null]) : 'normal',
   }));

@@ -8,7 +8,7 @@ import { VirtualConnection } from '../connection.ts';
 import { describeError, type Environment, type HostClock } from '../environment.ts';
 import { type BugInjection, storeWithBug } from '../world.ts';
 import { Random } from './random.ts';
-import { drawSettings, type Feature, type Settings } from './settings.ts';
+import { type Feature, randomSettings, type Settings } from './settings.ts';
 
 export const QUEUE_NAME = 'mail';
 /** Number of trace lines in the message of a violation. */
@@ -59,14 +59,14 @@ export class ClientProcess {
     this.host = host;
     this.clock = host.clock;
     this.connection = options.usesGrpc ? new VirtualConnection(host) : null;
-    const basic = this.connection?.store() ?? embeddedStore(host, { clock: this.clock });
-    const grant = basic.lease.bind(basic);
-    basic.lease = async (terms: Parameters<BasicStore['lease']>[0]) => {
-      const lease = await grant(terms);
-      if (terms.isRenewed !== false) this.leases.push(lease);
+    const basicStore = this.connection?.store() ?? embeddedStore(host, { clock: this.clock });
+    const grant = basicStore.lease.bind(basicStore);
+    basicStore.lease = async (leaseOptions: Parameters<BasicStore['lease']>[0]) => {
+      const lease = await grant(leaseOptions);
+      if (leaseOptions.isRenewed !== false) this.leases.push(lease);
       return lease;
     };
-    this.store = storeWithBug(basic, host, injection);
+    this.store = storeWithBug(basicStore, host, injection);
     this.queue = this.store.queue(QUEUE_NAME, { rateLimit: options.rateLimit });
   }
 
@@ -95,7 +95,7 @@ export class Simulation {
     this.#environment = environment;
     this.clock = environment.clock;
     this.random = new Random(this.clock);
-    this.settings = drawSettings(this.random);
+    this.settings = randomSettings(this.random);
     environment.log(JSON.stringify(this.settings));
     this.server = new VirtualServer(this.clock);
     this.#injection = injection;
@@ -111,13 +111,13 @@ export class Simulation {
     return this.clock.monotonicMs();
   }
 
-  has(feature: Feature): boolean {
+  hasFeature(feature: Feature): boolean {
     return this.settings.features.includes(feature);
   }
 
   /** Returns true with the given probability if the feature is enabled, and false otherwise. */
-  uses(feature: Feature, probability: number): boolean {
-    return this.has(feature) && this.random.chance(probability);
+  shouldUse(feature: Feature, probability: number): boolean {
+    return this.hasFeature(feature) && this.random.chance(probability);
   }
 
   spawn(role: string): ClientProcess {

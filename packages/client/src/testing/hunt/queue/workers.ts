@@ -7,7 +7,7 @@ import { Producer } from './producer.ts';
 import type { SafetyChecker } from './safety.ts';
 import type { Simulation } from './simulation.ts';
 
-const COMMITS = 'commits/';
+const COMMITS_PREFIX = 'commits/';
 const MAX_SLOW_JOB_MS = 8_000;
 /**
  * A dead worker's lease may outlast its `ttl` by the latency of its last keep-alive plus the server's check interval.
@@ -56,7 +56,7 @@ export class WorkerPool {
     simulation.runInBackground(this.#observeCommits());
   }
 
-  get working(): ModelWorker[] {
+  get activeWorkers(): ModelWorker[] {
     return this.#model.workers.filter(({ state }) => state === 'working');
   }
 
@@ -90,7 +90,7 @@ export class WorkerPool {
   /** Resolves when all workers have stopped. Must be called only while no faults are active. */
   async stopAll(): Promise<void> {
     const simulation = this.#simulation;
-    for (const worker of this.working) simulation.runInBackground(this.stop(worker, 'signal'));
+    for (const worker of this.activeWorkers) simulation.runInBackground(this.stop(worker, 'signal'));
     const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_MS;
     for (;;) {
       await simulation.clock.sleep(200);
@@ -117,7 +117,7 @@ export class WorkerPool {
     const { name, queue } = worker.process;
     const errors = new Map<unknown, Attempt>();
     try {
-      await queue.work((job) => this.#perform(worker, job, errors), {
+      await queue.work((job) => this.#handleJob(worker, job, errors), {
         signal,
         concurrency: worker.concurrency,
         attempts,
@@ -139,25 +139,25 @@ export class WorkerPool {
    * The job handler. `errors` maps each thrown error to its attempt, because the `retry` callback does not receive the
    * job.
    */
-  async #perform(worker: ModelWorker, handle: Job<unknown>, errors: Map<unknown, Attempt>): Promise<void> {
+  async #handleJob(worker: ModelWorker, handle: Job<unknown>, errors: Map<unknown, Attempt>): Promise<void> {
     const simulation = this.#simulation;
     const { host } = worker.process;
     const attempt = host.isKilled ? null : this.#begin(worker, handle);
-    if (attempt !== null && this.#isCrashing(attempt.job)) {
+    if (attempt !== null && this.#isPoisonJob(attempt.job)) {
       const isReplaced = worker.state === 'working';
       this.kill(worker);
       if (isReplaced) this.start(worker.concurrency);
     }
     if (attempt === null || host.isKilled) return new Promise(() => undefined);
     try {
-      await this.#act(attempt);
-      if (simulation.uses('failures', 0.25)) throw new Error('The job fails at random.');
+      await this.#runJobBody(attempt);
+      if (simulation.shouldUse('failures', 0.25)) throw new Error('The job fails at random.');
       if (attempt.hasUsedSignal && handle.signal.aborted) this.#end(attempt, 'aborted');
-      else if (simulation.uses('postpone', 0.15)) this.#postpone(attempt);
+      else if (simulation.shouldUse('postpone', 0.15)) this.#postpone(attempt);
       else this.#end(attempt, 'returned');
     } catch (cause) {
       this.#end(attempt, 'threw');
-      if (simulation.uses('oddInput', 0.5)) throw simulation.random.pick(UNUSUAL_ERRORS)();
+      if (simulation.shouldUse('oddInput', 0.5)) throw simulation.random.pick(UNUSUAL_ERRORS)();
       const error = new Error('The attempt has failed.', { cause });
       errors.set(error, attempt);
       throw error;
@@ -170,7 +170,7 @@ export class WorkerPool {
     const lease = process.leases.at(-1);
     try {
       const job = this.#model.identify(handle);
-      const isZombie = job.mayBeCancelledRunning || (lease === process.revokedLease && !lease.lost.aborted);
+      const isZombie = job.mayBeCancelledWhileRunning || (lease === process.revokedLease && !lease.lost.aborted);
       const { sequence } = this.#model.stamp(process);
       const attempt: Attempt = {
         ...{ job, worker, handle, lease, sequence, startedMs: simulation.nowMs, isZombie },
@@ -189,22 +189,28 @@ export class WorkerPool {
     }
   }
 
-  #isCrashing(job: ModelJob): boolean {
+  #isPoisonJob(job: ModelJob): boolean {
     if (!this.#crashes.has(job)) {
       const isFirst = ![...this.#crashes.values()].includes(true);
-      this.#crashes.set(job, this.#simulation.has('crashingJobs') && isFirst && this.#simulation.random.chance(0.1));
+      this.#crashes.set(
+        job,
+        this.#simulation.hasFeature('crashingJobs') && isFirst && this.#simulation.random.chance(0.1),
+      );
     }
     return this.#crashes.get(job) === true;
   }
 
-  async #act(attempt: Attempt): Promise<void> {
+  async #runJobBody(attempt: Attempt): Promise<void> {
     const simulation = this.#simulation;
     const { random } = simulation;
     const { job, handle } = attempt;
     const { clock, store } = attempt.worker.process;
-    const ms = random.between(0, simulation.uses('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.settings.maxJobMs);
-    if (simulation.uses('progress', 0.2)) simulation.runInBackground(handle.report({ ms }));
-    if (simulation.uses('signals', 0.7)) {
+    const ms = random.between(
+      0,
+      simulation.shouldUse('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.settings.maxJobMs,
+    );
+    if (simulation.shouldUse('progress', 0.2)) simulation.runInBackground(handle.report({ ms }));
+    if (simulation.shouldUse('signals', 0.7)) {
       attempt.hasUsedSignal = true;
       if (ms > 0) await clock.sleep(ms, handle.signal);
       if (random.chance(0.5)) handle.signal.throwIfAborted();
@@ -212,9 +218,9 @@ export class WorkerPool {
     } else if (ms > 0) {
       await clock.sleep(ms);
     }
-    if (!simulation.uses('commits', 0.7)) return;
-    const record = put(`${COMMITS}${job.serial}`, '');
-    if (simulation.uses('followUps', 0.2))
+    if (!simulation.shouldUse('commits', 0.7)) return;
+    const record = put(`${COMMITS_PREFIX}${job.serial}`, '');
+    if (simulation.shouldUse('followUps', 0.2))
       await new Producer(simulation, this.#model, attempt.worker.process).addFollowUp([
         handle.held,
         handle.done,
@@ -253,7 +259,7 @@ export class WorkerPool {
   #chooseRetryDelay(attempt: Attempt | undefined): number | null | undefined {
     const simulation = this.#simulation;
     const { random } = simulation;
-    if (simulation.uses('brokenCallbacks', 0.3)) {
+    if (simulation.shouldUse('brokenCallbacks', 0.3)) {
       if (random.chance(0.5)) throw new Error('The option retry is broken.');
       return random.pick(['soon', -1, Number.NaN, {}]) as number;
     }
@@ -269,31 +275,31 @@ export class WorkerPool {
 
   #onEnd(worker: ModelWorker, end: JobEnd<unknown>): void {
     const simulation = this.#simulation;
-    const { attempt: number, outcome } = end;
+    const { attempt: attemptNumber, outcome } = end;
     const job = this.#model.identify(end);
-    const open = worker.attempts.filter(
-      (each) => each.outcome === null && each.job === job && each.handle.attempt === number,
+    const unreportedAttempts = worker.attempts.filter(
+      (each) => each.outcome === null && each.job === job && each.handle.attempt === attemptNumber,
     );
     // A job whose workers died is dead-lettered without a further attempt.
-    const attempt = open.find(({ endedMs }) => endedMs !== null) ?? open[0];
+    const attempt = unreportedAttempts.find(({ endedMs }) => endedMs !== null) ?? unreportedAttempts[0];
     if (attempt !== undefined && worker.state !== 'killed') {
       this.#end(attempt, 'timedOut');
       attempt.outcome = outcome;
       if (outcome === 'again' && attempt.nextDue === null) {
-        const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (number - 1)];
+        const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (attemptNumber - 1)];
         attempt.nextDue = { minMs: nowMs + 0.75 * backoffMs - 1, maxMs: nowMs + 1.25 * backoffMs };
       }
       if (outcome === 'done' || outcome === 'failed') job.isPending = false;
       if (outcome !== 'done') simulation.log(`${worker.process.name} reports ${job.name} as ${outcome}`, job);
       this.#safety.checkOutcome(attempt);
     }
-    if (simulation.uses('brokenCallbacks', 0.3)) throw new Error('The option onEnd is broken.');
+    if (simulation.shouldUse('brokenCallbacks', 0.3)) throw new Error('The option onEnd is broken.');
   }
 
   async #observeCommits(): Promise<void> {
     const simulation = this.#simulation;
-    for await (const { key } of simulation.observer.store.watch({ prefix: COMMITS })) {
-      const job = this.#model.jobs[Number(key.slice(COMMITS.length))] as ModelJob;
+    for await (const { key } of simulation.observer.store.watch({ prefix: COMMITS_PREFIX })) {
+      const job = this.#model.jobs[Number(key.slice(COMMITS_PREFIX.length))] as ModelJob;
       simulation.log(`job.done of ${job.name} is committed`, job);
       if (job.isCommitted) simulation.violate('Q2', `The ${job.name} is completed twice.`, job);
       if (job.isRemoved === 'yes') simulation.violate('Q2', `The ${job.name} is completed after it was removed.`, job);

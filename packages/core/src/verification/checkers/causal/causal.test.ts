@@ -83,7 +83,13 @@ describe('bad patterns', () => {
   });
 });
 
-const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1), pick: fc.nat(5), odd: fc.nat(15) });
+const steps = fc.record({
+  process: fc.nat(2),
+  write: fc.boolean(),
+  key: fc.nat(1),
+  pick: fc.nat(5),
+  outcomeChoice: fc.nat(15),
+});
 
 /**
  * Generates short histories whose reads return any written value. The random `outcomeChoice` makes some writes fail or have an
@@ -92,11 +98,19 @@ const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1
 function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
     const written: number[][] = [[], []];
-    for (const [at, { write, key, odd }] of chosen.entries()) if (write && odd !== 1) written[key]?.push(at + 1);
+    for (const [index, { write, key, outcomeChoice }] of chosen.entries())
+      if (write && outcomeChoice !== 1) written[key]?.push(index + 1);
     return sequentialHistory(
-      ...chosen.map(({ process, write, key, pick, odd }, at): OperationTuple => {
+      ...chosen.map(({ process, write, key, pick, outcomeChoice }, index): OperationTuple => {
         const name = ['x', 'y'][key] as string;
-        if (write) return [process, 'write', at + 1, name, odd === 0 || odd === 2 ? 'info' : odd === 1 ? 'fail' : 'ok'];
+        if (write)
+          return [
+            process,
+            'write',
+            index + 1,
+            name,
+            outcomeChoice === 0 || outcomeChoice === 2 ? 'info' : outcomeChoice === 1 ? 'fail' : 'ok',
+          ];
         const values = [null, ...(written[key] ?? [])];
         return [process, 'read', values[pick % values.length], name];
       }),
@@ -108,17 +122,17 @@ describe('against the definitions', () => {
   test.each(MODELS)(
     '%s: the bad patterns and a search through all causal orders agree',
     (model) => {
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(arbitraryHistories(5), (history) => {
           const { result, violations } = checkCausal(history, { model });
-          seen[result]++;
+          verdictCounts[result]++;
           if (result === 'unknown') return;
           expect(result, violations[0]?.sentence).toBe(isCausal(history, model) ? 'valid' : 'invalid');
         }),
         propertyOptions(1_200),
       );
-      expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(50);
+      expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(50);
     },
     TIMEOUT_MS,
   );
@@ -144,16 +158,16 @@ describe('against the definitions', () => {
 
 function allHistories(shape: readonly number[]): RecordedOperation[][] {
   let all: OperationTuple[][] = [[]];
-  for (const [at, process] of shape.entries()) {
+  for (const [index, process] of shape.entries()) {
     all = all.flatMap((start) => {
       const reads = [null, ...shape.map((_, other) => other + 1)].map((value): OperationTuple[] => [
         ...start,
         [process, 'read', value],
       ]);
-      return [...reads, [...start, [process, 'write', at + 1]]];
+      return [...reads, [...start, [process, 'write', index + 1]]];
     });
   }
-  return all.map((short) => sequentialHistory(...short));
+  return all.map((tuples) => sequentialHistory(...tuples));
 }
 
 /**
@@ -179,7 +193,7 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
       old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
     if (!lastWins || isOlder) replica.state.set(write.key, write);
   };
-  for (let at = 1; at <= operations; at++) {
+  for (let step = 1; step <= operations; step++) {
     const process = pick(count);
     const replica = replicas[process] as (typeof replicas)[number];
     for (let tries = pick(4); tries > 0; tries--) {
@@ -198,10 +212,10 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
       continue;
     }
     const number = (replica.seen[process] ?? 0) + 1;
-    const write = { key, value: at, from: process, number, after: [...replica.seen], stamp: replica.clock + 1 };
+    const write = { key, value: step, from: process, number, after: [...replica.seen], stamp: replica.clock + 1 };
     sent.push(write);
     apply(process, write);
-    history.push([process, 'write', at, key]);
+    history.push([process, 'write', step, key]);
   }
   return sequentialHistory(...history);
 }
@@ -212,10 +226,10 @@ describe('stores', () => {
     () => {
       let divergentCount = 0;
       for (let seed = 0; seed < runCount(120); seed++) {
-        const arrival = runReplicas(seed, false, 60);
-        expect(checkCausal(arrival, { model: 'CM' }).result, `seed ${seed}`).toBe('valid');
+        const arrivalOrderHistory = runReplicas(seed, false, 60);
+        expect(checkCausal(arrivalOrderHistory, { model: 'CM' }).result, `seed ${seed}`).toBe('valid');
         expect(checkCausal(runReplicas(seed, true, 60), { model: 'CCv' }).result, `seed ${seed}`).toBe('valid');
-        if (checkCausal(arrival, { model: 'CCv' }).result === 'invalid') divergentCount++;
+        if (checkCausal(arrivalOrderHistory, { model: 'CCv' }).result === 'invalid') divergentCount++;
       }
       expect(divergentCount).toBeGreaterThan(20);
     },
@@ -231,9 +245,9 @@ describe('edge cases and inconclusive histories', () => {
   });
 
   test('a value that is written twice, or is null, makes the verdict unknown, with the reason', () => {
-    const twice = checkCausal(sequentialHistory([0, 'write', 1], [1, 'write', 1], [1, 'read', 1]));
-    expect(twice).toMatchObject({ result: 'unknown' });
-    expect(twice.reason).toContain('write the same');
+    const verdict = checkCausal(sequentialHistory([0, 'write', 1], [1, 'write', 1], [1, 'read', 1]));
+    expect(verdict).toMatchObject({ result: 'unknown' });
+    expect(verdict.reason).toContain('write the same');
     expect(checkCausal(sequentialHistory([0, 'write', null], [1, 'read', null])).reason).toContain('the initial value');
   });
 

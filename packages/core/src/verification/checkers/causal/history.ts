@@ -1,7 +1,7 @@
 import { defined } from '../../../base/assert.ts';
 import { addTo } from '../add-to.ts';
 import { DigraphBuilder } from '../graph/digraph.ts';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import {
   checkRegisterOperation,
   getWrittenValue,
@@ -165,5 +165,5 @@ function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlyS
 }
 
 function toLookupKey(key: string, value: unknown): string {
-  return JSON.stringify([key, canonical(value)]);
+  return JSON.stringify([key, canonicalJson(value)]);
 }

@@ -1,4 +1,12 @@
-import { checkArgument, FLAG, fields, ITERABLE, kind, listOf, objectWith } from '../../../base/argument-checks.ts';
+import {
+  checkArgument,
+  createValidator,
+  FLAG,
+  fields,
+  ITERABLE,
+  listOf,
+  objectWith,
+} from '../../../base/argument-checks.ts';
 import { checkOperations } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import {
@@ -33,7 +41,7 @@ export interface ConvergenceVerdict extends ConsistencyVerdict<ConvergenceViolat
 
 const USAGE = 'checkConvergence(operations, { settled: true })';
 const OPTIONS = /* @__PURE__ */ fields<ConvergenceOptions>({
-  quietFrom: kind((value) => typeof value === 'number', 'a number'),
+  quietFrom: createValidator((value) => typeof value === 'number', 'a number'),
   settled: FLAG,
 });
 
@@ -71,11 +79,11 @@ export function checkConvergence(
     }));
     const difference = findDifference(key, observations);
     if (difference === null) continue;
-    const late =
+    const indeterminateWrites =
       options.settled === true
         ? []
         : orderedOperations.filter((each) => each.key === key && isIndeterminateWrite(each));
-    if (mayExplain(late, difference)) inconclusiveKeys.push(key);
+    if (mayExplain(indeterminateWrites, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
   return { ...buildVerdict(violations, getUnknownReason(keys, hasNonEmptyRead, inconclusiveKeys)), keys };
@@ -117,19 +125,22 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
  * Whether indeterminate writes could explain a difference, that is, whether at most one value remains after removing
  * the values they wrote.
  */
-function mayExplain(late: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
-  if (late.length === 0) return false;
-  if (late.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
-  const lateValues = new Set(late.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)));
+function mayExplain(indeterminateWrites: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
+  if (indeterminateWrites.length === 0) return false;
+  if (indeterminateWrites.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
+  const lateValues = new Set(
+    indeterminateWrites.map(({ f, value }) => formatValue(f === 'cas' ? (value as unknown[])[1] : value)),
+  );
   return groups.filter(({ value }) => !lateValues.has(formatValue(value))).length <= 1;
 }
 
 function getUnknownReason(keys: number, hasNonEmptyRead: boolean, inconclusiveKeys: readonly string[]): string | null {
-  if (keys === 0) return 'no key was read by two processes after the writes had ended: have each process read every key at the end';
+  if (keys === 0)
+    return 'no key was read by two processes after the writes had ended: have each process read every key at the end';
   if (!hasNonEmptyRead) return 'all final reads were empty, so their equality proves nothing: write first';
   const [first, ...others] = inconclusiveKeys;
   if (first === undefined) return null;
   const moreKeysSuffix = others.length === 0 ? '' : ` and ${others.length} more`;
-  const late = 'a write of unknown outcome may have landed between the last reads';
-  return `at ${quoteKey(first)}${moreKeysSuffix} ${late}: read again later, or set the "settled" option`;
+  const explanation = 'a write of unknown outcome may have landed between the last reads';
+  return `at ${quoteKey(first)}${moreKeysSuffix} ${explanation}: read again later, or set the "settled" option`;
 }

@@ -1,5 +1,5 @@
 /** Formats operations, values and times so that they are safe to print: without control or bidi characters. */
-import { canonical, clientOf } from '../history.ts';
+import { canonicalJson, clientOf } from '../history.ts';
 import type { DrawnOperation } from './history-drawing.ts';
 
 const UNPRINTABLE = /[\p{C}\p{Zl}\p{Zp}]/gu;
@@ -22,25 +22,25 @@ export interface OperationLabel {
 }
 
 export function labelOperation(operation: DrawnOperation, shouldTruncate = true): OperationLabel {
-  const name = (value: unknown): string => {
+  const formatPart = (value: unknown): string => {
     const text = formatName(value);
     return shouldTruncate ? truncate(text, MAX_NAME_COLUMNS) : text;
   };
   const { f, key, outcome, value, member } = operation;
   const outcomeSuffix = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
-  const start = key === '' ? printable(f) : `${printable(f)} ${name(key)}`;
+  const start = key === '' ? toPrintable(f) : `${toPrintable(f)} ${formatPart(key)}`;
   const memberSuffix = member === undefined ? '' : ` at m${member}`;
   if (f === 'cas' && Array.isArray(value) && value.length === 2) {
-    return { action: `${start} ${name(value[0])}→${name(value[1])}${memberSuffix}`, outcomeSuffix };
+    return { action: `${start} ${formatPart(value[0])}→${formatPart(value[1])}${memberSuffix}`, outcomeSuffix };
   }
   // Only a completed read has a value: the one that it returned.
   if (f === 'read')
     return {
-      action: outcome === 'ok' ? `${start}${memberSuffix} → ${name(value)}` : start + memberSuffix,
+      action: outcome === 'ok' ? `${start}${memberSuffix} → ${formatPart(value)}` : start + memberSuffix,
       outcomeSuffix,
     };
   return {
-    action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + memberSuffix,
+    action: (value === null || value === undefined ? start : `${start} ${formatPart(value)}`) + memberSuffix,
     outcomeSuffix,
   };
 }
@@ -54,17 +54,17 @@ export function formatFullLabel(operation: DrawnOperation): string {
 /** Returns the label of an operation's client: `p3`, or its name. */
 export function formatClient(operation: DrawnOperation): string {
   const client = clientOf(operation);
-  return typeof client === 'number' ? `p${client}` : printable(client);
+  return typeof client === 'number' ? `p${client}` : toPrintable(client);
 }
 
 function formatName(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
   if (typeof value === 'string' && UNQUOTED_STRING.test(value) && !RESERVED.includes(value)) return value;
-  return printable(canonical(value));
+  return toPrintable(canonicalJson(value));
 }
 
 /** Returns the string as one line. Invisible characters are escaped, as in `\u{202e}`. */
-export function printable(text: string): string {
+export function toPrintable(text: string): string {
   return text.replace(UNPRINTABLE, escapeCharacter);
 }
 

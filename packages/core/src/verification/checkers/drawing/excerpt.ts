@@ -1,13 +1,13 @@
 /** Selects and orders the parts of a history that are drawn. The text and HTML renderers share it. */
 import { assert, defined } from '../../../base/assert.ts';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 
 export interface Excerpt {
   /** The rows in invocation order. A gap stands for omitted operations. */
   readonly rows: readonly Row[];
   /** The number of operations on keys other than the violation's, all of which are omitted. */
-  readonly otherKeys: number;
+  readonly otherKeyOperationCount: number;
   readonly faults: readonly FaultSpan[];
   readonly leaders: readonly LeaderSpan[];
   readonly omittedFaultCount: number;
@@ -29,12 +29,13 @@ const MAX_AFTER_VIOLATION = 3;
 export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): Excerpt {
   const operations = drawing.operations.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const violation = drawing.violation?.operation;
-  const shown = select(operations, violation, maxOperations);
-  const candidates = shown.otherKeys === 0 ? operations : operations.filter(({ key }) => key === violation?.key);
+  const selection = select(operations, violation, maxOperations);
+  const candidates =
+    selection.otherKeyOperationCount === 0 ? operations : operations.filter(({ key }) => key === violation?.key);
   const rows: Row[] = [];
   let skippedCount = 0;
   for (const operation of candidates) {
-    if (!shown.kept.has(operation.invokedAt)) {
+    if (!selection.selectedInvocations.has(operation.invokedAt)) {
       skippedCount++;
       continue;
     }
@@ -43,54 +44,62 @@ export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): E
     rows.push({ type: 'operation', operation, isViolation: operation.invokedAt === violation?.invokedAt });
   }
   if (skippedCount > 0) rows.push({ type: 'gap', count: skippedCount });
-  const kept = operations.filter((operation) => shown.kept.has(operation.invokedAt));
-  return { rows, otherKeys: shown.otherKeys, ...selectSpansAndAxis(drawing, kept, kept.length === operations.length) };
+  const selectedOperations = operations.filter((operation) => selection.selectedInvocations.has(operation.invokedAt));
+  return {
+    rows,
+    otherKeyOperationCount: selection.otherKeyOperationCount,
+    ...selectSpansAndAxis(drawing, selectedOperations, selectedOperations.length === operations.length),
+  };
 }
 
 function select(
   operations: readonly DrawnOperation[],
   violation: DrawnOperation | undefined,
   limit: number,
-): { kept: ReadonlySet<number>; otherKeys: number } {
+): { selectedInvocations: ReadonlySet<number>; otherKeyOperationCount: number } {
   const invocations = (chosen: readonly DrawnOperation[]): number[] => chosen.map(({ invokedAt }) => invokedAt);
-  if (operations.length <= limit) return { kept: new Set(invocations(operations)), otherKeys: 0 };
+  if (operations.length <= limit)
+    return { selectedInvocations: new Set(invocations(operations)), otherKeyOperationCount: 0 };
   if (violation === undefined) {
     const tail = Math.floor(limit / 2);
     const firstAndLast = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
-    return { kept: new Set(invocations(firstAndLast)), otherKeys: 0 };
+    return { selectedInvocations: new Set(invocations(firstAndLast)), otherKeyOperationCount: 0 };
   }
   // Keys are independent, so operations on other keys are irrelevant to the violation.
   const sameKey = operations.filter(({ key }) => key === violation.key);
-  const otherKeys = operations.length - sameKey.length;
-  if (sameKey.length <= limit) return { kept: new Set(invocations(sameKey)), otherKeys };
+  const otherKeyOperationCount = operations.length - sameKey.length;
+  if (sameKey.length <= limit) return { selectedInvocations: new Set(invocations(sameKey)), otherKeyOperationCount };
   const upToViolation = sameKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
   const operationsAfter = sameKey.slice(
     upToViolation.length,
     upToViolation.length + Math.min(MAX_AFTER_VIOLATION, Math.floor(limit / 4)),
   );
   const remaining = limit - operationsAfter.length;
-  const observedValue = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
+  const observedValue = canonicalJson(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
   const olderWrites = upToViolation
     .slice(0, Math.max(0, upToViolation.length - remaining))
     .filter((each) => writesValue(each, observedValue));
   const writesOfValue = olderWrites.slice(-Math.min(MAX_OLDER_WRITES, Math.floor(remaining / 2)));
   const nearby = upToViolation.slice(Math.max(0, upToViolation.length - (remaining - writesOfValue.length)));
   const violating = sameKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
-  return { kept: new Set(invocations([...writesOfValue, ...nearby, ...violating, ...operationsAfter])), otherKeys };
+  return {
+    selectedInvocations: new Set(invocations([...writesOfValue, ...nearby, ...violating, ...operationsAfter])),
+    otherKeyOperationCount,
+  };
 }
 
 function writesValue({ f, value }: DrawnOperation, observedValue: string): boolean {
   if (f === 'read') return false;
-  return (Array.isArray(value) ? value : [value]).some((each) => canonical(each) === observedValue);
+  return (Array.isArray(value) ? value : [value]).some((each) => canonicalJson(each) === observedValue);
 }
 
 function selectSpansAndAxis(
   drawing: HistoryDrawing,
-  shown: readonly DrawnOperation[],
+  drawnOperations: readonly DrawnOperation[],
   isComplete: boolean,
-): Omit<Excerpt, 'rows' | 'otherKeys'> {
+): Omit<Excerpt, 'rows' | 'otherKeyOperationCount'> {
   const positions = new Set<number>();
-  for (const { invokedAt, completedAt } of shown) {
+  for (const { invokedAt, completedAt } of drawnOperations) {
     positions.add(invokedAt);
     if (Number.isFinite(completedAt)) positions.add(completedAt);
   }
@@ -110,9 +119,9 @@ function selectSpansAndAxis(
   const overlapsWindow = (span: FaultSpan | LeaderSpan): boolean =>
     span.fromUs <= toUs && (span.toUs ?? Number.POSITIVE_INFINITY) >= fromUs;
   const byStart = (a: FaultSpan | LeaderSpan, b: FaultSpan | LeaderSpan): number => a.fromUs - b.fromUs;
-  const nearby = faults.filter(overlapsWindow).sort(byStart).slice(-MAX_SPANS);
+  const visibleFaults = faults.filter(overlapsWindow).sort(byStart).slice(-MAX_SPANS);
   const leaderSpans = leaders.filter(overlapsWindow).sort(byStart).slice(-MAX_SPANS);
-  const boundaries = [...nearby, ...leaderSpans].flatMap((span) =>
+  const boundaries = [...visibleFaults, ...leaderSpans].flatMap((span) =>
     span.toUs === null ? [span.fromUs] : [span.fromUs, span.toUs],
   );
   const visibleBoundaries = boundaries.filter((timeUs) => timeUs >= fromUs && timeUs <= toUs);
@@ -123,9 +132,9 @@ function selectSpansAndAxis(
         [...new Set(visibleBoundaries)].sort((a, b) => a - b),
       ),
     ),
-    faults: nearby,
+    faults: visibleFaults,
     leaders: leaderSpans,
-    omittedFaultCount: faults.length - nearby.length,
+    omittedFaultCount: faults.length - visibleFaults.length,
   };
 }
 

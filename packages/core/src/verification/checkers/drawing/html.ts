@@ -4,7 +4,7 @@ import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { formatClient, formatDuration, formatFullLabel, formatMilliseconds, plural, printable } from './describe.ts';
+import { formatClient, formatDuration, formatFullLabel, formatMilliseconds, plural, toPrintable } from './describe.ts';
 import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
@@ -80,8 +80,8 @@ function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): st
   const skipped = Math.max(0, order.length - MAX_LISTED_ORDER);
   const drawn = new Set(marks.map(({ id }) => id));
   const items = order.slice(skipped).map((operation) => {
-    const words = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
-    return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, words) : words}</li>`;
+    const label = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
+    return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, label) : label}</li>`;
   });
   return `<h2>The longest legal order</h2><p>This order explains every response so far, but no continuation explains the marked operation.</p>
 <ol start="${skipped + 1}">${items.join('\n')}</ol>`;
@@ -92,7 +92,7 @@ function linkTo({ invokedAt }: DrawnOperation, html: string): string {
 }
 
 function escapeText(text: string): string {
-  return escapeMarkup(printable(text));
+  return escapeMarkup(toPrintable(text));
 }
 
 /** A fault, or a period during which a member was the leader. */
@@ -132,7 +132,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   for (const name of names) builder.lanes.push({ name, type: 'process' });
   const clientLanes = addClientLanes(builder, operations);
   // Several spans may begin or end at the same position on the time axis, and each needs a row.
-  const ends = [
+  const endpoints = [
     ...spans.flatMap((span) => {
       const start = { item: span, rank: axis.rankOfBoundary(span.fromUs), atUs: span.fromUs };
       if (span.toUs === null || span.toUs === span.fromUs) return [start];
@@ -145,24 +145,24 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
     ),
   ].sort((a, b) => a.rank - b.rank || a.atUs - b.atUs);
   const rowsByItem = new Map<Span | DrawnOperation, number[]>();
-  for (const [x, { item }] of ends.entries()) rowsByItem.set(item, [...(rowsByItem.get(item) ?? []), x]);
+  for (const [x, { item }] of endpoints.entries()) rowsByItem.set(item, [...(rowsByItem.get(item) ?? []), x]);
   const getRows = (item: Span | DrawnOperation): number[] => rowsByItem.get(item) ?? [];
   for (const span of spans) {
     const lanes = span.members.length === 0 ? [0] : span.members.map((member) => names.indexOf(`m${member}`));
-    addSpan(builder, span, lanes, getRows(span), ends.length);
+    addSpan(builder, span, lanes, getRows(span), endpoints.length);
   }
   // A process continues after an operation of unknown outcome, so the operation's bar ends before the next one.
   const nextRows = new Map<number, number>();
   for (const operation of operations.toReversed()) {
     const { process, invokedAt, outcome } = operation;
-    const [x = 0, endX = (nextRows.get(process) ?? ends.length + 1) - 1] = getRows(operation);
+    const [x = 0, endX = (nextRows.get(process) ?? endpoints.length + 1) - 1] = getRows(operation);
     nextRows.set(process, x);
-    const words = describe(operation, drawing);
-    const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...words });
-    builder.bar(from, -1, endX, words.label, outcome);
+    const description = describe(operation, drawing);
+    const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...description });
+    builder.bar(from, -1, endX, description.label, outcome);
   }
-  const times = drawing.timesUs === undefined ? [] : ends.map(({ atUs }) => formatDuration(atUs));
-  return { chart: builder.finish(ends.length, null), times };
+  const times = drawing.timesUs === undefined ? [] : endpoints.map(({ atUs }) => formatDuration(atUs));
+  return { chart: builder.finish(endpoints.length, null), times };
 }
 
 function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, endX]: number[], length: number): void {
@@ -170,8 +170,8 @@ function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, end
   const who = members.length === 0 ? 'all' : members.map((member) => `member ${member}`).join(', ');
   const until = toUs === null ? 'to the end' : `to ${formatDuration(toUs)}`;
   const when = toUs === fromUs ? `at ${formatDuration(fromUs)}` : `from ${formatDuration(fromUs)} ${until}`;
-  const text = printable(`${who}: ${span.label}, ${when}.`);
-  const name = printable(span.name);
+  const text = toPrintable(`${who}: ${span.label}, ${when}.`);
+  const name = toPrintable(span.name);
   const tone = type === 'leads' ? 'lead' : 'fault';
   for (const [i, lane] of lanes.entries()) {
     builder.mark({ id: -1, lane, x, label: i === 0 ? name : '', text, tone });
@@ -186,17 +186,17 @@ function describe(
   { violation, timesUs }: HistoryDrawing,
 ): { label: string; text: string; tone: ChartTone } {
   const { invokedAt, completedAt, outcome } = operation;
-  const when = (position: number): string => {
+  const formatPosition = (position: number): string => {
     const timeUs = timesUs?.[position];
     return timeUs === undefined ? `event ${position}` : `${formatDuration(timeUs)} (event ${position})`;
   };
-  const ends = outcome === 'info' ? 'outcome unknown' : `returned at ${when(completedAt)}`;
+  const completionText = outcome === 'info' ? 'outcome unknown' : `returned at ${formatPosition(completedAt)}`;
   const orderIndex = violation?.longestOrder?.findIndex((each) => each.invokedAt === invokedAt) ?? -1;
   const isViolation = violation?.operation.invokedAt === invokedAt;
-  const verdict = isViolation ? ` First operation that cannot be linearized: ${printable(violation.sentence)}` : '';
+  const verdict = isViolation ? ` First operation that cannot be linearized: ${toPrintable(violation.sentence)}` : '';
   return {
     label: `${formatClient(operation)} ${formatFullLabel(operation)}${orderIndex < 0 ? '' : ` (number ${orderIndex + 1} in the legal order)`}`,
-    text: `Process ${printable(String(clientOf(operation)))}: ${formatFullLabel(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
+    text: `Process ${toPrintable(String(clientOf(operation)))}: ${formatFullLabel(operation)}. Invoked at ${formatPosition(invokedAt)}, ${completionText}.${verdict}`,
     tone: isViolation ? 'bad' : TONES[outcome],
   };
 }

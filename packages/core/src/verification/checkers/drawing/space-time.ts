@@ -2,9 +2,9 @@
 
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
-import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
+import { chartSvg, chartText, type Glyphs } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { displayWidth, formatDuration, pad, plural, printable, toAscii, truncate } from './describe.ts';
+import { displayWidth, formatDuration, pad, plural, toAscii, toPrintable, truncate } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';
@@ -47,14 +47,14 @@ export interface SpaceTimeText extends SpaceTimeDrawing {
   readonly ascii?: boolean;
 }
 
-const UNICODE: Strokes = {
+const UNICODE: Glyphs = {
   lane: '│',
   spans: { candidate: '┊', leads: '║', down: ' ', paused: '·' },
   mark: null,
   arrows: { line: '─', right: '▶', left: '◀', lost: '╳' },
 };
 
-const ASCII: Strokes = {
+const ASCII: Glyphs = {
   lane: '|',
   spans: { candidate: ':', leads: '#', down: ' ', paused: '.' },
   mark: null,
@@ -77,7 +77,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
     'drawSpaceTimeText({ members, messages, changes, widthColumns: 80 })',
   );
   const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
-  const { chart, times, leftOut } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
+  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
   const pitch = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
   const columns = members.map(() => pitch);
   const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
@@ -87,7 +87,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   const labelColumns = widthColumns - timeColumns - 2 - lanesColumns - 2;
   const margin = ' '.repeat(timeColumns + 2);
   const lines = [margin + header];
-  if (leftOut > 0) lines.push(toCharset(`${margin}⋮ ${plural(leftOut, 'earlier line')} left out`));
+  if (omittedCount > 0) lines.push(toCharset(`${margin}⋮ ${plural(omittedCount, 'earlier line')} left out`));
   for (const { mark, lanes } of rows) {
     const label = truncate(toCharset(mark.label), labelColumns);
     lines.push(`${pad(formatRowTime(mark.x), timeColumns)}  ${pad(lanes.trimEnd(), lanesColumns)}  ${label}`);
@@ -102,9 +102,13 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
  */
 export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
   checkDrawing(drawing, 'drawSpaceTimeSvg');
-  const { chart, times, leftOut } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
+  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.svg);
   const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
-  return chartSvg(chart, { title, times, notes: leftOut === 0 ? [] : [`${plural(leftOut, 'earlier line')} left out`] });
+  return chartSvg(chart, {
+    title,
+    times,
+    notes: omittedCount === 0 ? [] : [`${plural(omittedCount, 'earlier line')} left out`],
+  });
 }
 
 function checkDrawing(drawing: SpaceTimeDrawing | undefined, name: string): void {
@@ -130,7 +134,10 @@ const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type
 };
 
 /** Returns a chart of the last `maxMoments` arrivals, losses and state changes, and the time of each row. */
-function layOut(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
+function layOut(
+  drawing: SpaceTimeDrawing,
+  maxMoments: number,
+): { chart: Chart; times: string[]; omittedCount: number } {
   const toMoment = (message: DrawnMessage): Moment =>
     message.receivedUs === null
       ? { type: 'loss', atUs: message.sentUs, message }
@@ -140,18 +147,18 @@ function layOut(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; 
     ...drawing.changes.map((change): Moment => ({ type: 'change', atUs: change.atUs, change })),
   ];
   all.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
-  const leftOut = Math.max(0, all.length - maxMoments);
-  const rows = new RowBuilder(drawing.members, all[leftOut - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
-  for (const moment of all.slice(0, leftOut)) if (moment.type === 'change') rows.setState(moment.change, -1);
-  const shown = all.slice(leftOut);
-  const unsent = shown.flatMap((moment) => (moment.type === 'arrival' ? moment.message : []));
-  unsent.sort((a, b) => b.sentUs - a.sentUs);
-  for (const moment of shown) {
-    while ((unsent.at(-1)?.sentUs ?? moment.atUs) < moment.atUs) rows.addSend(unsent.pop() as DrawnMessage);
-    if (moment.type === 'change') rows.change(moment.change);
-    else rows.message(moment.message);
+  const omittedCount = Math.max(0, all.length - maxMoments);
+  const rows = new RowBuilder(drawing.members, all[omittedCount - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
+  for (const moment of all.slice(0, omittedCount)) if (moment.type === 'change') rows.setState(moment.change, -1);
+  const drawnMoments = all.slice(omittedCount);
+  const pendingSends = drawnMoments.flatMap((moment) => (moment.type === 'arrival' ? moment.message : []));
+  pendingSends.sort((a, b) => b.sentUs - a.sentUs);
+  for (const moment of drawnMoments) {
+    while ((pendingSends.at(-1)?.sentUs ?? moment.atUs) < moment.atUs) rows.addSend(pendingSends.pop() as DrawnMessage);
+    if (moment.type === 'change') rows.addChange(moment.change);
+    else rows.addMessage(moment.message);
   }
-  return { chart: rows.finish(), times: rows.times, leftOut };
+  return { chart: rows.finish(), times: rows.times, omittedCount };
 }
 
 /** Builds a chart by assigning each event the next row. Callers must add events in time order. */
@@ -178,9 +185,9 @@ class RowBuilder {
     this.#states.set(member, { type: STATE_STYLES[state][0], x });
   }
 
-  change(change: MemberChange): void {
+  addChange(change: MemberChange): void {
     const { member, atUs, state } = change;
-    const label = `m${member} ${printable(change.label)}`;
+    const label = `m${member} ${toPrintable(change.label)}`;
     this.setState(change, this.times.length);
     this.#addMark(member, this.#addRow(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
   }
@@ -195,9 +202,9 @@ class RowBuilder {
     return mark;
   }
 
-  message(message: DrawnMessage): void {
+  addMessage(message: DrawnMessage): void {
     const { from, to, sentUs, receivedUs } = message;
-    const label = printable(message.label);
+    const label = toPrintable(message.label);
     const route = `${label}: m${from} to m${to}, sent at ${formatDuration(sentUs)}`;
     if (receivedUs === null) {
       const x = this.#addRow(sentUs);

@@ -8,8 +8,8 @@ import {
   labelOperation,
   pad,
   plural,
-  printable,
   toAscii,
+  toPrintable,
   truncate,
   wrap,
 } from './describe.ts';
@@ -73,7 +73,12 @@ export function drawText(drawing: TextDrawing): string {
   checkArgument(WIDTH, widthColumns, 'widthColumns', 'drawText({ operations, widthColumns: 80 })');
   const excerpt = selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS);
   const picture = new TextPicture(drawing, excerpt, widthColumns);
-  const lines = [...picture.spans(), ...picture.timeLine(), ...picture.operations(), ...picture.remarks()];
+  const lines = [
+    ...picture.renderSpans(),
+    ...picture.renderTimeAxis(),
+    ...picture.renderOperations(),
+    ...picture.renderRemarks(),
+  ];
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
   // Strings that were truncated after the conversion to ASCII end with "…".
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
@@ -95,30 +100,31 @@ class TextPicture {
     this.#excerpt = excerpt;
     this.#widthColumns = widthColumns;
     this.#strokes = drawing.ascii === true ? ASCII : UNICODE;
-    let process = 0;
-    let label = 10;
+    let processColumns = 0;
+    let labelColumns = 10;
     let isOpen = [...excerpt.faults, ...excerpt.leaders].some(({ toUs }) => toUs === null);
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
       isOpen ||= row.operation.outcome === 'info';
-      process = Math.max(process, displayWidth(this.#formatClient(row.operation)));
-      label = Math.max(label, displayWidth(this.#sanitize(formatFullLabel(row.operation))));
+      processColumns = Math.max(processColumns, displayWidth(this.#formatClient(row.operation)));
+      labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(formatFullLabel(row.operation))));
     }
-    for (const span of excerpt.faults) label = Math.max(label, displayWidth(this.#sanitize(span.label)) - process - 1);
+    for (const span of excerpt.faults)
+      labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(span.label)) - processColumns - 1);
     this.#lastRank = excerpt.axis.length - (isOpen ? 0 : 1);
-    this.#processColumns = process;
-    this.#labelColumns = Math.min(label, Math.floor(widthColumns * 0.4) - process);
-    this.#barColumns = widthColumns - 2 - process - 1 - this.#labelColumns - 2;
+    this.#processColumns = processColumns;
+    this.#labelColumns = Math.min(labelColumns, Math.floor(widthColumns * 0.4) - processColumns);
+    this.#barColumns = widthColumns - 2 - processColumns - 1 - this.#labelColumns - 2;
   }
 
-  spans(): string[] {
+  renderSpans(): string[] {
     const { faults, leaders } = this.#excerpt;
-    const leads = leaders.map((span) => this.#renderSpan(`m${span.member} leads, term ${span.term}`, span));
-    return [...leads, ...faults.map((span) => this.#renderSpan(span.label, span))];
+    const leaderLines = leaders.map((span) => this.#renderSpan(`m${span.member} leads, term ${span.term}`, span));
+    return [...leaderLines, ...faults.map((span) => this.#renderSpan(span.label, span))];
   }
 
   /** Renders the time axis, labelled with its first and last time if they are known. */
-  timeLine(): string[] {
+  renderTimeAxis(): string[] {
     const { axis } = this.#excerpt;
     if (axis.length === 0) return ['  no operations'];
     const [first, last] = [axis.timeUs(0), axis.timeUs(axis.length - 1)];
@@ -128,7 +134,7 @@ class TextPicture {
     return [`${' '.repeat(this.#widthColumns - this.#barColumns)}${start}${stroke}${end}`];
   }
 
-  operations(): string[] {
+  renderOperations(): string[] {
     const lines: string[] = [];
     for (const row of this.#excerpt.rows) {
       if (row.type === 'gap') {
@@ -145,10 +151,11 @@ class TextPicture {
   }
 
   /** Renders the counts of omitted items, the longest legal order and the notes. */
-  remarks(): string[] {
-    const { otherKeys, omittedFaultCount } = this.#excerpt;
+  renderRemarks(): string[] {
+    const { otherKeyOperationCount, omittedFaultCount } = this.#excerpt;
     const remarks: string[] = [];
-    if (otherKeys > 0) remarks.push(`${plural(otherKeys, 'operation')} on other keys left out.`);
+    if (otherKeyOperationCount > 0)
+      remarks.push(`${plural(otherKeyOperationCount, 'operation')} on other keys left out.`);
     if (omittedFaultCount > 0) remarks.push(`${plural(omittedFaultCount, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
@@ -200,7 +207,7 @@ class TextPicture {
   }
 
   #sanitize(text: string): string {
-    const line = printable(text);
+    const line = toPrintable(text);
     return this.#drawing.ascii === true ? toAscii(line) : line;
   }
 }

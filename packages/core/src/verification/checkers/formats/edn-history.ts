@@ -1,10 +1,10 @@
-import { roughNumber } from '../../../base/exact-json.ts';
-import { type HistoryEvent, malformed } from '../history.ts';
+import { toApproximateNumber } from '../../../base/exact-json.ts';
+import { type HistoryEvent, malformedHistoryError } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
 import { clientName, decodeString } from './edn-values.ts';
 import { EventCollector, isNemesis, parseEventType } from './events.ts';
-import { stripHeaderAndFooter } from './plain-lines.ts';
-import type { RecordedHistory } from './recorded.ts';
+import { stripHeaderAndFooter } from './header-footer.ts';
+import type { RecordedHistory } from './recorded-history.ts';
 
 const ADVICE = 'write {:process 0, :type :invoke, :f :read, :value nil}';
 
@@ -20,14 +20,15 @@ export function parseEdnHistory(text: string): RecordedHistory {
     let closingBracket: string | null = null;
     while (!reader.isAtEnd) {
       reader.skipTag();
-      if (closingBracket !== null && reader.take(closingBracket)) closingBracket = null;
-      else if (closingBracket === null && reader.take('[')) closingBracket = ']';
-      else if (closingBracket === null && reader.take('(')) closingBracket = ')';
+      if (closingBracket !== null && reader.tryConsume(closingBracket)) closingBracket = null;
+      else if (closingBracket === null && reader.tryConsume('[')) closingBracket = ']';
+      else if (closingBracket === null && reader.tryConsume('(')) closingBracket = ')';
       else addEvent(reader, collector);
     }
     if (closingBracket !== null) reader.next();
   } catch (error) {
-    if (error instanceof EdnError) throw malformed(`line ${error.line}`, `${error.message}: write a vector of maps`);
+    if (error instanceof EdnError)
+      throw malformedHistoryError(`line ${error.line}`, `${error.message}: write a vector of maps`);
     throw error;
   }
   return collector.finish(appendsStrings(collector.events) ? unquoteValue : undefined);
@@ -54,25 +55,26 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
   const location = `line ${line}`;
   const form = reader.next();
   if (typeof form !== 'object' || form === null || Array.isArray(form))
-    throw malformed(location, `is not a map: ${ADVICE}`);
+    throw malformedHistoryError(location, `is not a map: ${ADVICE}`);
   const fields = form as Readonly<Record<string, unknown>>;
   const getRequiredField = (name: string): unknown => {
     if (fields[name] !== undefined) return fields[name];
-    throw malformed(location, `has no ${name}: write {:process :type :f :value}`);
+    throw malformedHistoryError(location, `has no ${name}: write {:process :type :f :value}`);
   };
   const client = getRequiredField(':process');
   if (isNemesis(client))
     return collector.skipNemesisEvent(keywordName(fields[':type']), keywordName(fields[':f']), line);
-  const process = collector.processOf(clientName(client), line);
+  const process = collector.resolveProcess(clientName(client), line);
   const type = parseEventType(keywordName(getRequiredField(':type')));
-  if (type === undefined) throw malformed(location, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
+  if (type === undefined)
+    throw malformedHistoryError(location, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
   const f = keywordName(
     fields[':f'] ?? collector.inferFunction(process, type, fields[':value']) ?? getRequiredField(':f'),
   );
-  if (f === '') throw malformed(location, 'has no :f: write what the operation does, such as :read');
+  if (f === '') throw malformedHistoryError(location, 'has no :f: write what the operation does, such as :read');
   collector.checkIndexOrder(fields[':index'], line);
-  const key = fields[':key'] === undefined ? '' : collector.keyText(fields[':key']);
-  const time = roughNumber(fields[':time']);
+  const key = fields[':key'] === undefined ? '' : collector.formatKey(fields[':key']);
+  const time = toApproximateNumber(fields[':time']);
   const event = { process, type, f, key, value: fields[':value'] };
   collector.addForeign(typeof time === 'number' ? { ...event, time } : event, line);
 }

@@ -4,8 +4,8 @@
  * like one of these keeps its quotes.
  */
 
-import { integerOf } from '../../../base/exact-json.ts';
-import { canonical, inCanonicalOrder } from '../history.ts';
+import { parseExactInteger } from '../../../base/exact-json.ts';
+import { canonicalJson, inCanonicalOrder } from '../history.ts';
 
 const INTEGER = /^[+-]?(?:0|[1-9]\d*)N?$/;
 const DOUBLE = /^[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?$/;
@@ -46,7 +46,7 @@ export function encodeAtom(token: string): unknown {
   if (token === 'nil') return null;
   if (token === 'true' || token === 'false') return token === 'true';
   // Numbers are tried first, because they are more common than symbols, and no symbol begins with a digit.
-  if (INTEGER.test(token)) return integerOf(token.replace('N', ''));
+  if (INTEGER.test(token)) return parseExactInteger(token.replace('N', ''));
   if (DOUBLE.test(token) && !/^[+-]?0\d/.test(token)) return encodeDouble(Number(token));
   if (DECIMAL.test(token)) return token.replace('+', '');
   const [, numerator, denominator] = RATIO.exec(token) ?? [];
@@ -65,7 +65,7 @@ function encodeRatio(numerator: string, denominator: string): unknown {
   const [top, bottom] = [BigInt(numerator), BigInt(denominator)];
   let [divisor, rest] = [top < 0n ? -top : top, bottom];
   while (rest !== 0n) [divisor, rest] = [rest, divisor % rest];
-  return bottom === divisor ? integerOf(String(top / divisor)) : `${top / divisor}/${bottom / divisor}`;
+  return bottom === divisor ? parseExactInteger(String(top / divisor)) : `${top / divisor}/${bottom / divisor}`;
 }
 
 export function encodeSet(items: readonly unknown[]): unknown {
@@ -99,8 +99,8 @@ function normalizeInstant(text: string): string {
 }
 
 /** Converts a map key to a property name. Keywords without a namespace get the given one. */
-export function keyText(key: unknown, namespace: string): string {
-  if (typeof key !== 'string') return canonical(key);
+export function toPropertyName(key: unknown, namespace: string): string {
+  if (typeof key !== 'string') return canonicalJson(key);
   if (namespace !== '' && key.startsWith(':')) {
     if (key.startsWith(':_/')) return `:${key.slice(3)}`;
     return key.includes('/') ? key : `:${namespace}/${key.slice(1)}`;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { EdnReader } from './edn.ts';
 
 const read = (text: string): unknown => new EdnReader(text).next();
@@ -27,7 +27,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
     ['[1 #_ #_ 2 3 4]', '[1\u00a04]'],
     ['##Inf', '1e999'],
   ])('%s equals %s', (one, other) => {
-    expect(canonical(read(one))).toBe(canonical(read(other)));
+    expect(canonicalJson(read(one))).toBe(canonicalJson(read(other)));
   });
 
   const distinctValues = [
@@ -89,7 +89,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
   test('similar-looking values stay distinct', () => {
     const seen = new Map<string, string>();
     for (const text of distinctValues) {
-      const value = canonical(read(text));
+      const value = canonicalJson(read(text));
       expect(seen.get(value), `${text} is read as ${value}`).toBeUndefined();
       seen.set(value, text);
     }

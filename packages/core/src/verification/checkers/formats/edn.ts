@@ -1,4 +1,4 @@
-import { encodeAtom, encodeCharacter, encodeSet, encodeString, encodeTagged, keyText } from './edn-values.ts';
+import { encodeAtom, encodeCharacter, encodeSet, encodeString, encodeTagged, toPropertyName } from './edn-values.ts';
 
 /** An error in an EDN text, with its line. */
 export class EdnError extends Error {
@@ -59,7 +59,7 @@ export class EdnReader {
   }
 
   /** Skips this character if it comes next. Returns whether it did. */
-  take(character: string): boolean {
+  tryConsume(character: string): boolean {
     this.#skipIgnored(0);
     if (this.#text[this.#position] !== character) return false;
     this.#position++;
@@ -141,7 +141,7 @@ export class EdnReader {
     if (items.length % 2 !== 0) throw new EdnError(line, 'has a map with a key and no value');
     const entries = new Map<string, unknown>();
     for (let i = 0; i < items.length; i += 2) {
-      const key = keyText(items[i], namespace);
+      const key = toPropertyName(items[i], namespace);
       if (entries.has(key)) throw new EdnError(line, `has a map with the key ${JSON.stringify(key)} twice`);
       entries.set(key, items[i + 1]);
     }

@@ -1,9 +1,9 @@
-import { canonical, type HistoryEvent, malformed, pairOperations, type Where } from '../history.ts';
+import { canonicalJson, type HistoryEvent, malformedHistoryError, pairOperations, type Where } from '../history.ts';
 import { toMapKey } from '../recorded.ts';
 import { hasSteps } from '../transactions/parse.ts';
 import { getSetElements } from './edn-values.ts';
 import { separateKeys } from './independent-keys.ts';
-import type { LeftOut, RecordedHistory } from './recorded.ts';
+import type { RecordedHistory, SkippedLines } from './recorded-history.ts';
 
 /** An event from another tool's format, such as Jepsen's, before it has an index. */
 export interface ForeignEvent {
@@ -66,14 +66,14 @@ export class EventCollector {
    * Returns the process for a client's number or name. Some programs write all numbers as strings, so "1" is 1. A name
    * gets a provisional number until `finish` knows which numbers are free. Throws `MalformedHistory`.
    */
-  processOf(client: unknown, line: number): number {
+  resolveProcess(client: unknown, line: number): number {
     const unquoted = unquoteNumber(client);
     if (Number.isSafeInteger(unquoted) && (unquoted as number) >= 0) return unquoted as number;
     const isNumber = typeof unquoted === 'number' || JSON.isRawJSON(unquoted);
-    const name = isNumber ? canonical(unquoted) : unquoted;
+    const name = isNumber ? canonicalJson(unquoted) : unquoted;
     if (typeof name !== 'string' || name.trim() === '') {
-      const found = client === undefined || client === null ? '' : `, only ${canonical(client)}`;
-      throw malformed(`line ${line}`, `has no process${found}: give each client a number or a name`);
+      const found = client === undefined || client === null ? '' : `, only ${canonicalJson(client)}`;
+      throw malformedHistoryError(`line ${line}`, `has no process${found}: give each client a number or a name`);
     }
     if (!this.#provisionalNumbers.has(name)) this.#provisionalNumbers.set(name, -1 - this.#provisionalNumbers.size);
     return this.#provisionalNumbers.get(name) as number;
@@ -126,9 +126,9 @@ export class EventCollector {
   }
 
   /** Converts a key of any type to a string. Different keys always get different strings. */
-  keyText(key: unknown): string {
+  formatKey(key: unknown): string {
     const identity = toMapKey(key);
-    let text = typeof key === 'string' ? key : canonical(key);
+    let text = typeof key === 'string' ? key : canonicalJson(key);
     while (this.#keys.has(text) && this.#keys.get(text) !== identity) text = JSON.stringify(text);
     this.#keys.set(text, identity);
     return text;
@@ -144,21 +144,21 @@ export class EventCollector {
     for (const [f, line] of this.#nemesisCalls) {
       if (!this.events.some((event) => event.f === f)) continue;
       this.markUncertain(
-        `line ${line} is a ${canonical(f)} by "nemesis", whose events are skipped: if that process is a client, rename it`,
+        `line ${line} is a ${canonicalJson(f)} by "nemesis", whose events are skipped: if that process is a client, rename it`,
       );
     }
     const numberedEvents = this.#assignProcessNumbers();
     const translated = translate === undefined ? numberedEvents : numberedEvents.map(translate);
-    const events = convertSetsToLists(separateKeys(translated, where, (key) => this.keyText(key)));
+    const events = convertSetsToLists(separateKeys(translated, where, (key) => this.formatKey(key)));
     try {
       pairOperations(events, where);
     } catch (error) {
       // The missing event was probably in a line that could not be read.
       throw this.#uncertaintyReason === null
         ? error
-        : malformed('the events do not pair up:', this.#uncertaintyReason, error);
+        : malformedHistoryError('the events do not pair up:', this.#uncertaintyReason, error);
     }
-    const leftOut = [...this.#skippedLines].map(([what, found]): LeftOut => ({ what, ...found }));
+    const leftOut = [...this.#skippedLines].map(([what, found]): SkippedLines => ({ what, ...found }));
     return { events, where, leftOut, doubt: this.#uncertaintyReason };
   }
 

@@ -71,8 +71,8 @@ describe('a history means the same in each format (F1)', () => {
   });
 
   test('keys and times are kept where a format has them', () => {
-    const dated = readHistory('{"process":0,"type":"invoke","f":"read","time":"1970-01-01T00:00:07Z"}').events;
-    expect(dated[0]?.time).toBe(7000);
+    const datedEvents = readHistory('{"process":0,"type":"invoke","f":"read","time":"1970-01-01T00:00:07Z"}').events;
+    expect(datedEvents[0]?.time).toBe(7000);
     const { events } = readHistory('{:process 0 :type :invoke :f :read :value nil :key :x :time 7}');
     expect(events[0]).toMatchObject({ key: ':x', time: 7 });
   });
@@ -179,22 +179,22 @@ describe("Jepsen's values (F4)", () => {
   });
 
   test('a set in a result becomes a list, unless sets are also written as values', () => {
-    const grown = edn(
+    const growOnlySetHistory = edn(
       [0, 'invoke', 'add', '1'],
       [0, 'ok', 'add', '1'],
       [0, 'invoke', 'read', 'nil'],
       [0, 'ok', 'read', '#{1}'],
     );
-    expect(checkLinearizable(readHistory(grown).events)).toMatchObject({ result: 'valid', model: 'set' });
-    const written = (read: string): string =>
+    expect(checkLinearizable(readHistory(growOnlySetHistory).events)).toMatchObject({ result: 'valid', model: 'set' });
+    const buildSetWriteHistory = (read: string): string =>
       edn(
         [0, 'invoke', 'write', '#{1 2}'],
         [0, 'ok', 'write', '#{2 1}'],
         [0, 'invoke', 'read', 'nil'],
         [0, 'ok', 'read', read],
       );
-    expect(checkLinearizable(readHistory(written('#{2 1}')).events).result).toBe('valid');
-    expect(checkLinearizable(readHistory(written('[1 2]')).events).result).toBe('invalid');
+    expect(checkLinearizable(readHistory(buildSetWriteHistory('#{2 1}')).events).result).toBe('valid');
+    expect(checkLinearizable(readHistory(buildSetWriteHistory('[1 2]')).events).result).toBe('invalid');
   });
 
   test('parsed transactions can be passed to checkTransactions', () => {

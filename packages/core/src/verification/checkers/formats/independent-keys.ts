@@ -1,4 +1,4 @@
-import { type HistoryEvent, malformed, type Where } from '../history.ts';
+import { type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
 
 /**
  * Extracts the keys from a history of Jepsen's `independent` workloads, which write each value as `[key value]`. Such a
@@ -18,7 +18,7 @@ export function separateKeys(
   if (keylessIndex >= 0) {
     if (read === undefined) return events;
     const problem = `has no key, but ${describePosition(events.indexOf(read))} has one: write each value as [key value]`;
-    throw malformed(describePosition(keylessIndex), problem);
+    throw malformedHistoryError(describePosition(keylessIndex), problem);
   }
   /** The key of the operation that each process has in progress. */
   const pendingKeys = new Map<number, string>();
@@ -28,7 +28,10 @@ export function separateKeys(
       const key = pendingKeys.get(process) ?? '';
       if (type !== 'ok' || value === null || value === undefined) return { ...event, key };
       if (isPair(value) && formatKey(value[0]) === key) return { ...event, key, value: value[1] };
-      throw malformed(describePosition(position), `has a result without the key ${key}: write [${key} value]`);
+      throw malformedHistoryError(
+        describePosition(position),
+        `has a result without the key ${key}: write [${key} value]`,
+      );
     }
     const [name, innerValue] = value as readonly [unknown, unknown];
     const key = formatKey(name);

@@ -1,8 +1,8 @@
 import { withoutColours } from '../../../base/decode-text.ts';
-import { malformed } from '../history.ts';
+import { malformedHistoryError } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
 import { EventCollector, isNemesis, parseEventType } from './events.ts';
-import type { RecordedHistory } from './recorded.ts';
+import type { RecordedHistory } from './recorded-history.ts';
 
 /**
  * Matches an operation such as `0<tab>:invoke<tab>:cas<tab>[0 1]`, with spaces or tabs between the columns, after any
@@ -39,7 +39,10 @@ export function parseJepsenLog(text: string): RecordedHistory {
       collector.skipNemesisEvent(type, f, line);
     } else if (eventType !== undefined && client !== undefined) {
       const value = parseValue(rest, eventType, line);
-      collector.addForeign({ process: collector.processOf(client, line), type: eventType, f, key: '', value }, line);
+      collector.addForeign(
+        { process: collector.resolveProcess(client, line), type: eventType, f, key: '', value },
+        line,
+      );
     } else if (content.trim() !== '') {
       collector.skipLine('lines without an operation', line);
       if (DAMAGED_OPERATION.test(content)) {
@@ -51,7 +54,7 @@ export function parseJepsenLog(text: string): RecordedHistory {
   }
   if (collector.events.length > 0) return collector.finish();
   const advice = 'specify a different format, or write lines such as "0 :invoke :read nil"';
-  throw malformed('the file', `holds no operations in the Jepsen log format: ${advice}`);
+  throw malformedHistoryError('the file', `holds no operations in the Jepsen log format: ${advice}`);
 }
 
 /**
@@ -91,7 +94,7 @@ function parseValue(rest: string, type: string, line: number): unknown {
     throw new EdnError(line, 'is followed by other characters');
   } catch (error) {
     if (error instanceof EdnError)
-      throw malformed(`line ${line}`, `has a value that cannot be read: it ${error.message}`);
+      throw malformedHistoryError(`line ${line}`, `has a value that cannot be read: it ${error.message}`);
     throw error;
   }
 }

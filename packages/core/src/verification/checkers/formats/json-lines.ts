@@ -1,13 +1,13 @@
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { decodeText } from '../../../base/decode-text.ts';
-import { roughNumber } from '../../../base/exact-json.ts';
+import { toApproximateNumber } from '../../../base/exact-json.ts';
 import { TEXT_OR_BYTES } from '../arguments.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
 import { EventCollector, isNemesis, unquoteNumber } from './events.ts';
+import { stripHeaderAndFooter } from './header-footer.ts';
 import { parseJsonValues } from './json-values.ts';
 import { convertMaelstromCompletion, convertMaelstromInvocation, isMaelstromCompletion } from './maelstrom-history.ts';
-import { stripHeaderAndFooter } from './plain-lines.ts';
-import type { RecordedHistory } from './recorded.ts';
+import type { RecordedHistory } from './recorded-history.ts';
 
 const EVENT_TYPES: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies HistoryEvent['type'][];
 
@@ -52,7 +52,7 @@ function normalizeEvent(
   line: number,
 ): Readonly<Record<string, unknown>> {
   const position = (collector.events.at(-1)?.index ?? -1) + 1;
-  const process = collector.processOf(client, line);
+  const process = collector.resolveProcess(client, line);
   const normalizedType = typeof rawType === 'string' ? rawType.trim().toLowerCase() : rawType;
   // An unknown type is reported as spelled in the file.
   const type = EVENT_TYPES.includes(normalizedType) ? normalizedType : rawType;
@@ -62,9 +62,11 @@ function normalizeEvent(
     type,
     f: f ?? collector.inferFunction(process, type, value),
     key:
-      typeof key === 'string' || typeof key === 'number' || JSON.isRawJSON(key) ? collector.keyText(key) : (key ?? ''),
+      typeof key === 'string' || typeof key === 'number' || JSON.isRawJSON(key)
+        ? collector.formatKey(key)
+        : (key ?? ''),
     value,
-    time: time === undefined ? position : parseTimestamp(roughNumber(unquoteNumber(time))),
+    time: time === undefined ? position : parseTimestamp(toApproximateNumber(unquoteNumber(time))),
   };
 }
 

@@ -1,5 +1,5 @@
 import { parseExactJson } from '../../../base/exact-json.ts';
-import { malformed } from '../history.ts';
+import { malformedHistoryError } from '../history.ts';
 
 export interface JsonValue {
   readonly value: unknown;
@@ -52,7 +52,10 @@ export function* parseJsonValues(text: string): Generator<JsonValue, void> {
     advanceTo(end);
   }
   if (arrayStartLine > 0)
-    throw malformed(`line ${arrayStartLine}`, 'begins a JSON array that is never closed: the file is truncated');
+    throw malformedHistoryError(
+      `line ${arrayStartLine}`,
+      'begins a JSON array that is never closed: the file is truncated',
+    );
 }
 
 /** Removes the trailing comma from a line that holds one array element. */
@@ -114,14 +117,14 @@ function countNewlines(text: string): number {
 
 function invalidJsonError(invalidText: string, line: number): Error {
   if (/[:[,]\s*(?:NaN|-?Infinity)\b/.test(invalidText)) {
-    return malformed(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a string');
+    return malformedHistoryError(`line ${line}`, 'has NaN or Infinity, which is not JSON: write null, or a string');
   }
   const advice =
     'is not JSON: if the writer was killed in mid-line, remove the line; otherwise write one object per line';
   try {
     JSON.parse(invalidText);
   } catch (cause) {
-    return malformed(`line ${line}`, advice, cause);
+    return malformedHistoryError(`line ${line}`, advice, cause);
   }
-  return malformed(`line ${line}`, advice);
+  return malformedHistoryError(`line ${line}`, advice);
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { checkLinearizable, type HistoryEvent, readHistory } from '../index.ts';
 
 /** Values that a parser could easily confuse. */
@@ -98,19 +98,19 @@ test('a history parses the same in any layout, line ending and encoding (F1)', (
 
 test('a randomly corrupted file either parses or throws MalformedHistory (F3)', () => {
   const edit = fc.record({
-    at: fc.nat(),
-    gone: fc.nat(5),
-    put: fc.constantFrom('', '\n', '"', '{', ']', ':', '#', '\\', ' ', '0', '\r'),
+    position: fc.nat(),
+    deleteCount: fc.nat(5),
+    insertion: fc.constantFrom('', '\n', '"', '{', ']', ':', '#', '\\', ' ', '0', '\r'),
   });
   fc.assert(
     fc.property(HISTORY, oneOf(LAYOUTS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, layout, edits) => {
       let text = (LAYOUTS[layout] as (events: readonly Event[]) => string)(events);
-      for (const { at, gone, put } of edits) {
-        const offset = at % (text.length + 1);
-        text = text.slice(0, offset) + put + text.slice(offset + gone);
+      for (const { position, deleteCount, insertion } of edits) {
+        const offset = position % (text.length + 1);
+        text = text.slice(0, offset) + insertion + text.slice(offset + deleteCount);
       }
       try {
-        for (const { value } of readHistory(text).events) canonical(value);
+        for (const { value } of readHistory(text).events) canonicalJson(value);
       } catch (error) {
         expect(error).toBeInstanceOf(PolderError);
         expect((error as PolderError).code).toBe('MalformedHistory');

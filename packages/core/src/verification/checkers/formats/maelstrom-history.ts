@@ -2,7 +2,7 @@
  * Reads histories that `polder maelstrom --log-dir` writes. Their completions echo the request in `value` and have the
  * response in `result`. Requests to `lin-kv` contain their key in the value.
  */
-import { type HistoryEvent, malformed } from '../history.ts';
+import { type HistoryEvent, malformedHistoryError } from '../history.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -19,7 +19,10 @@ export function convertMaelstromCompletion(event: Fields, line: number): Fields 
   const { f, type, value, result } = event;
   if (!SUPPORTED_FUNCTIONS.includes(f)) {
     const explanation = 'whose workload has its own checker: the verdict is in results.json, beside the history';
-    throw malformed(`line ${line}`, `is ${JSON.stringify(f)} from a run of polder maelstrom, ${explanation}`);
+    throw malformedHistoryError(
+      `line ${line}`,
+      `is ${JSON.stringify(f)} from a run of polder maelstrom, ${explanation}`,
+    );
   }
   const { key, value: argument } = parseRequest(value);
   const completionValue = f === 'read' || f === 'txn' ? result : argument;

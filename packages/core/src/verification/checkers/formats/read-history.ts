@@ -2,11 +2,11 @@ import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { decodeText } from '../../../base/decode-text.ts';
 import { PolderError } from '../../../base/error.ts';
 import { TEXT_OR_BYTES } from '../arguments.ts';
-import { malformed } from '../history.ts';
+import { malformedHistoryError } from '../history.ts';
 import { parseEdnHistory } from './edn-history.ts';
 import { parseJepsenLog } from './jepsen-log.ts';
 import { parseJsonLines } from './json-lines.ts';
-import type { RecordedHistory } from './recorded.ts';
+import type { RecordedHistory } from './recorded-history.ts';
 
 /**
  * The history formats: `jsonl` for Polder's JSON lines, `log` for Jepsen's log, and `edn` for Jepsen and Knossos
@@ -33,7 +33,10 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
       return parseEdnHistory(text);
     case null:
       throw Object.assign(
-        malformed('the file', `is in none of the known formats: write JSON lines, or specify the format (${FORMATS.join(', ')})`),
+        malformedHistoryError(
+          'the file',
+          `is in none of the known formats: write JSON lines, or specify the format (${FORMATS.join(', ')})`,
+        ),
         { knownFormats: FORMATS },
       );
     default:

@@ -105,17 +105,17 @@ export class CycleSearch {
     /** Adds the successor states to `successors`. Returns the edge that closes the cycle at `origin`, or -1. */
     const expand = (state: number, successors: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
-      const junction = graph.isJunction(node);
+      const isJunction = graph.isJunction(node);
       this.#budget--;
       for (let outgoingEdge = graph.firstEdge(node); outgoingEdge < graph.firstEdge(node + 1); outgoingEdge++) {
         const label = graph.label(outgoingEdge);
-        const apartFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
+        const nonAdjacentFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
         // Edges that leave the junction at the start of the cycle still belong to its first edge.
-        if ((label & rest) === 0 && !(junction && state === first && label === graph.label(edge))) continue;
-        if (apartFlag === 1 && flag === 1 && !junction) continue;
+        if ((label & rest) === 0 && !(isJunction && state === first && label === graph.label(edge))) continue;
+        if (nonAdjacentFlag === 1 && flag === 1 && !isJunction) continue;
         const target = graph.target(outgoingEdge);
-        if (target === origin && (apartFlag === 0 || startFlag === 0)) return outgoingEdge;
-        const enteredState = enter(target, junction ? flag : apartFlag, state, outgoingEdge);
+        if (target === origin && (nonAdjacentFlag === 0 || startFlag === 0)) return outgoingEdge;
+        const enteredState = enter(target, isJunction ? flag : nonAdjacentFlag, state, outgoingEdge);
         if (enteredState >= 0) successors.push(enteredState);
       }
       return -1;

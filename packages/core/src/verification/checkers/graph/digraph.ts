@@ -80,7 +80,7 @@ export class Digraph {
 
 export class DigraphBuilder {
   readonly plainNodeCount: number;
-  #nodes: number;
+  #nodeCount: number;
   readonly #sources: number[] = [];
   readonly #targets: number[] = [];
   readonly #labels: number[] = [];
@@ -89,15 +89,15 @@ export class DigraphBuilder {
 
   constructor(plainNodes: number) {
     this.plainNodeCount = plainNodes;
-    this.#nodes = plainNodes;
+    this.#nodeCount = plainNodes;
   }
 
   get nodeCount(): number {
-    return this.#nodes;
+    return this.#nodeCount;
   }
 
   addJunction(): number {
-    return this.#nodes++;
+    return this.#nodeCount++;
   }
 
   /** Adds an edge. Self-loops are ignored. */

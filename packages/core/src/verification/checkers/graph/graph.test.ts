@@ -96,8 +96,8 @@ describe('cycles', () => {
         fc.property(graphs, ({ graph, arrows }) => {
           const cycle = searchShortest(graph, shape);
           expect(cycle?.length ?? null).toBe(bruteForceShortest(arrows, shape));
-          for (const [at, edge] of (cycle ?? []).entries()) {
-            expect(edge.to).toBe(cycle?.[(at + 1) % cycle.length]?.from);
+          for (const [index, edge] of (cycle ?? []).entries()) {
+            expect(edge.to).toBe(cycle?.[(index + 1) % cycle.length]?.from);
             expect(
               arrows.some(([from, to, edgeLabel]) => from === edge.from && to === edge.to && edgeLabel === edge.label),
             ).toBe(true);
@@ -117,8 +117,9 @@ describe('cycles', () => {
           const findReachable = (from: number): Set<number> => {
             const seen = new Set<number>();
             for (const stack = [from]; stack.length > 0; ) {
-              const at = stack.pop() as number;
-              for (const [source, to] of arrows) if (source === at && !seen.has(to)) stack.push((seen.add(to), to));
+              const current = stack.pop() as number;
+              for (const [source, to] of arrows)
+                if (source === current && !seen.has(to)) stack.push((seen.add(to), to));
             }
             return seen;
           };
@@ -156,7 +157,7 @@ describe('cycles', () => {
 
   test('a path of a million nodes does not overflow the stack', () => {
     const builder = new DigraphBuilder(1_000_000);
-    for (let at = 1; at < 1_000_000; at++) builder.addEdge(at - 1, at, SOLID);
+    for (let target = 1; target < 1_000_000; target++) builder.addEdge(target - 1, target, SOLID);
     expect(findComponents(builder.build(), SOLID).cyclicComponents).toEqual([]);
   });
 });

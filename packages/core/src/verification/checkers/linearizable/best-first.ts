@@ -25,8 +25,8 @@ const RECORDS_PER_ROUND = 10;
  */
 interface TrackedRound {
   readonly round: Round;
-  seen: number;
-  results: number;
+  enqueuedSeenCount: number;
+  enqueuedResultCount: number;
 }
 
 /**
@@ -54,10 +54,10 @@ export class BestFirst {
   #queue: number[][] = [];
 
   /** `nextReturn` returns the operation that returns next, or null after the last one. */
-  constructor(search: FrontierSearch, memoryLimit: number, first: Pending, next: () => Pending | null) {
+  constructor(search: FrontierSearch, memoryLimit: number, first: Pending, nextReturn: () => Pending | null) {
     this.#search = search;
     this.#memoryLimit = memoryLimit;
-    this.#nextReturn = next;
+    this.#nextReturn = nextReturn;
     const { frontier } = search;
     this.#startRound(first, frontier);
     for (let i = 0; i < frontier.count; i++) this.#seedRound(0, i);
@@ -72,7 +72,7 @@ export class BestFirst {
   run(maxEffort: number): BestFirstResult {
     while (this.#search.effort < maxEffort) {
       if (this.#usedMemory > this.#memoryLimit && !this.#freeMemory()) return 'full';
-      if (this.#search.full) return 'full';
+      if (this.#search.isOutOfMemory) return 'full';
       while (this.#queue.at(-1)?.length === 0) this.#queue.pop();
       const bestBucket = this.#queue.at(-1);
       if (bestBucket === undefined) return this.#firstRoundIndex === 0 ? 'impossible' : 'lost';
@@ -98,7 +98,11 @@ export class BestFirst {
   }
 
   #startRound(target: Pending, entries: Configurations): void {
-    this.#rounds.push({ round: this.#search.startRound(target, entries), seen: 0, results: 0 });
+    this.#rounds.push({
+      round: this.#search.startRound(target, entries),
+      enqueuedSeenCount: 0,
+      enqueuedResultCount: 0,
+    });
     this.#recordCount += RECORDS_PER_ROUND;
     this.#search.release(target);
   }
@@ -111,11 +115,12 @@ export class BestFirst {
   /** Enqueues the round's new records. */
   #enqueueNew(roundIndex: number): void {
     const tracked = this.#roundAt(roundIndex);
-    const { seen, results } = tracked.round;
-    this.#recordCount += seen.count - tracked.seen + results.count - tracked.results;
-    for (; tracked.seen < seen.count; tracked.seen++) this.#enqueue(roundIndex, seen, tracked.seen, tracked.seen);
-    for (; tracked.results < results.count; tracked.results++)
-      this.#enqueue(roundIndex, results, tracked.results, ~tracked.results);
+    const { visited, results } = tracked.round;
+    this.#recordCount += visited.count - tracked.enqueuedSeenCount + results.count - tracked.enqueuedResultCount;
+    for (; tracked.enqueuedSeenCount < visited.count; tracked.enqueuedSeenCount++)
+      this.#enqueue(roundIndex, visited, tracked.enqueuedSeenCount, tracked.enqueuedSeenCount);
+    for (; tracked.enqueuedResultCount < results.count; tracked.enqueuedResultCount++)
+      this.#enqueue(roundIndex, results, tracked.enqueuedResultCount, ~tracked.enqueuedResultCount);
   }
 
   #enqueue(roundIndex: number, records: Configurations, index: number, record: number): void {
@@ -129,7 +134,7 @@ export class BestFirst {
   }
 
   get #usedMemory(): number {
-    return this.#recordCount + this.#search.weight;
+    return this.#recordCount + this.#search.tableSize;
   }
 
   /** Evicts rounds until half of the memory is free. Returns false if the newest round alone needs more. */
@@ -157,16 +162,16 @@ export class BestFirst {
       for (let i = 0; i < pairs.length; i += 2) {
         const [roundIndex, record] = [pairs[i] as number, pairs[i + 1] as number];
         if (roundIndex < this.#firstRoundIndex) continue;
-        const { seen, results } = this.#roundAt(roundIndex).round;
+        const { visited, results } = this.#roundAt(roundIndex).round;
         if (record < 0) this.#enqueue(roundIndex, results, ~record, record);
-        else this.#enqueue(roundIndex, seen, record, record);
+        else this.#enqueue(roundIndex, visited, record, record);
       }
     }
   }
 }
 
 function countRecords({ round }: TrackedRound): number {
-  return RECORDS_PER_ROUND + round.seen.count + round.results.count;
+  return RECORDS_PER_ROUND + round.visited.count + round.results.count;
 }
 
 /** Returns how many operations are linearized but have not returned. */

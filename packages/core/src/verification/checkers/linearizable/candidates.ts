@@ -38,22 +38,22 @@ export class Candidates {
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
       if (action === UNAVAILABLE) continue;
-      const mustBeTried = slot !== target && (machine.gives(action) === null || !machine.canWait(action));
+      const mustBeTried = slot !== target && (machine.producedTopics(action) === null || !machine.canPostpone(action));
       if (mustBeTried && !machine.isReadOnly(action)) this.#choose(slot);
-      if (mustBeTried || slot === target) this.#consume(machine.takes(action), kinds);
+      if (mustBeTried || slot === target) this.#consume(machine.consumedTopics(action), kinds);
     }
     let kindsFollowed = 0;
     for (let hasGrown = true; hasGrown; ) {
       hasGrown = false;
       for (; kindsFollowed < this.kinds.length; kindsFollowed++) {
-        this.#consume(machine.takes(kinds.kind(this.kinds[kindsFollowed] as number).action), kinds);
+        this.#consume(machine.consumedTopics(kinds.getKind(this.kinds[kindsFollowed] as number).action), kinds);
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
         if (action === UNAVAILABLE || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
-        if (!this.#producesConsumedTopic(machine.gives(action))) continue;
+        if (!this.#producesConsumedTopic(machine.producedTopics(action))) continue;
         this.#choose(slot);
-        const consumedTopics = machine.takes(action);
+        const consumedTopics = machine.consumedTopics(action);
         if (consumedTopics.length > 0) hasGrown = true;
         this.#consume(consumedTopics, kinds);
       }

@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { EventPairs, type HistoryEvent, malformed, type Where } from '../history.ts';
+import { EventPairs, type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
 
 export const OK = 0;
@@ -11,7 +11,7 @@ export const INFO = 2;
  * order.
  */
 export interface Columns {
-  readonly operations: number;
+  readonly operationCount: number;
   /** Positions of the invocation and the completion. The latter is -1 if the operation never completed. */
   readonly invokedAt: Int32Array;
   readonly completedAt: Int32Array;
@@ -34,7 +34,7 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, descri
   const keyIds = new Map<string, number>();
   const eventCountByKey: number[] = [];
   const counts = new Map(Object.keys(model.functions).map((f) => [f, [0, 0, 0]]));
-  let operations = 0;
+  let operationCount = 0;
   for (let position = 0; position < history.length; position++) {
     const event = history[position] as HistoryEvent;
     const invocationPosition = pairs.add(event, position);
@@ -46,9 +46,9 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, descri
         id = eventCountByKey.push(0) - 1;
         keyIds.set(key, id);
       }
-      invokedAt[operations] = position;
-      keyByOperation[operations] = id;
-      eventByPosition[position] = operations++;
+      invokedAt[operationCount] = position;
+      keyByOperation[operationCount] = id;
+      eventByPosition[position] = operationCount++;
     } else {
       const invoke = history[invocationPosition] as HistoryEvent;
       if (event.type === 'ok') validateCall(model, invoke, event, position, describePosition);
@@ -61,14 +61,14 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, descri
     const id = keyByOperation[encodedEvent < 0 ? ~encodedEvent : encodedEvent] as number;
     eventCountByKey[id] = (eventCountByKey[id] as number) + 1;
   }
-  for (let operation = 0; operation < operations; operation++) {
+  for (let operation = 0; operation < operationCount; operation++) {
     const { f } = history[invokedAt[operation] as number] as HistoryEvent;
     const count = defined(counts.get(f), 'the model knows every function');
     const outcomeCode = outcome[operation] as number;
     count[outcomeCode] = (count[outcomeCode] as number) + 1;
   }
   const events = groupByKey(eventByPosition, keyByOperation, eventCountByKey);
-  return { operations, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], events, counts };
+  return { operationCount, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], events, counts };
 }
 
 function groupByKey(eventByPosition: Int32Array, keyByOperation: Int32Array, sizes: readonly number[]): Int32Array[] {
@@ -99,10 +99,13 @@ export function validateCall(
   const kind = Object.hasOwn(model.functions, invoke.f) ? model.functions[invoke.f] : undefined;
   if (kind === undefined) {
     const supportedFunctions = `the model ${model.name} knows ${Object.keys(model.functions).join(', ')}`;
-    throw malformed(describePosition(position), `has the unknown f ${JSON.stringify(invoke.f)}: ${supportedFunctions}`);
+    throw malformedHistoryError(
+      describePosition(position),
+      `has the unknown f ${JSON.stringify(invoke.f)}: ${supportedFunctions}`,
+    );
   }
   if (okEvent !== null && kind.answers && okEvent.value === undefined) {
-    throw malformed(
+    throw malformedHistoryError(
       describePosition(position),
       `completes a ${invoke.f} without a value: record the result, or null`,
     );
@@ -113,6 +116,6 @@ export function validateCall(
     argument: invoke.value,
     result: okEvent === null ? undefined : okEvent.value,
   };
-  const complaint = model.complaint(call);
-  if (complaint !== null) throw malformed(describePosition(position), complaint);
+  const problem = model.complaint(call);
+  if (problem !== null) throw malformedHistoryError(describePosition(position), problem);
 }

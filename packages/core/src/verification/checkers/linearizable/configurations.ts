@@ -12,7 +12,7 @@ export const SUPERSEDED = -1;
 
 /** Up to this many records are scanned linearly, without hash buckets. */
 const MAX_LINEAR_SCAN = 8;
-const BUCKETS = 16;
+const INITIAL_BUCKETS = 16;
 const MAX_LOAD_FACTOR = 4;
 const EMPTY = new Int32Array(0);
 
@@ -90,17 +90,17 @@ export class Configurations {
   }
 
   /** Renumbers states and used sets. Both mappings must be injective. */
-  rewrite(state: (old: number) => number, used: (old: number) => number): void {
+  rewrite(mapState: (old: number) => number, mapUsedSet: (old: number) => number): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
       if (this.data[offset] === SUPERSEDED) continue;
-      this.data[offset + STATE] = state(this.data[offset + STATE] as number);
-      this.data[offset + USED] = used(this.data[offset + USED] as number);
+      this.data[offset + STATE] = mapState(this.data[offset + STATE] as number);
+      this.data[offset + USED] = mapUsedSet(this.data[offset + USED] as number);
     }
     if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
   /** Collects the used sets of all records. */
-  usedSets(target: Set<number>): void {
+  collectUsedSets(target: Set<number>): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
       if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED] as number);
     }
@@ -131,7 +131,7 @@ export class Configurations {
         this.#append(record);
         return true;
       }
-      this.#rebuildIndex(BUCKETS);
+      this.#rebuildIndex(INITIAL_BUCKETS);
     }
     const bucket = this.#getBucket(record, 0);
     let previous = -1;

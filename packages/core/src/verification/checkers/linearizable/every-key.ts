@@ -53,7 +53,7 @@ export class AllKeysSearch {
     let unfinished: UnfinishedSearch[] = [];
     for (const [key, events] of this.#columns.events.entries()) {
       const model = this.#getModel(this.#columns.keys[key] as string);
-      if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operations);
+      if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operationCount);
       const zones =
         clusters === null
           ? null
@@ -64,7 +64,7 @@ export class AllKeysSearch {
         continue;
       }
       const history = new KeyHistory(this.#history, this.#columns, events, model, getMaxStates(events));
-      const keySearch = { key, history, search: history.search() };
+      const keySearch = { key, history, search: history.createSearch() };
       if (!this.#resumeSearch(keySearch, FIRST_PASS_STATES)) unfinished.push(keySearch);
     }
     for (let passLimit = FIRST_PASS_STATES * GROWTH_FACTOR; unfinished.length > 0; passLimit *= GROWTH_FACTOR) {
@@ -78,17 +78,17 @@ export class AllKeysSearch {
 
   /** Returns the keys that may have a violation before the one that was found. */
   unprovenKeys(): number[] {
-    const before = this.#getViolationPosition();
-    return this.#abandoned.filter(({ search }) => !search.hasExplained(before)).map(({ key }) => key);
+    const violationPosition = this.#getViolationPosition();
+    return this.#abandoned.filter(({ search }) => !search.hasExplained(violationPosition)).map(({ key }) => key);
   }
 
   /** Continues the search of one key. Returns false if the key needs another pass. */
   #resumeSearch(unfinished: UnfinishedSearch, passLimit: number): boolean {
     const { key, history, search } = unfinished;
     const { maxStates } = history;
-    const before = search.states;
+    const statesBefore = search.states;
     let result = search.run(Math.min(passLimit, maxStates), this.#getViolationPosition());
-    this.states += search.states - before;
+    this.states += search.states - statesBefore;
     if (result === null && passLimit < maxStates) return false;
     if (result?.type === 'invalid') result = history.findFirstViolation(result.operation);
     if (result?.type === 'invalid') this.#recordViolation(key, result.operation);

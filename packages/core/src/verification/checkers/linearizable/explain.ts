@@ -1,4 +1,4 @@
-import { canonical, clientOf, type Operation } from '../history.ts';
+import { canonicalJson, clientOf, type Operation } from '../history.ts';
 import type { Model } from '../models/model.ts';
 import { initialRegisterValue, isRegister } from '../models/registers.ts';
 
@@ -13,7 +13,7 @@ export function explainViolation(
   initialValue: unknown,
 ): string {
   if (isRegister(model))
-    return explainRegisterViolation(operation, keyOperations, canonical(initialRegisterValue(model)));
+    return explainRegisterViolation(operation, keyOperations, canonicalJson(initialRegisterValue(model)));
   const missing = describeMissingElement(operation, keyOperations, initialValue);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }
@@ -63,7 +63,7 @@ function describeWithEvents(operation: Operation): string {
 
 /** Describes an operation that was reported as failed although its effect was seen. */
 export function explainFailedOperation(operation: Operation): string {
-  const what = `${operation.f}${operation.value === null ? '' : ` of ${canonical(operation.value)}`}`;
+  const what = `${operation.f}${operation.value === null ? '' : ` of ${canonicalJson(operation.value)}`}`;
   const subject = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
   return `${subject}${formatKeySuffix(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
@@ -74,7 +74,7 @@ function explainRegisterViolation(
   initialValue: string,
 ): string {
   const { key, invokeIndex, completeIndex } = operation;
-  const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
+  const observed = canonicalJson(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
   const subject = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
   const start = `${subject}${formatKeySuffix(key)} (events ${invokeIndex} to ${completeIndex})`;
   const writers = keyOperations.filter(
@@ -108,23 +108,23 @@ function describeMissingElement(
   const observedValues =
     operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
   if (operation.f !== 'dequeue' && operation.f !== 'read') return null;
-  const addedValues = new Set(Array.isArray(initialValue) ? initialValue.map(canonical) : []);
+  const addedValues = new Set(Array.isArray(initialValue) ? initialValue.map(canonicalJson) : []);
   for (const other of keyOperations) {
     if (other.outcome === 'fail' || other.invokedAt > operation.completedAt) continue;
-    if (other.f !== 'read' && other.f !== 'dequeue') addedValues.add(canonical(other.value));
+    if (other.f !== 'read' && other.f !== 'dequeue') addedValues.add(canonicalJson(other.value));
   }
-  const missing = observedValues.find((value) => value !== null && !addedValues.has(canonical(value)));
-  return missing === undefined ? null : `no operation had put ${canonical(missing)} there by then`;
+  const missing = observedValues.find((value) => value !== null && !addedValues.has(canonicalJson(value)));
+  return missing === undefined ? null : `no operation had put ${canonicalJson(missing)} there by then`;
 }
 
 function describeOutcome(operation: Operation): string {
   const { f, key, value } = operation;
   const process = clientOf(operation);
-  const what = value === null ? '' : ` ${canonical(value)}`;
+  const what = value === null ? '' : ` ${canonicalJson(value)}`;
   const keySuffix = formatKeySuffix(key);
   switch (f) {
     case 'read':
-      return `Process ${process} read ${formatValue(canonical(value))}${keySuffix}`;
+      return `Process ${process} read ${formatValue(canonicalJson(value))}${keySuffix}`;
     case 'dequeue':
       return value === null
         ? `Process ${process} found nothing to dequeue${keySuffix}`
@@ -143,7 +143,7 @@ function formatKeySuffix(key: string): string {
 }
 
 function writtenValue(operation: Operation): string {
-  return canonical(operation.f === 'cas' ? (operation.value as unknown[])[1] : operation.value);
+  return canonicalJson(operation.f === 'cas' ? (operation.value as unknown[])[1] : operation.value);
 }
 
 function formatValue(value: string): string {

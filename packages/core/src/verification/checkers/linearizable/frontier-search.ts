@@ -32,9 +32,9 @@ export interface Round {
    */
   newestUnknown: number;
   /** The configurations after the previous return. */
-  entries: Configurations;
+  initialConfigurations: Configurations;
   /** Configurations in which the target is not linearized yet. */
-  seen: Configurations;
+  visited: Configurations;
   /** Configurations in which the target is linearized. */
   results: Configurations;
   /**
@@ -49,10 +49,10 @@ const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined }
  * The tables are garbage-collected when they exceed both this many records and `GC_GROWTH_FACTOR` times their size
  * after the last collection.
  */
-const MINIMUM_WEIGHT = 8192;
-const GROWTH = 4;
+const MIN_GC_THRESHOLD = 8192;
+const GC_GROWTH_FACTOR = 4;
 /** Memory limit of a search, counted in small records. This many records take a few hundred megabytes. */
-export const MAXIMUM_WEIGHT = 3_000_000;
+export const MAX_RECORDS = 3_000_000;
 /**
  * Step budget per allowed configuration. Most configurations take a few dozen steps. But each configuration is compared
  * with all others that have the same state, and with many indeterminate operations there can be thousands.
@@ -78,11 +78,11 @@ export class FrontierSearch {
   readonly #candidates = new Candidates();
   #machine: Machine;
   #kinds = new UnknownKinds();
-  #used = new UsedSets();
+  #usedSets = new UsedSets();
   /** Operations in progress, by slot. */
   #pending: (Pending | null)[] = [];
   #actions: number[] = [];
-  #free: number[] = [];
+  #freeSlots: number[] = [];
   #newestUnknown = 0;
   #words = 1;
   #frontier: Configurations;
@@ -92,10 +92,10 @@ export class FrontierSearch {
   #current: Int32Array;
   #successor: Int32Array;
   #finished: Int32Array;
-  readonly #unchanged = new UnchangedMasks();
+  readonly #unchangedMasks = new UnchangedMasks();
   /** Slots whose operations overwrite any state, as a mask. */
-  #overwriting = new Int32Array(1);
-  #weightLimit = MINIMUM_WEIGHT;
+  #overwriteMask = new Int32Array(1);
+  #gcThreshold = MIN_GC_THRESHOLD;
 
   constructor(machine: Machine, trace: Trace | null = null) {
     this.#machine = machine;
@@ -107,12 +107,12 @@ export class FrontierSearch {
     this.#finished = new Int32Array(this.#frontier.stride);
     this.#successor[STATE] = machine.initial;
     this.#successor[TRACE] = NO_TRACE;
-    this.#frontier.add(this.#successor, this.#used);
+    this.#frontier.add(this.#successor, this.#usedSets);
   }
 
   /** Work done so far, in machine-independent steps. */
   get steps(): number {
-    return this.#used.steps;
+    return this.#usedSets.steps;
   }
 
   /**
@@ -126,7 +126,7 @@ export class FrontierSearch {
   /** Carries over the work counters of an earlier search. */
   inheritCounters({ states, steps }: FrontierSearch): void {
     this.states = states;
-    this.#used.steps = steps;
+    this.#usedSets.steps = steps;
   }
 
   get frontier(): Configurations {
@@ -138,14 +138,14 @@ export class FrontierSearch {
     return this.#pending;
   }
 
-  get impossible(): boolean {
+  get isFrontierEmpty(): boolean {
     return this.#frontier.size === 0;
   }
 
   /** Starts an operation. It keeps its slot until `release`. */
-  open(call: Call, operation = 0, awaited = false): Pending {
-    const slot = this.#free.pop() ?? this.#pending.length;
-    const action = awaited ? UNAVAILABLE : this.#machine.action(call);
+  open(call: Call, operation = 0, awaitsResponse = false): Pending {
+    const slot = this.#freeSlots.pop() ?? this.#pending.length;
+    const action = awaitsResponse ? UNAVAILABLE : this.#machine.internAction(call);
     const pending = { call, action, slot, operation };
     this.#pending[slot] = pending;
     this.#actions[slot] = action;
@@ -156,7 +156,7 @@ export class FrontierSearch {
   /** Supplies the response of an operation that was opened with `awaitsResponse`, that is, before its response was known. */
   setResponse(pending: Pending, call: Call): void {
     pending.call = call;
-    pending.action = this.#machine.action(call);
+    pending.action = this.#machine.internAction(call);
     this.#actions[pending.slot] = pending.action;
   }
 
@@ -184,10 +184,10 @@ export class FrontierSearch {
 
   /** Records that the operation's outcome will stay unknown. */
   leaveOpen({ call, action, slot, operation }: Pending): void {
-    const reads = action === UNAVAILABLE || this.#machine.isReadOnly(action);
-    const kind = reads ? -1 : this.unknown(call, operation);
+    const isRead = action === UNAVAILABLE || this.#machine.isReadOnly(action);
+    const kind = isRead ? -1 : this.addIndeterminate(call, operation);
     this.#transform((record) => {
-      if (hasBit(record, PLACED, slot)) record[USED] = this.#used.with(record[USED] as number, kind);
+      if (hasBit(record, PLACED, slot)) record[USED] = this.#usedSets.withKind(record[USED] as number, kind);
       clearBit(record, PLACED, slot);
       clearBit(record, PLACED + this.#words, slot);
       return true;
@@ -195,7 +195,7 @@ export class FrontierSearch {
   }
 
   /** Registers an operation of unknown outcome. Returns its kind (see `UnknownKinds`). */
-  unknown(call: Call, operation = 0): number {
+  addIndeterminate(call: Call, operation = 0): number {
     this.#newestUnknown = operation;
     return this.#kinds.add(call, operation, this.#machine);
   }
@@ -208,7 +208,7 @@ export class FrontierSearch {
   release({ slot }: Pending): void {
     this.#pending[slot] = null;
     this.#actions[slot] = UNAVAILABLE;
-    this.#free.push(slot);
+    this.#freeSlots.push(slot);
   }
 
   /** Moves the search to another point in the history, given that point's pending operations and frontier. */
@@ -224,28 +224,29 @@ export class FrontierSearch {
    */
   complete(target: Pending, budget: number, steps = budget * STEPS_PER_STATE): boolean {
     const round = this.#round;
-    const last = this.states + budget;
-    const lastStep = this.steps + steps;
+    const stateLimit = this.states + budget;
+    const stepLimit = this.steps + steps;
     round.target = target;
     [round.pending, round.actions, round.candidates] = [this.#pending, this.#actions, null];
     round.newestUnknown = this.#newestUnknown;
-    round.entries = this.#frontier;
-    round.seen.clear();
+    round.initialConfigurations = this.#frontier;
+    round.visited.clear();
     round.results.clear();
-    this.#unchanged.reset(this.#words);
-    for (let i = 0; i < round.entries.count; i++) this.seed(round, i);
-    for (let i = 0; i < round.seen.count; i++) {
+    this.#unchangedMasks.reset(this.#words);
+    for (let i = 0; i < round.initialConfigurations.count; i++) this.seed(round, i);
+    for (let i = 0; i < round.visited.count; i++) {
       this.expand(round, i);
-      if (this.states > last || this.steps > lastStep || this.full || round.seen.count > MAXIMUM_WEIGHT) return false;
+      if (this.states > stateLimit || this.steps > stepLimit || this.isOutOfMemory || round.visited.count > MAX_RECORDS)
+        return false;
     }
     this.#frontier = round.results;
-    round.results = round.entries;
+    round.results = round.initialConfigurations;
     return true;
   }
 
   /** Whether the search has exceeded its memory limit. */
-  get full(): boolean {
-    return this.#machine.approximateSize > MAXIMUM_WEIGHT || this.#trace?.full === true;
+  get isOutOfMemory(): boolean {
+    return this.#machine.approximateSize > MAX_RECORDS || this.#trace?.isFull === true;
   }
 
   /** Reserves slots for this many concurrent operations. Existing rounds cannot be widened later. */
@@ -259,66 +260,75 @@ export class FrontierSearch {
     return { ...round, target, pending: [...this.#pending], actions: [...this.#actions] };
   }
 
-  #emptyRound(entries: Configurations): Round {
-    const [seen, results] = [new Configurations(this.#words), new Configurations(this.#words)];
+  #emptyRound(initialConfigurations: Configurations): Round {
+    const [visited, results] = [new Configurations(this.#words), new Configurations(this.#words)];
     const target = { call: NO_CALL, action: UNAVAILABLE, slot: 0, operation: 0 };
     const newestUnknown = this.#newestUnknown;
-    return { target, pending: [], actions: [], newestUnknown, entries, seen, results, candidates: null };
+    return {
+      target,
+      pending: [],
+      actions: [],
+      newestUnknown,
+      initialConfigurations,
+      visited,
+      results,
+      candidates: null,
+    };
   }
 
   #switchRound(round: Round): void {
     if (this.#round === round) return;
     this.#round = round;
-    this.#unchanged.reset(this.#words);
-    if (round.candidates !== null) this.#updateOverwriting();
+    this.#unchangedMasks.reset(this.#words);
+    if (round.candidates !== null) this.#updateOverwriteMask();
   }
 
   /** Seeds the round with one configuration from the previous return. */
   seed(round: Round, index: number): void {
     this.#switchRound(round);
-    if (round.entries.read(index, this.#successor, this.#words)) this.#visit();
+    if (round.initialConfigurations.read(index, this.#successor, this.#words)) this.#visit();
   }
 
   /** Generates the successors of a configuration by placing (linearizing) each candidate in it. */
   expand(round: Round, index: number): void {
     this.#switchRound(round);
-    if (!round.seen.read(index, this.#current, this.#words)) return;
-    if (round.candidates === null) this.#prepare();
+    if (!round.visited.read(index, this.#current, this.#words)) return;
+    if (round.candidates === null) this.#chooseCandidates();
     this.states++;
     this.#expand();
   }
 
   /** Chooses the candidates. This is needed only if the target was not placed or covered in every configuration. */
-  #prepare(): void {
+  #chooseCandidates(): void {
     const round = this.#round;
     this.#candidates.choose(round.target.slot, this.#machine, round.actions, this.#kinds);
     const { slots, kinds } = this.#candidates;
     round.candidates = { slots: [...slots], kinds: [...kinds] };
-    this.#updateOverwriting();
+    this.#updateOverwriteMask();
     this.#markNeverCovered();
   }
 
   /** Computes the mask of pending operations that can never be covered: those that neither read nor overwrite. */
   #markNeverCovered(): void {
-    const { actions, seen, results } = this.#round;
+    const { actions, visited, results } = this.#round;
     let mask: Int32Array | null = null;
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action === UNAVAILABLE || hasBit(this.#overwriting, 0, slot) || this.#machine.isReadOnly(action)) continue;
+      if (action === UNAVAILABLE || hasBit(this.#overwriteMask, 0, slot) || this.#machine.isReadOnly(action)) continue;
       mask ??= new Int32Array(this.#words);
       setBit(mask, 0, slot);
     }
     if (mask === null) return;
-    seen.setNeverCovered(mask);
+    visited.setNeverCovered(mask);
     results.setNeverCovered(mask);
   }
 
-  #updateOverwriting(): void {
+  #updateOverwriteMask(): void {
     const { actions } = this.#round;
-    this.#overwriting.fill(0);
+    this.#overwriteMask.fill(0);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
-      if (action !== UNAVAILABLE && this.#machine.overwrites(action)) setBit(this.#overwriting, 0, slot);
+      if (action !== UNAVAILABLE && this.#machine.overwrites(action)) setBit(this.#overwriteMask, 0, slot);
     }
   }
 
@@ -335,7 +345,7 @@ export class FrontierSearch {
       this.#finish(successor);
       if (this.#machine.isReadOnly(this.#round.actions[target] as number)) return;
     }
-    this.#round.seen.add(successor, this.#used);
+    this.#round.visited.add(successor, this.#usedSets);
   }
 
   #finish(record: Int32Array): void {
@@ -343,21 +353,25 @@ export class FrontierSearch {
     const { slot } = this.#round.target;
     clearBit(this.#finished, PLACED, slot);
     clearBit(this.#finished, PLACED + this.#words, slot);
-    this.#round.results.add(this.#finished, this.#used);
+    this.#round.results.add(this.#finished, this.#usedSets);
   }
 
   /** Covers the reads that are possible in the state of `#successor`. */
   #cover(): void {
     const successor = this.#successor;
     const words = this.#words;
-    const at = this.#unchanged.at(successor[STATE] as number, this.#machine, this.#round.actions);
-    const masks = this.#unchanged.masks;
+    const maskOffset = this.#unchangedMasks.getMaskOffset(
+      successor[STATE] as number,
+      this.#machine,
+      this.#round.actions,
+    );
+    const masks = this.#unchangedMasks.masks;
     for (let word = 0; word < words; word++) {
-      const before = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
-      const more = (masks[at + word] as number) & ~before;
-      if (more === 0) continue;
-      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | more;
-      if (this.#trace !== null) this.#traceMask(more, word, 'unchanged');
+      const placedOrCovered = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
+      const newlyCovered = (masks[maskOffset + word] as number) & ~placedOrCovered;
+      if (newlyCovered === 0) continue;
+      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | newlyCovered;
+      if (this.#trace !== null) this.#traceMask(newlyCovered, word, 'unchanged');
     }
   }
 
@@ -366,9 +380,9 @@ export class FrontierSearch {
     const { actions, candidates, target } = this.#round;
     assert(candidates !== null, 'candidates are chosen before anything is expanded');
     const state = current[STATE] as number;
-    const last = machine.step(state, actions[target.slot] as number);
+    const stateAfterTarget = machine.step(state, actions[target.slot] as number);
     copy(current, successor);
-    if (last >= 0 && this.#placePending(target.slot, last)) this.#finish(successor);
+    if (stateAfterTarget >= 0 && this.#placePending(target.slot, stateAfterTarget)) this.#finish(successor);
     for (const slot of candidates.slots) {
       if (slot === target.slot || hasBit(current, PLACED, slot)) continue;
       const next = machine.step(state, actions[slot] as number);
@@ -379,16 +393,16 @@ export class FrontierSearch {
   }
 
   #placeUnknown(kind: number, state: number): void {
-    const { action, operations } = this.#kinds.kind(kind);
+    const { action, operations } = this.#kinds.getKind(kind);
     const next = this.#machine.step(state, action);
     if (next < 0) return;
     const used = this.#current[USED] as number;
-    const uses = this.#used.count(used, kind);
+    const uses = this.#usedSets.count(used, kind);
     if (uses >= operations.length || (operations[uses] as number) > this.#round.newestUnknown) return;
     const successor = this.#successor;
     copy(this.#current, successor);
     successor[STATE] = next;
-    successor[USED] = this.#used.with(used, kind);
+    successor[USED] = this.#usedSets.withKind(used, kind);
     if (this.#trace !== null) {
       const operation = this.#kinds.operation(kind, uses);
       successor[TRACE] = this.#trace.add(successor[TRACE] as number, operation, 'placed');
@@ -402,41 +416,41 @@ export class FrontierSearch {
    */
   #placePending(slot: number, next: number): boolean {
     const successor = this.#successor;
-    const changes = next !== successor[STATE] || !hasBit(successor, PLACED + this.#words, slot);
+    const hasEffect = next !== successor[STATE] || !hasBit(successor, PLACED + this.#words, slot);
     successor[STATE] = next;
     setBit(successor, PLACED, slot);
     clearBit(successor, PLACED + this.#words, slot);
     if (this.#trace !== null) this.#traceMask(1 << (slot & 31), slot >>> 5, 'placed');
-    return this.#coverOverwritten(this.#round.actions[slot] as number) || changes;
+    return this.#coverOverwritten(this.#round.actions[slot] as number) || hasEffect;
   }
 
   /**
    * Covers every other pending write that `action` overwrites. Returns whether there was such a write. If so, `action`
    * is worth placing even if it leaves the state unchanged.
    */
-  #coverOverwritten(by: number): boolean {
-    if (!this.#machine.overwrites(by)) return false;
+  #coverOverwritten(action: number): boolean {
+    if (!this.#machine.overwrites(action)) return false;
     const successor = this.#successor;
     const words = this.#words;
-    let hidden = false;
+    let hasCoveredWrite = false;
     for (let word = 0; word < words; word++) {
-      const before = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
-      const more = (this.#overwriting[word] as number) & ~before;
-      if (more === 0) continue;
-      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | more;
-      hidden = true;
-      if (this.#trace !== null) this.#traceMask(more, word, 'hidden');
+      const placedOrCovered = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
+      const newlyCovered = (this.#overwriteMask[word] as number) & ~placedOrCovered;
+      if (newlyCovered === 0) continue;
+      successor[PLACED + words + word] = (successor[PLACED + words + word] as number) | newlyCovered;
+      hasCoveredWrite = true;
+      if (this.#trace !== null) this.#traceMask(newlyCovered, word, 'hidden');
     }
-    return hidden;
+    return hasCoveredWrite;
   }
 
   /** Notes in the trace how each slot in one word of a mask was handled. */
-  #traceMask(mask: number, word: number, way: Placement): void {
+  #traceMask(mask: number, word: number, placement: Placement): void {
     for (let bit = 0; bit < 32; bit++) {
       if ((mask & (1 << bit)) === 0) continue;
       const operation = this.#round.pending[32 * word + bit]?.operation;
       assert(this.#trace !== null && operation !== undefined, 'a traced slot holds a pending operation');
-      this.#successor[TRACE] = this.#trace.add(this.#successor[TRACE] as number, operation, way);
+      this.#successor[TRACE] = this.#trace.add(this.#successor[TRACE] as number, operation, placement);
     }
   }
 
@@ -446,40 +460,40 @@ export class FrontierSearch {
     results.clear();
     for (let i = 0; i < source.count; i++) {
       if (source.read(i, this.#successor, this.#words) && change(this.#successor))
-        results.add(this.#successor, this.#used);
+        results.add(this.#successor, this.#usedSets);
     }
     this.#round.results = this.#frontier;
     this.#frontier = results;
   }
 
   /** Approximate size of the tables, in small records. */
-  get weight(): number {
-    return this.#machine.approximateSize + this.#kinds.size + this.#used.size;
+  get tableSize(): number {
+    return this.#machine.approximateSize + this.#kinds.size + this.#usedSets.size;
   }
 
   /** Whether the tables are large enough to be garbage-collected. */
   get needsCollection(): boolean {
-    return this.weight > this.#weightLimit;
+    return this.tableSize > this.#gcThreshold;
   }
 
   /** Garbage-collects the tables. `alsoLive` and `alsoPending` are the caller's additional roots. */
   collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<Pending | null> = []): void {
     const live = new Set([this.#frontier, ...alsoLive]);
     const old = this.#machine;
-    this.#machine = old.fresh();
-    const { kinds, used, translate } = this.#kinds.settled(live, this.#used, this.#machine);
+    this.#machine = old.cloneEmpty();
+    const { kinds, used, translate } = this.#kinds.compact(live, this.#usedSets, this.#machine);
     for (const set of live) {
       set.rewrite((state) => old.translateState(state, this.#machine), translate);
     }
     used.steps += this.steps;
-    [this.#kinds, this.#used] = [kinds, used];
+    [this.#kinds, this.#usedSets] = [kinds, used];
     const pending = new Set(this.#pending);
     for (const each of alsoPending) pending.add(each);
     for (const each of pending) {
-      if (each !== null && each.action !== UNAVAILABLE) each.action = this.#machine.action(each.call);
+      if (each !== null && each.action !== UNAVAILABLE) each.action = this.#machine.internAction(each.call);
     }
     this.#actions = this.#pending.map((each) => each?.action ?? UNAVAILABLE);
-    this.#weightLimit = Math.max(MINIMUM_WEIGHT, GROWTH * this.weight);
+    this.#gcThreshold = Math.max(MIN_GC_THRESHOLD, GC_GROWTH_FACTOR * this.tableSize);
   }
 
   /**
@@ -487,28 +501,28 @@ export class FrontierSearch {
    * past the first of them.
    */
   collectGarbageExcept(rounds: readonly Round[]): void {
-    this.#frontier = defined(rounds[0], 'a search keeps its newest round').entries;
+    this.#frontier = defined(rounds[0], 'a search keeps its newest round').initialConfigurations;
     const pending = new Set<Pending | null>();
     for (const round of rounds) for (const each of round.pending) pending.add(each);
     this.collectGarbage(
-      rounds.flatMap(({ seen, results }) => [seen, results]),
+      rounds.flatMap(({ visited, results }) => [visited, results]),
       pending,
     );
     for (const round of rounds) {
       round.actions = round.pending.map((each) => each?.action ?? UNAVAILABLE);
       round.candidates = null;
     }
-    this.#unchanged.reset(this.#words);
+    this.#unchangedMasks.reset(this.#words);
   }
 
   #widen(): void {
     this.#words++;
     this.#round = this.#emptyRound(this.#frontier);
-    const { stride } = this.#round.seen;
+    const { stride } = this.#round.visited;
     this.#current = new Int32Array(stride);
     this.#successor = new Int32Array(stride);
     this.#finished = new Int32Array(stride);
-    this.#overwriting = new Int32Array(this.#words);
+    this.#overwriteMask = new Int32Array(this.#words);
     this.#transform(() => true);
     this.#round.results = new Configurations(this.#words);
   }
@@ -519,16 +533,16 @@ function copy(from: Int32Array, to: Int32Array): void {
   for (let i = 0; i < from.length; i++) to[i] = from[i] as number;
 }
 
-function hasBit(record: Int32Array, words: number, slot: number): boolean {
-  return ((record[words + (slot >>> 5)] as number) & (1 << (slot & 31))) !== 0;
+function hasBit(record: Int32Array, maskOffset: number, slot: number): boolean {
+  return ((record[maskOffset + (slot >>> 5)] as number) & (1 << (slot & 31))) !== 0;
 }
 
-function setBit(record: Int32Array, words: number, slot: number): void {
-  const at = words + (slot >>> 5);
-  record[at] = (record[at] as number) | (1 << (slot & 31));
+function setBit(record: Int32Array, maskOffset: number, slot: number): void {
+  const index = maskOffset + (slot >>> 5);
+  record[index] = (record[index] as number) | (1 << (slot & 31));
 }
 
-function clearBit(record: Int32Array, words: number, slot: number): void {
-  const at = words + (slot >>> 5);
-  record[at] = (record[at] as number) & ~(1 << (slot & 31));
+function clearBit(record: Int32Array, maskOffset: number, slot: number): void {
+  const index = maskOffset + (slot >>> 5);
+  record[index] = (record[index] as number) & ~(1 << (slot & 31));
 }

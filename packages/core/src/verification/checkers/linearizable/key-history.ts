@@ -24,7 +24,7 @@ export class KeyHistory {
   }
 
   /** Creates a search that may use every response before the given position of the history. */
-  search(endPosition = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
+  createSearch(endPosition = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
     const call = this.#translateToCas(endPosition);
     if (call === null) return new KeySearch(history, columns, events, this.#model, { trace });
@@ -49,7 +49,7 @@ export class KeyHistory {
     while (firstIllegalIndex - lastLegalIndex > 1) {
       const middle = Math.floor((lastLegalIndex + firstIllegalIndex) / 2);
       const end = (this.#columns.completedAt[completedOperations[middle] as number] as number) + 1;
-      const result = this.search(end).run(this.maxStates, end);
+      const result = this.createSearch(end).run(this.maxStates, end);
       if (result?.type === 'valid') lastLegalIndex = middle;
       else if (result?.type === 'invalid') firstIllegalIndex = middle;
       else return result;
@@ -64,7 +64,7 @@ export class KeyHistory {
   linearizeBefore(end: number): number[] {
     const trace = new Trace(this.maxStates);
     const endPosition = this.#columns.completedAt[end] as number;
-    const search = this.search(endPosition, trace);
+    const search = this.createSearch(endPosition, trace);
     return search.run(this.maxStates, endPosition)?.type === 'valid' ? search.longestOrder(trace) : [];
   }
 }

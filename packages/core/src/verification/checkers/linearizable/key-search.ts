@@ -3,7 +3,7 @@ import type { Call, Model } from '../models/model.ts';
 import { BestFirst } from './best-first.ts';
 import { type Columns, FAIL, INFO, OK, toCall } from './columns.ts';
 import { TRACE } from './configurations.ts';
-import { FrontierSearch, MAXIMUM_WEIGHT, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
+import { FrontierSearch, MAX_RECORDS, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
 import { createMachine } from './machine.ts';
 import { Trace } from './trace.ts';
 
@@ -48,7 +48,7 @@ export class KeySearch {
   readonly #maxRecords: number;
   readonly #openOperations = new Map<number, Pending>();
   readonly #consumedTopics: ReadonlySet<unknown> | null;
-  readonly #call: (operation: number) => Call | null;
+  readonly #getCall: (operation: number) => Call | null;
   #bestFirst: BestFirst | null = null;
   /** The number of events read so far. */
   #eventsRead = 0;
@@ -62,7 +62,7 @@ export class KeySearch {
     columns: Columns,
     events: Int32Array,
     model: Model,
-    { call, trace = null, maxBreadth = MAX_BREADTH, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
+    { call, trace = null, maxBreadth = MAX_BREADTH, memory = MAX_RECORDS }: SearchOptions = {},
   ) {
     this.#maxBreadth = maxBreadth;
     this.#maxRecords = memory;
@@ -70,7 +70,7 @@ export class KeySearch {
     this.#columns = columns;
     this.#events = events;
     this.#model = model;
-    this.#call = call ?? ((operation) => this.#recordedCall(operation));
+    this.#getCall = call ?? ((operation) => this.#recordedCall(operation));
     this.#trace = trace;
     this.#search = new FrontierSearch(createMachine(model), trace);
     this.#consumedTopics = model.seenInAnswers === true ? this.#collectConsumedTopics() : null;
@@ -85,18 +85,18 @@ export class KeySearch {
    * Runs until the search's total effort reaches `maxEffort`. Returns null if that was not enough. Operations that
    * return at `endPosition` or later are ignored.
    */
-  run(maxEffort: number, before = Number.POSITIVE_INFINITY): KeySearchResult | null {
-    this.#endPosition = before;
-    if (this.hasExplained(before)) return { type: 'valid' };
+  run(maxEffort: number, endPosition = Number.POSITIVE_INFINITY): KeySearchResult | null {
+    this.#endPosition = endPosition;
+    if (this.hasExplained(endPosition)) return { type: 'valid' };
     const search = this.#search;
     while (this.#bestFirst === null) {
       if (search.effort >= maxEffort) return null;
-      const pending = this.#next();
+      const pending = this.#readNextReturn();
       if (pending === null) return { type: 'valid' };
       if (!search.complete(pending, this.#maxBreadth, STEPS_PER_STATE * Math.min(this.#maxBreadth, maxEffort))) {
         search.reserve(this.#maxConcurrency());
-        this.#bestFirst = new BestFirst(search, this.#maxRecords, pending, () => this.#next());
-      } else if (search.impossible) {
+        this.#bestFirst = new BestFirst(search, this.#maxRecords, pending, () => this.#readNextReturn());
+      } else if (search.isFrontierEmpty) {
         return { type: 'invalid', operation: this.#lastReturnedOperation };
       } else {
         search.release(pending);
@@ -110,7 +110,7 @@ export class KeySearch {
         return { type: 'invalid', operation: this.#lastReturnedOperation };
       case 'lost':
         this.#restart();
-        return this.run(maxEffort, before);
+        return this.run(maxEffort, endPosition);
       case 'full':
         return { type: 'unknown' };
       case 'interrupted':
@@ -119,17 +119,17 @@ export class KeySearch {
   }
 
   /** Whether the search has already explained all returns before this position. */
-  hasExplained(before: number): boolean {
+  hasExplained(position: number): boolean {
     return (
-      this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= before
+      this.#lastReturnedOperation >= 0 && (this.#columns.completedAt[this.#lastReturnedOperation] as number) >= position
     );
   }
 
   /** Restarts with a higher breadth-first limit, so that fewer unfinished rounds have to be evicted. */
   #restart(): void {
-    const earlier = this.#search;
+    const previousSearch = this.#search;
     this.#search = new FrontierSearch(createMachine(this.#model), this.#trace);
-    this.#search.inheritCounters(earlier);
+    this.#search.inheritCounters(previousSearch);
     this.#maxBreadth = Math.max(this.#maxBreadth, 1) * BREADTH_GROWTH;
     this.#openOperations.clear();
     this.#eventsRead = 0;
@@ -138,14 +138,14 @@ export class KeySearch {
   }
 
   /** Reads events up to the next successful return before `#endPosition`. Returns null if there is none. */
-  #next(): Pending | null {
+  #readNextReturn(): Pending | null {
     const { outcome } = this.#columns;
     for (; this.#eventsRead < this.#events.length; this.#eventsRead++) {
       const event = this.#events[this.#eventsRead] as number;
       const operation = event < 0 ? ~event : event;
-      const ended = outcome[operation] as number;
-      if (event >= 0 && ended !== FAIL) this.#invoke(operation, ended);
-      if (event >= 0 || ended !== OK) continue;
+      const outcomeCode = outcome[operation] as number;
+      if (event >= 0 && outcomeCode !== FAIL) this.#invoke(operation, outcomeCode);
+      if (event >= 0 || outcomeCode !== OK) continue;
       if (this.#isPastEnd(operation)) return null;
       this.#eventsRead++;
       this.#lastReturnedOperation = operation;
@@ -160,16 +160,16 @@ export class KeySearch {
     return (this.#columns.completedAt[operation] as number) >= this.#endPosition;
   }
 
-  #invoke(operation: number, ended: number): void {
-    const call = this.#call(operation);
+  #invoke(operation: number, outcomeCode: number): void {
+    const call = this.#getCall(operation);
     if (call === null) return;
-    if (ended === OK) {
+    if (outcomeCode === OK) {
       this.#openOperations.set(operation, this.#search.open(call, operation));
     } else if (this.#model.functions[call.f]?.reads !== true) {
       const produced = this.#model.gives?.(call);
       const consumed = this.#consumedTopics;
       const isObservable = consumed === null || produced === undefined || produced.some((topic) => consumed.has(topic));
-      if (isObservable) this.#search.unknown(call, operation);
+      if (isObservable) this.#search.addIndeterminate(call, operation);
     }
   }
 
@@ -199,8 +199,8 @@ export class KeySearch {
   #recordedCall(operation: number): Call {
     const { invokedAt, completedAt, outcome } = this.#columns;
     const invoke = this.#history[invokedAt[operation] as number] as HistoryEvent;
-    const ended = outcome[operation] === INFO ? -1 : (completedAt[operation] as number);
-    return toCall(invoke, ended < 0 ? null : (this.#history[ended] as HistoryEvent), this.#model);
+    const completionIndex = outcome[operation] === INFO ? -1 : (completedAt[operation] as number);
+    return toCall(invoke, completionIndex < 0 ? null : (this.#history[completionIndex] as HistoryEvent), this.#model);
   }
 
   /** Returns the longest linearization of the events processed so far. */

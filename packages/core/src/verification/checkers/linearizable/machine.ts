@@ -1,5 +1,5 @@
 import { assert, defined } from '../../../base/assert.ts';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Model } from '../models/model.ts';
 import { initialRegisterValue, isRegister } from '../models/registers.ts';
 import { RegisterMachine } from './register-machine.ts';
@@ -13,18 +13,18 @@ export interface Machine {
   readonly initial: number;
   /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
   readonly approximateSize: number;
-  action(call: Call): number;
+  internAction(call: Call): number;
   /** Returns the next state, or -1 if the action is impossible. */
   step(state: number, action: number): number;
   /** Whether the action never changes a state. */
   isReadOnly(action: number): boolean;
   overwrites(action: number): boolean;
   /** Returns the topics that the action produces, or null if they are unknown. */
-  gives(action: number): readonly number[] | null;
-  takes(action: number): readonly number[];
-  canWait(action: number): boolean;
+  producedTopics(action: number): readonly number[] | null;
+  consumedTopics(action: number): readonly number[];
+  canPostpone(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
-  fresh(): Machine;
+  cloneEmpty(): Machine;
   /** Translates a state id of this machine to the id in another one. */
   translateState(state: number, other: Machine): number;
 }
@@ -38,9 +38,9 @@ export function createMachine(model: Model): Machine {
  * Maximum number of distinct calls in one search, so that a state id and an action id fit into one numeric cache key.
  */
 const MAX_ACTIONS = 2 ** 21;
-const UNITS_PER_RECORD = 64;
+const CHARS_PER_RECORD = 64;
 /** A non-string state with a string identity takes about this many times the memory of that string. */
-const TEXT_WEIGHT = 4;
+const STATE_SIZE_FACTOR = 4;
 
 /** Interns the states and calls of any model as they appear, and caches every step. */
 class InternedMachine implements Machine {
@@ -66,13 +66,13 @@ class InternedMachine implements Machine {
       this.#states.length +
       this.#calls.length +
       this.#stepCache.size +
-      Math.floor(this.#stringLength / UNITS_PER_RECORD)
+      Math.floor(this.#stringLength / CHARS_PER_RECORD)
     );
   }
 
-  action(call: Call): number {
-    const result = call.result === undefined ? '' : canonical(call.result);
-    const key = `${call.f} ${this.#model.partitioned ? '' : canonical(call.key)} ${canonical(call.argument)} ${result}`;
+  internAction(call: Call): number {
+    const result = call.result === undefined ? '' : canonicalJson(call.result);
+    const key = `${call.f} ${this.#model.partitioned ? '' : canonicalJson(call.key)} ${canonicalJson(call.argument)} ${result}`;
     const cachedId = this.#actionIds.get(key);
     if (cachedId !== undefined) return cachedId;
     const action = this.#calls.length;
@@ -103,19 +103,19 @@ class InternedMachine implements Machine {
     return this.#model.overwrites?.(this.#call(action)) === true;
   }
 
-  gives(action: number): readonly number[] | null {
+  producedTopics(action: number): readonly number[] | null {
     return this.#producedTopics[action] ?? null;
   }
 
-  canWait(action: number): boolean {
+  canPostpone(action: number): boolean {
     return this.#model.canWait?.(this.#call(action)) === true;
   }
 
-  takes(action: number): readonly number[] {
+  consumedTopics(action: number): readonly number[] {
     return this.#consumedTopics[action] ?? [];
   }
 
-  fresh(): Machine {
+  cloneEmpty(): Machine {
     return new InternedMachine(this.#model);
   }
 
@@ -131,7 +131,8 @@ class InternedMachine implements Machine {
     const id = this.#states.length;
     this.#states.push(state);
     this.#stateIds.set(identity, id);
-    if (typeof identity === 'string') this.#stringLength += identity.length * (identity === state ? 1 : TEXT_WEIGHT);
+    if (typeof identity === 'string')
+      this.#stringLength += identity.length * (identity === state ? 1 : STATE_SIZE_FACTOR);
     return id;
   }
 

@@ -61,11 +61,11 @@ export class ObjectStream {
 
   get state(): StreamState {
     if (this.#gaveUp) return 'gaveUp';
-    return this.#search.impossible ? 'impossible' : 'possible';
+    return this.#search.isFrontierEmpty ? 'impossible' : 'possible';
   }
 
   /** Number of configurations that are kept, as a measure of memory. */
-  get kept(): number {
+  get retainedConfigurations(): number {
     return this.#completions.reduce(
       (sum, completion) => sum + completion.frontierBefore.count,
       this.#search.frontier.count,
@@ -100,7 +100,7 @@ export class ObjectStream {
     this.#handleCompletion('complete', pending);
   }
 
-  refuse(pending: Pending): void {
+  markFailed(pending: Pending): void {
     if (this.#ignoredOperations.delete(pending)) return;
     this.#awaitingResponse.delete(pending);
     this.#handleCompletion('refuse', pending);
@@ -157,7 +157,7 @@ export class ObjectStream {
       this.#search.seek(completion.inProgress, i === 0 ? completion.frontierBefore : null);
       if (i > 0) completion.frontierBefore = this.#search.frontier.copy();
       if (!this.#apply(completion.type, completion.pending)) return false;
-      if (this.#search.impossible) return true;
+      if (this.#search.isFrontierEmpty) return true;
     }
     this.#search.seek(pending, null);
     return true;

@@ -31,7 +31,7 @@ export class RegisterMachine implements Machine {
     return this.#values.length + this.#expectedValues.length;
   }
 
-  action({ f, argument, result }: Call): number {
+  internAction({ f, argument, result }: Call): number {
     switch (f) {
       case 'read': {
         if (result === undefined) return this.#actionId(-1, -1);
@@ -64,7 +64,7 @@ export class RegisterMachine implements Machine {
   }
 
   /** Returns the ids of the values that the action produces, that is, leaves in the register. */
-  gives(action: number): readonly number[] {
+  producedTopics(action: number): readonly number[] {
     return this.#producedValueIds[action] as readonly number[];
   }
 
@@ -72,16 +72,16 @@ export class RegisterMachine implements Machine {
    * Whether the search may postpone the action until another one needs its value. That holds for a plain write, because
    * it is possible in every state.
    */
-  canWait(action: number): boolean {
+  canPostpone(action: number): boolean {
     return this.overwrites(action);
   }
 
   /** Returns the ids of the values that the action consumes, that is, expects to find in the register. */
-  takes(action: number): readonly number[] {
+  consumedTopics(action: number): readonly number[] {
     return this.#consumedValueIds[action] as readonly number[];
   }
 
-  fresh(): Machine {
+  cloneEmpty(): Machine {
     return new RegisterMachine(this.#initialValue);
   }
 

@@ -25,7 +25,7 @@ export class Trace {
     this.#limit = limit;
   }
 
-  get full(): boolean {
+  get isFull(): boolean {
     return this.#nodes.length > this.#limit;
   }
 

@@ -18,7 +18,7 @@ export class UnchangedMasks {
   }
 
   /** Returns the offset of a state's bit mask in `masks`, and computes the mask if it is not cached. */
-  at(state: number, machine: Machine, actions: SlotActions): number {
+  getMaskOffset(state: number, machine: Machine, actions: SlotActions): number {
     const offset = state * this.#wordsPerMask;
     if (state >= this.#cachedGenerations.length || offset + this.#wordsPerMask > this.masks.length) this.#grow(state);
     if (this.#cachedGenerations[state] === this.#generation) return offset;

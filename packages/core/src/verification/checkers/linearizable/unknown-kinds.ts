@@ -24,16 +24,16 @@ export class UnknownKinds {
     return this.#kinds.length;
   }
 
-  kind(kind: number): UnknownKind {
+  getKind(kind: number): UnknownKind {
     return defined(this.#kinds[kind], 'the kind has been registered');
   }
 
   /** Adds an operation of unknown outcome and returns its kind. */
   add(call: Call, operation: number, machine: Machine): number {
-    const action = machine.action(call);
+    const action = machine.internAction(call);
     const existingKind = this.#kindByAction.get(action);
     if (existingKind === undefined) return this.#addKind(call, action, [operation], machine);
-    this.kind(existingKind).operations.push(operation);
+    this.getKind(existingKind).operations.push(operation);
     return existingKind;
   }
 
@@ -41,7 +41,7 @@ export class UnknownKinds {
     const kind = this.#kinds.length;
     this.#kinds.push({ call, action, operations });
     this.#kindByAction.set(action, kind);
-    const topics = machine.gives(action);
+    const topics = machine.producedTopics(action);
     if (topics === null) this.#unclassified.push(kind);
     for (const topic of topics ?? []) addTo(this.#byTopic, topic, kind);
     return kind;
@@ -49,7 +49,7 @@ export class UnknownKinds {
 
   /** Undoes one `add`. */
   undoAdd(action: number): void {
-    this.kind(defined(this.#kindByAction.get(action), 'the action being undone was added before')).operations.pop();
+    this.getKind(defined(this.#kindByAction.get(action), 'the action being undone was added before')).operations.pop();
   }
 
   /**
@@ -57,20 +57,20 @@ export class UnknownKinds {
    * once.
    */
   operation(kind: number, n: number): number {
-    return defined(this.kind(kind).operations[n], 'a kind is used no more often than it was invoked');
+    return defined(this.getKind(kind).operations[n], 'a kind is used no more often than it was invoked');
   }
 
   /**
    * Rebuilds the kinds for another machine. Operations that all `liveConfigurations` have already linearized are
    * removed, and a kind with no unused operation left is dropped.
    */
-  settled(
+  compact(
     liveConfigurations: Iterable<Configurations>,
     used: UsedSets,
     machine: Machine,
   ): { kinds: UnknownKinds; used: UsedSets; translate: (set: number) => number } {
     const sets = new Set<number>();
-    for (const each of liveConfigurations) each.usedSets(sets);
+    for (const each of liveConfigurations) each.collectUsedSets(sets);
     const kinds = new UnknownKinds();
     const commonUseCounts: number[] = [];
     const newKindIds: number[] = [];
@@ -79,7 +79,7 @@ export class UnknownKinds {
       for (const set of sets) commonUseCount = Math.min(commonUseCount, used.count(set, kind));
       commonUseCounts.push(commonUseCount);
       const remaining = operations.slice(commonUseCount);
-      newKindIds.push(remaining.length > 0 ? kinds.#addKind(call, machine.action(call), remaining, machine) : -1);
+      newKindIds.push(remaining.length > 0 ? kinds.#addKind(call, machine.internAction(call), remaining, machine) : -1);
     }
     const newUsedSets = new UsedSets();
     const translate = (set: number): number => {

@@ -24,7 +24,7 @@ export class UsedSets {
     return defined(this.#sets[set], 'the set has been interned');
   }
 
-  with(set: number, kind: number): number {
+  withKind(set: number, kind: number): number {
     const key = set * MAX_KINDS + kind;
     const cachedId = this.#additionCache.get(key);
     if (cachedId !== undefined) return cachedId;

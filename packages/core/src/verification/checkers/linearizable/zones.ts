@@ -47,11 +47,11 @@ export class Zones {
     columns: Columns,
     events: Int32Array,
     clusterOf: Int32Array,
-    first: unknown,
+    initialValue: unknown,
   ): Zones | null {
     const { invokedAt, completedAt, outcome } = columns;
     const values = new ValueTable();
-    values.intern(first);
+    values.intern(initialValue);
     const isWritten = new Uint8Array(events.length + 1);
     isWritten[0] = 1;
     for (const operation of events) {

@@ -1,5 +1,5 @@
-import { canonical } from '../history.ts';
-import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, READS } from './model.ts';
+import { canonicalJson } from '../history.ts';
+import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
 /** A log as a persistent linked list. Logs share common prefixes, so appending takes constant time. */
@@ -15,7 +15,7 @@ class LogNode {
     this.length = parent === null ? 0 : parent.length + 1;
   }
 
-  with(value: string): LogNode {
+  append(value: string): LogNode {
     let next = this.#children.get(value);
     if (next === undefined) {
       next = new LogNode(this, value);
@@ -31,16 +31,16 @@ const END = 'end';
 /** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */
 export const APPEND_LOG: Model<LogNode> = {
   name: 'append-log',
-  functions: { read: READS, append: EXTENDS },
+  functions: { read: READS, append: ALWAYS_MUTATES },
   partitioned: true,
   initial: () => new LogNode(null, ''),
   holding(value: unknown): LogNode | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
-    return toElements(value).reduce<LogNode>((log, each) => log.with(canonical(each)), new LogNode(null, ''));
+    return toElements(value).reduce<LogNode>((log, each) => log.append(canonicalJson(each)), new LogNode(null, ''));
   },
   identity: (state) => state,
   step(state: LogNode, call: Call): LogNode | Impossible {
-    if (call.f === 'append') return state.with(canonical(call.argument));
+    if (call.f === 'append') return state.append(canonicalJson(call.argument));
     return call.result === undefined || hasValues(state, toElements(call.result)) ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
@@ -51,8 +51,8 @@ export const APPEND_LOG: Model<LogNode> = {
     return 'reads something other than a list: write the whole log as a list, or choose the model text';
   },
   // An append can be postponed past reads but not past other appends, because the log records their order.
-  gives: (call) => (call.f === 'append' ? [canonical(call.argument), END] : []),
-  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonical) : [END]),
+  gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), END] : []),
+  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [END]),
   canWait: (call) => call.f === 'append',
   seenInAnswers: true,
 };
@@ -66,7 +66,7 @@ function hasValues(log: LogNode, values: readonly unknown[]): boolean {
   if (log.length !== values.length) return false;
   let node: LogNode | null = log;
   for (let i = values.length - 1; i >= 0 && node !== null; i--, node = node.parent) {
-    if (canonical(values[i]) !== node.value) return false;
+    if (canonicalJson(values[i]) !== node.value) return false;
   }
   return true;
 }

@@ -1,9 +1,9 @@
 import { PolderError } from '../../../base/error.ts';
 import { addTo } from '../add-to.ts';
 import { checkEvents } from '../arguments.ts';
-import { canonical, type HistoryEvent, type Operation, pairOperations } from '../history.ts';
+import { canonicalJson, type HistoryEvent, type Operation, pairOperations } from '../history.ts';
 import { IMPOSSIBLE, type Model } from './model.ts';
-import { isRegister, registerWith } from './registers.ts';
+import { isRegister, registerWithInitialValue } from './registers.ts';
 
 /** The initial values of objects before the first event of a history, as a read would return them. */
 export interface FirstValues {
@@ -67,7 +67,8 @@ function revealsInitialValue(observation: Operation, changes: readonly Operation
     if (change === observation) continue;
     const { f, value, completedAt } = change;
     if (!OVERWRITING_FUNCTIONS.has(f) || completedAt < observation.invokedAt) return false;
-    if (canonical(f === 'cas' ? casValues(value)[1] : value) === canonical(observedValue(observation))) return false;
+    if (canonicalJson(f === 'cas' ? casValues(value)[1] : value) === canonicalJson(observedValue(observation)))
+      return false;
   }
   return true;
 }
@@ -117,14 +118,14 @@ export function describeAssumption(
 }
 
 function withInitialValue(model: Model, value: unknown): Model {
-  if (isRegister(model)) return registerWith(model, value);
+  if (isRegister(model)) return registerWithInitialValue(model, value);
   if (model.holding === undefined)
     throw invalidFirstValueError(
       `the model ${model.name} has no first value: implement its method holding, or leave the value out`,
     );
   if (model.holding(value) === IMPOSSIBLE)
     throw invalidFirstValueError(
-      `${canonical(value)} is not a valid first value for the model ${model.name}: give what a read of it returns`,
+      `${canonicalJson(value)} is not a valid first value for the model ${model.name}: give what a read of it returns`,
     );
   return { ...model, initial: () => model.holding?.(value) };
 }

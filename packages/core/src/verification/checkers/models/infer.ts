@@ -1,7 +1,7 @@
 import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import { checkEvents } from '../arguments.ts';
-import { type HistoryEvent, malformed, type Where } from '../history.ts';
+import { type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
 import { APPEND_LOG } from './append-log.ts';
 import { COUNTER } from './counter.ts';
 import { LOCK } from './lock.ts';
@@ -61,10 +61,10 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
   checkEvents(history, usage);
   checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => FUNCTION_ALIASES.get(f) ?? f))];
-  return MODELS.filter(({ name, functions: known }) => {
+  return MODELS.filter(({ name, functions: modelFunctions }) => {
     // The cas-register model subsumes the register model. It also subsumes the text model if nothing is appended.
-    const isCovered = name === 'register' || (name === 'text' && functions.includes('write'));
-    return name !== inferred && !isCovered && functions.every((f) => Object.hasOwn(known, f));
+    const isSubsumed = name === 'register' || (name === 'text' && functions.includes('write'));
+    return name !== inferred && !isSubsumed && functions.every((f) => Object.hasOwn(modelFunctions, f));
   });
 }
 
@@ -99,9 +99,9 @@ export class ModelInference {
     const possibleModels = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
     const remaining = possibleModels.filter((model) => Object.hasOwn(model.functions, f));
     if (remaining.length === 0) {
-      const known = new Set(possibleModels.flatMap((model) => Object.keys(model.functions)));
-      const problem = `has the unknown f ${JSON.stringify(recordedName)}: use one of ${[...known].join(', ')}`;
-      throw malformed(where(position), problem);
+      const supportedFunctions = new Set(possibleModels.flatMap((model) => Object.keys(model.functions)));
+      const problem = `has the unknown f ${JSON.stringify(recordedName)}: use one of ${[...supportedFunctions].join(', ')}`;
+      throw malformedHistoryError(where(position), problem);
     }
     this.#candidates = remaining;
     this.#functions.add(f);

@@ -1,4 +1,4 @@
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES } from './model.ts';
 import { validateEcho } from './registers.ts';
 
@@ -13,7 +13,7 @@ export const LOCK: Model<string> = {
   functions: { acquire: MUTATES, release: MUTATES },
   partitioned: true,
   initial: () => FREE,
-  holding: (value) => (value === null ? FREE : canonical(value)),
+  holding: (value) => (value === null ? FREE : canonicalJson(value)),
   identity: (state) => state,
   step(state: string, call: Call): string | Impossible {
     const [from, to] = call.f === 'acquire' ? [FREE, getHolder(call)] : [getHolder(call), FREE];
@@ -26,5 +26,5 @@ export const LOCK: Model<string> = {
 };
 
 function getHolder(call: Call): string {
-  return canonical(call.argument ?? null);
+  return canonicalJson(call.argument ?? null);
 }

@@ -77,8 +77,8 @@ export interface Model<State = unknown> {
 /** Functions that may change the state and return no value. */
 export const MUTATES: FunctionKind = { reads: false, changes: false, answers: false };
 /** Functions that always change the state and return no value. */
-export const EXTENDS: FunctionKind = { reads: false, changes: true, answers: false };
+export const ALWAYS_MUTATES: FunctionKind = { reads: false, changes: true, answers: false };
 /** Functions that return a value and change nothing. */
 export const READS: FunctionKind = { reads: true, changes: false, answers: true };
 /** Functions that return a value and may change the state. */
-export const TAKES: FunctionKind = { reads: false, changes: false, answers: true };
+export const MUTATES_AND_RETURNS: FunctionKind = { reads: false, changes: false, answers: true };

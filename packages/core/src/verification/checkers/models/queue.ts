@@ -1,5 +1,5 @@
-import { canonical } from '../history.ts';
-import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, TAKES } from './model.ts';
+import { canonicalJson } from '../history.ts';
+import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES_AND_RETURNS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
 /**
@@ -13,16 +13,16 @@ const BACK = 'back';
  */
 export const QUEUE: Model<readonly string[]> = {
   name: 'queue',
-  functions: { enqueue: EXTENDS, dequeue: TAKES },
+  functions: { enqueue: ALWAYS_MUTATES, dequeue: MUTATES_AND_RETURNS },
   partitioned: true,
   initial: () => [],
-  holding: (value) => (value === null ? [] : Array.isArray(value) ? value.map(canonical) : IMPOSSIBLE),
+  holding: (value) => (value === null ? [] : Array.isArray(value) ? value.map(canonicalJson) : IMPOSSIBLE),
   identity: (state) => state.join('\n'),
   step(state: readonly string[], call: Call): readonly string[] | Impossible {
-    if (call.f === 'enqueue') return [...state, canonical(call.argument)];
+    if (call.f === 'enqueue') return [...state, canonicalJson(call.argument)];
     if (call.result === null) return state.length === 0 ? state : IMPOSSIBLE;
     if (state.length === 0) return call.result === undefined ? state : IMPOSSIBLE;
-    return call.result === undefined || canonical(call.result) === state[0] ? state.slice(1) : IMPOSSIBLE;
+    return call.result === undefined || canonicalJson(call.result) === state[0] ? state.slice(1) : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'dequeue') return null;
@@ -31,8 +31,8 @@ export const QUEUE: Model<readonly string[]> = {
   },
   // A value stays at the front until it is dequeued. So a successful dequeue can be postponed until it or another
   // dequeue returns. An enqueue can be postponed past dequeues, but not past other enqueues.
-  gives: (call) => (call.f === 'enqueue' ? [canonical(call.argument), BACK] : [FRONT]),
-  takes: (call) => (call.f === 'enqueue' ? [BACK] : [FRONT, canonical(call.result ?? null)]),
+  gives: (call) => (call.f === 'enqueue' ? [canonicalJson(call.argument), BACK] : [FRONT]),
+  takes: (call) => (call.f === 'enqueue' ? [BACK] : [FRONT, canonicalJson(call.result ?? null)]),
   canWait: (call) => call.f === 'enqueue' || call.result !== null,
   seenInAnswers: true,
 };

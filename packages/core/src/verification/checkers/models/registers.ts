@@ -1,4 +1,4 @@
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 
 /**
@@ -26,7 +26,7 @@ export function initialRegisterValue(model: Model): unknown {
 }
 
 /** Returns the same kind of register with a different initial value. */
-export function registerWith({ name, functions }: Model, initialValue: unknown): Model {
+export function registerWithInitialValue({ name, functions }: Model, initialValue: unknown): Model {
   return createRegisterModel(name, functions, initialValue);
 }
 
@@ -35,10 +35,10 @@ function createRegisterModel(name: string, functions: Model['functions'], initia
     name,
     functions,
     partitioned: true,
-    initial: () => canonical(initialValue),
+    initial: () => canonicalJson(initialValue),
     identity: (state) => state,
     step,
-    complaint,
+    complaint: validateCall,
     gives: (call) => (call.f === 'read' ? [] : [writtenValue(call)]),
     takes: (call) => (call.f === 'write' ? [] : [observedValue(call)]),
     canWait: (call) => call.f === 'write',
@@ -51,7 +51,7 @@ function createRegisterModel(name: string, functions: Model['functions'], initia
 function step(state: string, call: Call): string | Impossible {
   switch (call.f) {
     case 'read':
-      return call.result === undefined || canonical(call.result) === state ? state : IMPOSSIBLE;
+      return call.result === undefined || canonicalJson(call.result) === state ? state : IMPOSSIBLE;
     case 'write':
       return writtenValue(call);
     default:
@@ -61,14 +61,14 @@ function step(state: string, call: Call): string | Impossible {
 
 /** Returns the value that a read or cas must have found. */
 function observedValue(call: Call): string {
-  return canonical(call.f === 'cas' ? (call.argument as unknown[])[0] : call.result);
+  return canonicalJson(call.f === 'cas' ? (call.argument as unknown[])[0] : call.result);
 }
 
 function writtenValue(call: Call): string {
-  return canonical(call.f === 'cas' ? (call.argument as unknown[])[1] : call.argument);
+  return canonicalJson(call.f === 'cas' ? (call.argument as unknown[])[1] : call.argument);
 }
 
-function complaint({ f, argument, result }: Call): string | null {
+function validateCall({ f, argument, result }: Call): string | null {
   if (f === 'read') return null;
   if (f === 'write' && argument === undefined) return 'writes no value: specify the value';
   if (f === 'cas' && !(Array.isArray(argument) && argument.length === 2)) {
@@ -80,6 +80,6 @@ function complaint({ f, argument, result }: Call): string | null {
 /** Checks that a result is null or echoes the argument. Returns the problem, or null. */
 export function validateEcho(f: string, argument: unknown, result: unknown): string | null {
   if (result === undefined || result === null || result === argument) return null;
-  if (canonical(result) === canonical(argument)) return null;
+  if (canonicalJson(result) === canonicalJson(argument)) return null;
   return `completes a ${f} with a different value than it was invoked with: repeat the value, or null`;
 }

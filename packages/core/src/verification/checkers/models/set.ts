@@ -1,4 +1,4 @@
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 import { type SharedSet, SharedSets } from './shared-sets.ts';
@@ -7,7 +7,7 @@ interface State {
   readonly sets: SharedSets;
   readonly set: SharedSet;
   /** Cache from read results to their shared sets. */
-  readonly answered: WeakMap<readonly unknown[], SharedSet>;
+  readonly setsByReadResult: WeakMap<readonly unknown[], SharedSet>;
 }
 
 /** A set that only grows: `add v`, and `read`, which returns all elements in any order. */
@@ -17,16 +17,16 @@ export const SET: Model<State> = {
   partitioned: true,
   initial(): State {
     const sets = new SharedSets();
-    return { sets, set: sets.empty, answered: new WeakMap() };
+    return { sets, set: sets.empty, setsByReadResult: new WeakMap() };
   },
   holding(value: unknown): State | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
     const sets = new SharedSets();
-    return { sets, set: sets.fromElements(toElements(value)), answered: new WeakMap() };
+    return { sets, set: sets.fromElements(toElements(value)), setsByReadResult: new WeakMap() };
   },
   identity: (state) => state.set,
   step(state: State, call: Call): State | Impossible {
-    if (call.f === 'add') return { ...state, set: state.sets.with(state.set, canonical(call.argument)) };
+    if (call.f === 'add') return { ...state, set: state.sets.with(state.set, canonicalJson(call.argument)) };
     if (call.result === undefined) return state;
     return toSharedSet(state, call.result) === state.set ? state : IMPOSSIBLE;
   },
@@ -36,21 +36,21 @@ export const SET: Model<State> = {
     if (result === undefined || result === null || Array.isArray(result)) return null;
     return 'reads something other than a set: write its elements as a list';
   },
-  gives: (call) => (call.f === 'add' ? [canonical(call.argument)] : []),
+  gives: (call) => (call.f === 'add' ? [canonicalJson(call.argument)] : []),
   takes: (call) => (call.f === 'read' ? toElements(call.result) : []),
   canWait: (call) => call.f === 'add',
 };
 
 /** Returns the elements of a read result. A set that was never written may be read as null. */
 function toElements(result: unknown): readonly string[] {
-  return Array.isArray(result) ? result.map(canonical) : [];
+  return Array.isArray(result) ? result.map(canonicalJson) : [];
 }
 
-function toSharedSet({ sets, answered }: State, result: unknown): SharedSet {
+function toSharedSet({ sets, setsByReadResult }: State, result: unknown): SharedSet {
   if (!Array.isArray(result)) return sets.empty;
-  const cachedSet = answered.get(result);
+  const cachedSet = setsByReadResult.get(result);
   if (cachedSet !== undefined) return cachedSet;
   const set = sets.fromElements(toElements(result));
-  answered.set(result, set);
+  setsByReadResult.set(result, set);
   return set;
 }

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
-import { createPicker } from '../clients.test-support.ts';
+import { createRandomInt } from '../clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent } from '../index.ts';
 import { type SharedSet, SharedSets } from './shared-sets.ts';
 
 test('equal sets are the same object, regardless of insertion order and duplicates', () => {
   const sets = new SharedSets();
-  const objects = new Map<string, SharedSet>();
-  const names = new Map<SharedSet, string>();
+  const setsByName = new Map<string, SharedSet>();
+  const namesBySet = new Map<SharedSet, string>();
   for (let seed = 0; seed < 300; seed++) {
-    const pick = createPicker(seed);
+    const pick = createRandomInt(seed);
     const pool = Array.from({ length: 3 }, () => pick(300));
     const elements = new Set<number>();
     let set = sets.empty;
@@ -17,10 +17,10 @@ test('equal sets are the same object, regardless of insertion order and duplicat
       elements.add(element);
       set = sets.with(set, `${element}`);
       const name = [...elements].sort((a, b) => a - b).join();
-      expect(objects.get(name) ?? set, `seed ${seed}`).toBe(set);
-      expect(names.get(set) ?? name, `seed ${seed}`).toBe(name);
-      objects.set(name, set);
-      names.set(set, name);
+      expect(setsByName.get(name) ?? set, `seed ${seed}`).toBe(set);
+      expect(namesBySet.get(set) ?? name, `seed ${seed}`).toBe(name);
+      setsByName.set(name, set);
+      namesBySet.set(set, name);
     }
   }
 });

@@ -29,14 +29,14 @@ export class SharedSets {
   }
 
   with(set: SharedSet, element: string): SharedSet {
-    let number = this.#elementIds.get(element);
-    if (number === undefined) {
-      number = this.#elementIds.size;
-      this.#elementIds.set(element, number);
+    let elementId = this.#elementIds.get(element);
+    if (elementId === undefined) {
+      elementId = this.#elementIds.size;
+      this.#elementIds.set(element, elementId);
     }
     let root = set;
-    while (number >= LEAF_SIZE * 2 ** root.height) root = this.#internPair(root, null, root.height + 1);
-    return this.#insert(root, number);
+    while (elementId >= LEAF_SIZE * 2 ** root.height) root = this.#internPair(root, null, root.height + 1);
+    return this.#insert(root, elementId);
   }
 
   fromElements(elements: Iterable<string>): SharedSet {
@@ -45,12 +45,12 @@ export class SharedSets {
     return set;
   }
 
-  #insert(set: SharedSet, number: number): SharedSet {
-    if (set.height === 0) return this.#internLeaf(set.mask | (1 << number));
+  #insert(set: SharedSet, elementId: number): SharedSet {
+    if (set.height === 0) return this.#internLeaf(set.mask | (1 << elementId));
     const half = LEAF_SIZE * 2 ** (set.height - 1);
-    if (number < half)
-      return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), number), set.upper, set.height);
-    return this.#internPair(set.lower, this.#insert(set.upper ?? this.#emptyHalf(set), number - half), set.height);
+    if (elementId < half)
+      return this.#internPair(this.#insert(set.lower ?? this.#emptyHalf(set), elementId), set.upper, set.height);
+    return this.#internPair(set.lower, this.#insert(set.upper ?? this.#emptyHalf(set), elementId - half), set.height);
   }
 
   /** Returns an empty subtree for one half of the set. */

@@ -1,4 +1,4 @@
-import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
+import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
 /**
@@ -7,7 +7,7 @@ import { validateEcho } from './registers.ts';
  */
 export const TEXT: Model<string> = {
   name: 'text',
-  functions: { read: READS, write: MUTATES, append: EXTENDS },
+  functions: { read: READS, write: MUTATES, append: ALWAYS_MUTATES },
   partitioned: true,
   initial: () => '',
   holding: (value) => (value === null || typeof value === 'string' ? (value ?? '') : IMPOSSIBLE),

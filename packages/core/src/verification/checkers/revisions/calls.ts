@@ -1,14 +1,14 @@
-import { canonical, type HistoryEvent, type Operation } from '../history.ts';
-import type { KvAnswered, KvAsked } from './kv-operation.ts';
+import { canonicalJson, type HistoryEvent, type Operation } from '../history.ts';
+import type { KvHistoryRequest, KvHistoryResponse } from './kv-operation.ts';
 
 /** An operation that may have had an effect, or that has a response. */
 export interface Call {
   readonly operation: Operation;
-  readonly asked: KvAsked;
+  readonly request: KvHistoryRequest;
   /** The canonical JSON of the request, which identifies equal requests. */
-  readonly name: string;
+  readonly requestKey: string;
   /** The response, or null if the outcome is unknown. */
-  readonly answered: KvAnswered | null;
+  readonly response: KvHistoryResponse | null;
   /** Whether the response shows that the operation created its revision rather than only observing it. */
   readonly didWrite: boolean;
   /** Whether the request contains a put or a delete. */
@@ -21,37 +21,44 @@ export function toCalls(history: readonly HistoryEvent[], operations: readonly O
   for (const operation of operations) {
     const { f, outcome, invokedAt, completedAt } = operation;
     if (outcome === 'fail') continue;
-    const asked = { ...(history[invokedAt]?.value as object), f } as KvAsked;
-    const answered = outcome === 'ok' ? (history[completedAt]?.value as KvAnswered) : null;
-    const wrote = answered !== null && didWrite(asked, answered);
-    calls.push({ operation, asked, name: canonical(asked), answered, didWrite: wrote, mayWrite: mayWrite(asked) });
+    const request = { ...(history[invokedAt]?.value as object), f } as KvHistoryRequest;
+    const response = outcome === 'ok' ? (history[completedAt]?.value as KvHistoryResponse) : null;
+    const wrote = response !== null && didWrite(request, response);
+    calls.push({
+      operation,
+      request,
+      requestKey: canonicalJson(request),
+      response,
+      didWrite: wrote,
+      mayWrite: mayWrite(request),
+    });
   }
   return calls;
 }
 
-function mayWrite(asked: KvAsked): boolean {
-  switch (asked.f) {
+function mayWrite(request: KvHistoryRequest): boolean {
+  switch (request.f) {
     case 'put':
     case 'deleteRange':
       return true;
     case 'range':
       return false;
     case 'txn':
-      return [...asked.success, ...asked.failure].some(mayWrite);
+      return [...request.success, ...request.failure].some(mayWrite);
   }
 }
 
-function didWrite(asked: KvAsked, answered: KvAnswered): boolean {
-  switch (asked.f) {
+function didWrite(request: KvHistoryRequest, response: KvHistoryResponse): boolean {
+  switch (request.f) {
     case 'put':
       return true;
     case 'range':
       return false;
     case 'deleteRange':
-      return (answered.deleted ?? 0) > 0;
+      return (response.deleted ?? 0) > 0;
     case 'txn': {
-      const branch = answered.succeeded === true ? asked.success : asked.failure;
-      return branch.some((each, i) => didWrite(each, answered.responses?.[i] ?? {}));
+      const branch = response.succeeded === true ? request.success : request.failure;
+      return branch.some((each, i) => didWrite(each, response.responses?.[i] ?? {}));
     }
   }
 }

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
-import { createPicker, type RandomInt } from '../clients.test-support.ts';
-import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
+import { createRandomInt, type RandomInt } from '../clients.test-support.ts';
+import { checkKv, formatHistory, type HistoryEvent, type KvHistoryRequest, type KvHistoryResponse } from '../index.ts';
 import { KvState, matches } from './kv-state.ts';
 
 /** Polder's own store, adapted to the checker's request and response format. */
@@ -11,53 +11,58 @@ class Store {
   readonly #machine = new KvStateMachine();
   #sequence = 0;
 
-  execute(asked: KvAsked): KvAnswered {
+  execute(kvRequest: KvHistoryRequest): KvHistoryResponse {
     const origin = { member: 1, boot: 1, sequence: ++this.#sequence, acknowledgedThrough: 0 };
-    const command = encodeKvRequest(toRequest(asked));
+    const command = encodeKvRequest(toRequest(kvRequest));
     const result = this.#machine.apply({ term: 1, index: this.#machine.appliedIndex() + 1, origin, command });
     if (result?.type !== 'ok') throw new Error('the store rejected the request');
     return { ...toResponse(result.response as ResponseOp), revision: result.response.header.revision };
   }
 }
 
-function toRequest(asked: KvAsked): KvRequest & RequestOp {
-  switch (asked.f) {
+function toRequest(kvRequest: KvHistoryRequest): KvRequest & RequestOp {
+  switch (kvRequest.f) {
     case 'put':
-      return { type: 'put', key: utf8(asked.key), value: utf8(asked.value) };
+      return { type: 'put', key: utf8(kvRequest.key), value: utf8(kvRequest.value) };
     case 'range': {
-      const { key, end = '', limit = 0, revision = 0, countOnly = false, keysOnly = false } = asked;
+      const { key, end = '', limit = 0, revision = 0, countOnly = false, keysOnly = false } = kvRequest;
       return { type: 'range', key: utf8(key), rangeEnd: utf8(end), limit, revision, countOnly, keysOnly };
     }
     case 'deleteRange':
-      return { type: 'deleteRange', key: utf8(asked.key), rangeEnd: utf8(asked.end ?? '') };
+      return { type: 'deleteRange', key: utf8(kvRequest.key), rangeEnd: utf8(kvRequest.end ?? '') };
     case 'txn': {
-      const compare = asked.compare.map(({ key, target, result, operand }) => {
-        const of = { key: utf8(key), result };
+      const compare = kvRequest.compare.map(({ key, target, result, operand }) => {
+        const commonFields = { key: utf8(key), result };
         switch (target) {
           case 'value':
-            return { ...of, target, value: utf8(String(operand)) };
+            return { ...commonFields, target, value: utf8(String(operand)) };
           case 'version':
-            return { ...of, target, version: Number(operand) };
+            return { ...commonFields, target, version: Number(operand) };
           case 'create':
-            return { ...of, target, createRevision: Number(operand) };
+            return { ...commonFields, target, createRevision: Number(operand) };
           case 'mod':
-            return { ...of, target, modRevision: Number(operand) };
+            return { ...commonFields, target, modRevision: Number(operand) };
         }
       });
-      return { type: 'txn', compare, success: asked.success.map(toRequest), failure: asked.failure.map(toRequest) };
+      return {
+        type: 'txn',
+        compare,
+        success: kvRequest.success.map(toRequest),
+        failure: kvRequest.failure.map(toRequest),
+      };
     }
   }
 }
 
-function toResponse(response: ResponseOp): KvAnswered {
+function toResponse(response: ResponseOp): KvHistoryResponse {
   switch (response.type) {
     case 'put':
       return {};
     case 'range': {
       const keysOnly = response.kvs.every((kv) => kv.value.length === 0);
       const kvs = response.kvs.map(({ key, value, createRevision, modRevision, version }) => {
-        const seen = { key: text(key), createRevision, modRevision, version };
-        return keysOnly ? seen : { ...seen, value: text(value) };
+        const metadata = { key: text(key), createRevision, modRevision, version };
+        return keysOnly ? metadata : { ...metadata, value: text(value) };
       });
       return { kvs, count: response.count };
     }
@@ -103,15 +108,15 @@ const txn = fc.record({
   failure: branch,
 });
 /** A nested transaction, whose inner compare sees the state before the preceding put. */
-const nested = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvAsked => {
+const nested = fc.tuple(txn, comparison, fc.nat(2)).map(([inner, result, operand]): KvHistoryRequest => {
   const compare = [{ key: 'd', target: 'version' as const, result, operand }];
-  const success: KvAsked[] = [
+  const success: KvHistoryRequest[] = [
     { f: 'put', key: 'd', value: '1' },
     { ...inner, compare },
   ];
   return { f: 'txn', compare: [], success, failure: [] };
 });
-const request: fc.Arbitrary<KvAsked> = fc.oneof(put, range, deleteRange, txn);
+const request: fc.Arbitrary<KvHistoryRequest> = fc.oneof(put, range, deleteRange, txn);
 
 type Outcome = 'ok' | 'info';
 
@@ -121,38 +126,44 @@ type Outcome = 'ok' | 'info';
  */
 function generateHistory(
   pick: RandomInt,
-  requests: readonly KvAsked[],
+  requests: readonly KvHistoryRequest[],
   concurrency: number,
   infoPercent: number,
 ): HistoryEvent[] {
   const store = new Store();
   const events: HistoryEvent[] = [];
-  type Running = { process: number; asked: KvAsked; answer: KvAnswered | null };
-  const running: Running[] = [];
-  const lost: Running[] = [];
+  type InFlightOperation = { process: number; kvRequest: KvHistoryRequest; response: KvHistoryResponse | null };
+  const running: InFlightOperation[] = [];
+  const timedOut: InFlightOperation[] = [];
   const emit = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let started = 0; started < requests.length || running.length > 0; ) {
-    const late = lost[pick(10)];
-    if (late !== undefined && late.answer === null) late.answer = store.execute(late.asked);
+    const lateOperation = timedOut[pick(10)];
+    if (lateOperation !== undefined && lateOperation.response === null)
+      lateOperation.response = store.execute(lateOperation.kvRequest);
     if (started < requests.length && running.length < concurrency && pick(2) === 0) {
-      const asked = requests[started] as KvAsked;
-      emit(started, 'invoke', asked.f, asked);
-      running.push({ process: started++, asked, answer: null });
+      const kvRequest = requests[started] as KvHistoryRequest;
+      emit(started, 'invoke', kvRequest.f, kvRequest);
+      running.push({ process: started++, kvRequest, response: null });
       continue;
     }
-    const at = pick(concurrency);
-    const operation = running[at];
+    const index = pick(concurrency);
+    const operation = running[index];
     if (operation === undefined) continue;
-    const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : operation.answer === null ? null : 'ok';
+    const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : operation.response === null ? null : 'ok';
     if (outcome === null) {
-      operation.answer = store.execute(operation.asked);
+      operation.response = store.execute(operation.kvRequest);
       continue;
     }
-    running.splice(at, 1);
-    emit(operation.process, outcome, operation.asked.f, outcome === 'ok' ? operation.answer : operation.asked);
-    if (outcome === 'info') lost.push(operation);
+    running.splice(index, 1);
+    emit(
+      operation.process,
+      outcome,
+      operation.kvRequest.f,
+      outcome === 'ok' ? operation.response : operation.kvRequest,
+    );
+    if (outcome === 'info') timedOut.push(operation);
   }
   return events;
 }
@@ -167,17 +178,17 @@ function isLinearizable(events: readonly HistoryEvent[], length = events.length)
     const to = events.findIndex((other, at) => at > from && other.process === invoke.process);
     const end = events[to];
     if (end?.type === 'fail') return [];
-    const asked = { ...(invoke.value as object), f: invoke.f } as KvAsked;
-    const must = end?.type === 'ok' && to < length;
-    const answer = must ? (end.value as KvAnswered) : null;
-    return [{ asked, answer, from, to: must ? to : Number.POSITIVE_INFINITY, must }];
+    const kvRequest = { ...(invoke.value as object), f: invoke.f } as KvHistoryRequest;
+    const isRequired = end?.type === 'ok' && to < length;
+    const response = isRequired ? (end.value as KvHistoryResponse) : null;
+    return [{ kvRequest, response, from, to: isRequired ? to : Number.POSITIVE_INFINITY, isRequired }];
   });
   const canLinearize = (rest: typeof spans, state: KvState): boolean => {
-    if (rest.every((span) => !span.must)) return true;
+    if (rest.every((span) => !span.isRequired)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
-      const { state: after, answer } = state.apply(span.asked);
-      if (span.answer !== null && !matches(span.answer, answer)) return false;
+      const { state: after, answer } = state.apply(span.kvRequest);
+      if (span.response !== null && !matches(span.response, answer)) return false;
       return canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], after);
     });
   };
@@ -189,13 +200,14 @@ test('KvState predicts the response of the real store to any request (V1)', () =
     fc.property(fc.array(fc.oneof(request, nested), { maxLength: 12 }), (requests) => {
       const store = new Store();
       let state = new KvState(1);
-      for (const asked of requests) {
-        const expected = state.apply(asked);
-        const answered = store.execute(asked);
-        expect(matches(answered, expected.answer), JSON.stringify({ asked, answered, right: expected.answer })).toBe(
-          true,
-        );
-        expect(answered.revision).toBe(expected.answer.revision);
+      for (const kvRequest of requests) {
+        const expected = state.apply(kvRequest);
+        const response = store.execute(kvRequest);
+        expect(
+          matches(response, expected.answer),
+          JSON.stringify({ asked: kvRequest, answered: response, right: expected.answer }),
+        ).toBe(true);
+        expect(response.revision).toBe(expected.answer.revision);
         state = expected.state;
       }
     }),
@@ -209,7 +221,7 @@ describe('the verdict matches brute force (V2)', () => {
   test('accepts histories of concurrent clients with timeouts (D6)', () => {
     fc.assert(
       fc.property(history, ([requests, seed]) => {
-        const events = generateHistory(createPicker(seed), requests, 3, 12);
+        const events = generateHistory(createRandomInt(seed), requests, 3, 12);
         if (!events.some((event) => event.type === 'ok')) return;
         expect(checkKv(events).result, formatHistory(events)).toBe('valid');
         expect(isLinearizable(events)).toBe(true);
@@ -219,31 +231,33 @@ describe('the verdict matches brute force (V2)', () => {
   });
 
   test('agrees on histories with an altered response, and reports the shortest invalid prefix', () => {
-    let invalid = 0;
+    let invalidCount = 0;
     fc.assert(
-      fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], which, how) => {
-        const events = generateHistory(createPicker(seed), requests, 3, 12);
+      fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], victimChoice, mutationChoice) => {
+        const events = generateHistory(createRandomInt(seed), requests, 3, 12);
         const answers = events.filter((event) => event.type === 'ok');
-        const victim = answers[which % answers.length];
-        const other = answers[how % answers.length];
+        const victim = answers[victimChoice % answers.length];
+        const other = answers[mutationChoice % answers.length];
         if (victim === undefined || other === undefined) return;
         const changed = {
           ...(victim.value as object),
-          ...(how % 2 === 0 ? { revision: ((victim.value as KvAnswered).revision as number) - 1 } : {}),
-          ...(how % 2 === 1 && victim.f === other.f && victim.f !== 'txn' ? (other.value as object) : {}),
+          ...(mutationChoice % 2 === 0
+            ? { revision: ((victim.value as KvHistoryResponse).revision as number) - 1 }
+            : {}),
+          ...(mutationChoice % 2 === 1 && victim.f === other.f && victim.f !== 'txn' ? (other.value as object) : {}),
         };
         const altered = events.map((event) => (event === victim ? { ...event, value: changed } : event));
         const verdict = checkKv(altered);
         expect(verdict.result === 'valid', formatHistory(altered)).toBe(isLinearizable(altered));
         if (verdict.violation === undefined) return;
-        invalid++;
+        invalidCount++;
         const { prefixLength } = verdict.violation;
         expect(isLinearizable(altered, prefixLength), `${prefixLength} of ${formatHistory(altered)}`).toBe(false);
         expect(isLinearizable(altered, prefixLength - 1), `${prefixLength} of ${formatHistory(altered)}`).toBe(true);
       }),
       { seed: 9, numRuns: 800 },
     );
-    expect(invalid).toBeGreaterThan(100);
+    expect(invalidCount).toBeGreaterThan(100);
   });
 });
 
@@ -255,21 +269,27 @@ describe('checkKv on example histories (V3)', () => {
     [process, 'invoke', 'put', { key: 'a', value }],
     revision === undefined ? [process, 'info', 'put', null] : [process, 'ok', 'put', { revision }],
   ];
-  const readA = (process: number, revision: number, value: string | null, mod: number, more = {}): EventTuple[] => [
-    [process, 'invoke', 'range', { key: 'a', ...more }],
-    [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision: mod }] }],
+  const readA = (
+    process: number,
+    revision: number,
+    value: string | null,
+    modRevision: number,
+    options = {},
+  ): EventTuple[] => [
+    [process, 'invoke', 'range', { key: 'a', ...options }],
+    [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision }] }],
   ];
 
   test('a long history with many unknown writes is valid, and becomes invalid if one write is removed', () => {
     const requests = fc.sample(request, { seed: 1, numRuns: 400 });
-    const events = generateHistory(createPicker(1), requests, 5, 3);
+    const events = generateHistory(createRandomInt(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
     const verdict = checkKv(events);
     expect(verdict.reason ?? verdict.violation?.sentence ?? '').toBe('');
     const writes = events.filter((event) => event.f === 'put' && event.type === 'ok');
-    const lost = writes[Math.floor(writes.length / 2)];
-    const without = events.filter((event) => event.process !== lost?.process);
-    expect(checkKv(without).result).toBe('invalid');
+    const removedWrite = writes[Math.floor(writes.length / 2)];
+    const remainingEvents = events.filter((event) => event.process !== removedWrite?.process);
+    expect(checkKv(remainingEvents).result).toBe('invalid');
   });
 
   test('a write of unknown outcome can account for at most one unclaimed revision (D6)', () => {
@@ -279,9 +299,9 @@ describe('checkKv on example histories (V3)', () => {
   });
 
   test('reads identify which indeterminate write created each revision, so the search stays small', () => {
-    const unknown = Array.from({ length: 30 }, (_, i) => putA(i, `v${i}`)).flat();
+    const indeterminateWrites = Array.from({ length: 30 }, (_, i) => putA(i, `v${i}`)).flat();
     const reads = Array.from({ length: 30 }, (_, i) => readA(100 + i, i + 2, `v${i}`, i + 2)).flat();
-    const verdict = checkKv(history(...unknown, ...reads));
+    const verdict = checkKv(history(...indeterminateWrites, ...reads));
     expect(verdict.result).toBe('valid');
     expect(verdict.states).toBeLessThan(1000);
   });
@@ -300,10 +320,10 @@ describe('checkKv on example histories (V3)', () => {
   });
 
   test('a serializable read may be stale, but not wrong', () => {
-    const old = (value: string): HistoryEvent[] =>
+    const staleReadHistory = (value: string): HistoryEvent[] =>
       history(...putA(1, 'x', 2), ...putA(2, 'y', 3), ...readA(3, 2, value, 2, { serializable: true }));
-    expect(checkKv(old('x')).result).toBe('valid');
-    expect(checkKv(old('y')).result).toBe('invalid');
+    expect(checkKv(staleReadHistory('x')).result).toBe('valid');
+    expect(checkKv(staleReadHistory('y')).result).toBe('invalid');
   });
 
   test('two writes cannot create the same revision', () => {
@@ -313,13 +333,17 @@ describe('checkKv on example histories (V3)', () => {
   });
 
   test('a transaction creates one revision, and its compare is checked', () => {
-    const asked = {
+    const txnRequest = {
       compare: [{ key: 'a', target: 'mod', result: 'equal', operand: 2 }],
       success: [{ f: 'put', key: 'a', value: 'z' }],
       failure: [{ f: 'range', key: 'a' }],
     };
     const swap = (succeeded: boolean, revision: number, responses: unknown[]): HistoryEvent[] =>
-      history(...putA(1, 'x', 2), [2, 'invoke', 'txn', asked], [2, 'ok', 'txn', { revision, succeeded, responses }]);
+      history(
+        ...putA(1, 'x', 2),
+        [2, 'invoke', 'txn', txnRequest],
+        [2, 'ok', 'txn', { revision, succeeded, responses }],
+      );
     expect(checkKv(swap(true, 3, [{}])).result).toBe('valid');
     expect(checkKv(swap(false, 2, [{ kvs: [{ key: 'a', value: 'x' }] }])).result).toBe('invalid');
   });

@@ -3,10 +3,10 @@ import { assert } from '../../../base/assert.ts';
 import { checkEvents, POSITIVE } from '../arguments.ts';
 import {
   byPosition,
-  canonical,
+  canonicalJson,
   clientOf,
   type HistoryEvent,
-  malformed,
+  malformedHistoryError,
   type Operation,
   type Outcome,
   pairOperations,
@@ -81,7 +81,7 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
   const result = replayPrefix(history.length);
   const summary = {
     operations: countOperations(operations),
-    lastRevision: calls.reduce((last, call) => Math.max(last, call.answered?.revision ?? 0), firstRevision),
+    lastRevision: calls.reduce((last, call) => Math.max(last, call.response?.revision ?? 0), firstRevision),
     states: result.states,
   };
   if (result.type === 'invalid') {
@@ -129,7 +129,7 @@ function findShortestViolation(
     violation: {
       prefixLength: illegalLength,
       operation: last.operation,
-      sentence: explainViolation(last.operation, result.why),
+      sentence: explainViolation(last.operation, result.reason),
     },
   };
 }
@@ -138,16 +138,16 @@ function checkValues(history: readonly HistoryEvent[], operations: readonly Oper
   for (const { f, outcome, invokedAt, completedAt } of operations) {
     const request = history[invokedAt]?.value;
     if (!KV_FUNCTIONS.includes(f)) {
-      throw malformed(
+      throw malformedHistoryError(
         where(invokedAt),
         `has the unknown f ${JSON.stringify(f)}: use one of ${KV_FUNCTIONS.join(', ')}`,
       );
     }
     const requestProblem = validateRequest(f, request);
-    if (requestProblem !== null) throw malformed(where(invokedAt), requestProblem);
+    if (requestProblem !== null) throw malformedHistoryError(where(invokedAt), requestProblem);
     if (outcome !== 'ok') continue;
     const responseProblem = validateResponse(f, request, history[completedAt]?.value);
-    if (responseProblem !== null) throw malformed(where(completedAt), responseProblem);
+    if (responseProblem !== null) throw malformedHistoryError(where(completedAt), responseProblem);
   }
 }
 
@@ -170,5 +170,5 @@ function whyUnknown(result: ReplayResult, maxStates: number, okCount: number, mi
 
 function explainViolation(operation: Operation, reason: string): string {
   const { f, value, invokeIndex, completeIndex } = operation;
-  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${reason}.`;
+  return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonicalJson(value)}, but ${reason}.`;
 }

@@ -33,7 +33,7 @@ export interface DeleteRangeRequest {
  * A condition of a transaction. `operand` is a string for `value`, and a number for the other targets, which are 0 for
  * an absent key.
  */
-export interface CompareAsked {
+export interface KvHistoryCompare {
   readonly key: string;
   readonly target: 'value' | 'version' | 'create' | 'mod';
   readonly result: 'equal' | 'notEqual' | 'greater' | 'less';
@@ -41,20 +41,20 @@ export interface CompareAsked {
 }
 
 export interface TxnRequest {
-  readonly compare: readonly CompareAsked[];
-  readonly success: readonly KvAsked[];
-  readonly failure: readonly KvAsked[];
+  readonly compare: readonly KvHistoryCompare[];
+  readonly success: readonly KvHistoryRequest[];
+  readonly failure: readonly KvHistoryRequest[];
 }
 
 /** A request to the store. */
-export type KvAsked =
+export type KvHistoryRequest =
   | ({ readonly f: 'put' } & PutRequest)
   | ({ readonly f: 'range' } & RangeRequest)
   | ({ readonly f: 'deleteRange' } & DeleteRangeRequest)
   | ({ readonly f: 'txn' } & TxnRequest);
 
 /** A key-value pair in a response. Missing fields are not checked. */
-export interface KeySeen {
+export interface ObservedKeyValue {
   readonly key: string;
   readonly value?: string;
   readonly createRevision?: number;
@@ -66,13 +66,13 @@ export interface KeySeen {
  * A response. `revision` is the store's revision at that time, etcd's `header.revision`. It is required, except within
  * a transaction. The other fields are checked if they are present.
  */
-export interface KvAnswered {
+export interface KvHistoryResponse {
   readonly revision?: number;
-  readonly kvs?: readonly KeySeen[];
+  readonly kvs?: readonly ObservedKeyValue[];
   readonly count?: number;
   readonly deleted?: number;
   readonly succeeded?: boolean;
-  readonly responses?: readonly KvAnswered[];
+  readonly responses?: readonly KvHistoryResponse[];
 }
 
 export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', 'txn'];
@@ -101,7 +101,7 @@ export function validateRequest(f: string, value: unknown, depth = 0): string | 
 export function validateResponse(f: string, request: unknown, value: unknown): string | null {
   if (!isRecord(value)) return `answers a ${f} without an object: write at least {revision}`;
   if (!isRevision(value['revision'])) return `answers a ${f} without its revision: write the revision of the store`;
-  return validateParts(value, 0) ?? validateEffect(f, request, value);
+  return validateResponseLists(value, 0) ?? validateEffect(f, request, value);
 }
 
 function validateEffect(f: string, request: unknown, value: unknown): string | null {
@@ -159,7 +159,7 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
   return null;
 }
 
-function validateParts(value: Record<string, unknown>, depth: number): string | null {
+function validateResponseLists(value: Record<string, unknown>, depth: number): string | null {
   if (depth > MAX_DEPTH) return `has a response nested more than ${MAX_DEPTH} deep`;
   for (const list of ['kvs', 'responses']) {
     if (value[list] !== undefined && !Array.isArray(value[list])) return `has a response whose "${list}" is not a list`;
@@ -169,7 +169,7 @@ function validateParts(value: Record<string, unknown>, depth: number): string | 
   }
   for (const response of getList(value, 'responses')) {
     if (!isRecord(response)) return 'has a nested response that is not an object';
-    const problem = validateParts(response, depth + 1);
+    const problem = validateResponseLists(response, depth + 1);
     if (problem !== null) return problem;
   }
   return null;

@@ -1,11 +1,11 @@
 import { compareBytes, utf8 } from '../../../base/bytes.ts';
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import type {
-  CompareAsked,
   DeleteRangeRequest,
-  KeySeen,
-  KvAnswered,
-  KvAsked,
+  KvHistoryCompare,
+  KvHistoryRequest,
+  KvHistoryResponse,
+  ObservedKeyValue,
   PutRequest,
   RangeRequest,
   TxnRequest,
@@ -37,7 +37,7 @@ export class KvState {
   }
 
   /** Returns the response to a request and the state after it. The revision grows by one if anything changed. */
-  apply(request: KvAsked): { state: KvState; answer: KvAnswered; changed: boolean } {
+  apply(request: KvHistoryRequest): { state: KvState; answer: KvHistoryResponse; changed: boolean } {
     const keys = new Map(this.#keys);
     const execution = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
     const answer = execution.execute(request);
@@ -47,7 +47,7 @@ export class KvState {
   }
 
   /** Returns the current version of a key. */
-  seen(key: string): KeySeen | undefined {
+  getVersion(key: string): ObservedKeyValue | undefined {
     return this.#keys.get(key);
   }
 
@@ -61,7 +61,7 @@ export class KvState {
 
   /** A string that is the same for equal states. */
   get identity(): string {
-    return canonical([this.revision, [...this.#keys.values()].sort((a, b) => compareKeys(a.key, b.key))]);
+    return canonicalJson([this.revision, [...this.#keys.values()].sort((a, b) => compareKeys(a.key, b.key))]);
   }
 }
 
@@ -85,7 +85,7 @@ class Execution {
     this.#keysAtRevision = keysAtRevision;
   }
 
-  execute(request: KvAsked): KvAnswered {
+  execute(request: KvHistoryRequest): KvHistoryResponse {
     switch (request.f) {
       case 'put':
         return this.#put(request);
@@ -98,7 +98,7 @@ class Execution {
     }
   }
 
-  #put({ key, value }: PutRequest): KvAnswered {
+  #put({ key, value }: PutRequest): KvHistoryResponse {
     const previous = this.#keys.get(key);
     const createRevision = previous?.createRevision ?? this.#revision;
     const version = (previous?.version ?? 0) + 1;
@@ -107,7 +107,7 @@ class Execution {
     return {};
   }
 
-  #range({ key, end, revision, limit, countOnly, keysOnly }: RangeRequest): KvAnswered {
+  #range({ key, end, revision, limit, countOnly, keysOnly }: RangeRequest): KvHistoryResponse {
     const readsCurrent = revision === undefined || revision <= 0 || revision >= this.#revision;
     const matchingVersions = versionsInRange(readsCurrent ? this.#keys : this.#keysAtRevision(revision), key, end);
     if (countOnly === true) return { kvs: [], count: matchingVersions.length };
@@ -118,21 +118,21 @@ class Execution {
     };
   }
 
-  #deleteRange({ key, end }: DeleteRangeRequest): KvAnswered {
+  #deleteRange({ key, end }: DeleteRangeRequest): KvHistoryResponse {
     const matchingVersions = versionsInRange(this.#keys, key, end);
     for (const each of matchingVersions) this.#keys.delete(each.key);
     if (matchingVersions.length > 0) this.changed = true;
     return { deleted: matchingVersions.length };
   }
 
-  #txn({ compare, success, failure }: TxnRequest): KvAnswered {
+  #txn({ compare, success, failure }: TxnRequest): KvHistoryResponse {
     const succeeded = compare.every((each) => evaluateCompare(each, this.#previous.get(each.key)));
     const responses = (succeeded ? success : failure).map((each) => this.execute(each));
     return { succeeded, responses };
   }
 }
 
-function withoutValue({ key, createRevision, modRevision, version }: Version): KeySeen {
+function withoutValue({ key, createRevision, modRevision, version }: Version): ObservedKeyValue {
   return { key, createRevision, modRevision, version };
 }
 
@@ -147,7 +147,7 @@ function versionsInRange(keys: Keys, key: string, end: string | undefined): read
   return versions.sort((a, b) => compareKeys(a.key, b.key));
 }
 
-function evaluateCompare({ target, result, operand }: CompareAsked, current: Version | undefined): boolean {
+function evaluateCompare({ target, result, operand }: KvHistoryCompare, current: Version | undefined): boolean {
   if (target === 'value' && current === undefined) return false;
   const order =
     target === 'value'
@@ -181,14 +181,14 @@ function compareKeys(a: string, b: string): number {
 }
 
 /** Whether a response matches the expected one. Missing fields are not compared. */
-export function matches(actual: KvAnswered, expected: KvAnswered): boolean {
+export function matches(actual: KvHistoryResponse, expected: KvHistoryResponse): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
   return listsMatch(actual.kvs, expected.kvs, keyMatches) && listsMatch(actual.responses, expected.responses, matches);
 }
 
-export function keyMatches(actual: KeySeen, expected: KeySeen): boolean {
+export function keyMatches(actual: ObservedKeyValue, expected: ObservedKeyValue): boolean {
   for (const name of ['key', 'value', 'createRevision', 'modRevision', 'version'] as const) {
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { type Told, type ToldChange, ToldRevisions } from '../index.ts';
+import { type MemberReport, type ReportedChange, ToldRevisions } from '../index.ts';
 
 let violations: string[];
 let checker: ToldRevisions;
@@ -9,26 +9,26 @@ beforeEach(() => {
   checker = new ToldRevisions((_, message) => violations.push(message));
 });
 
-const put = (revision: number, key: string, value = `v${revision}`): ToldChange => ({ revision, key, value });
-const deletion = (revision: number, key: string): ToldChange => ({ revision, key, value: null });
+const put = (revision: number, key: string, value = `v${revision}`): ReportedChange => ({ revision, key, value });
+const deletion = (revision: number, key: string): ReportedChange => ({ revision, key, value: null });
 
 function watch(name: string, from: number | null, revision: number, atLeast = 0): void {
   checker.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
 }
 
-function notify(name: string, ...changes: readonly ToldChange[]): void {
+function notify(name: string, ...changes: readonly ReportedChange[]): void {
   checker.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
 }
 
 /** Reports a read response from m3. Each element of `kvs` is [key, value, revision]. */
 function read(
-  asked: Extract<Told, { type: 'read' }>['asked'],
+  asked: Extract<MemberReport, { type: 'read' }>['asked'],
   revision: number,
   kvs: readonly (readonly [string, string, number])[],
   atLeast = 0,
 ): void {
-  const seen = kvs.map(([key, value, modRevision]) => ({ key, value, modRevision }));
-  checker.add({ type: 'read', member: 'm3', atLeast, asked, answer: { revision, kvs: seen } });
+  const keyValues = kvs.map(([key, value, modRevision]) => ({ key, value, modRevision }));
+  checker.add({ type: 'read', member: 'm3', atLeast, asked, answer: { revision, kvs: keyValues } });
 }
 
 /** Makes m1 report four revisions to a watch. */
@@ -96,9 +96,9 @@ test('V5: reports a member that claims to have compacted changes that it still h
 
 test('V6: reports a member whose revision goes backwards, but not reordered concurrent responses', () => {
   notifyFourRevisions();
-  const asked = checker.newest('m3');
-  read({ key: 'b' }, 5, [['b', 'v5', 5]], asked);
-  read({ key: 'b' }, 3, [['b', 'v3', 3]], asked);
+  const minRevision = checker.newest('m3');
+  read({ key: 'b' }, 5, [['b', 'v5', 5]], minRevision);
+  read({ key: 'b' }, 3, [['b', 'v3', 3]], minRevision);
   expect(violations).toEqual([]);
   read({ key: 'b' }, 3, [['b', 'v3', 3]], checker.newest('m3'));
   watch('m3', null, 4, checker.newest('m3'));

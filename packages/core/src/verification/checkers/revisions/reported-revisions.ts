@@ -10,11 +10,11 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
-import type { KeySeen, KvAnswered, RangeRequest } from './kv-operation.ts';
+import type { KvHistoryResponse, ObservedKeyValue, RangeRequest } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
 
 /** A change of one key, as reported to a watch. */
-export interface ToldChange {
+export interface ReportedChange {
   readonly revision: number;
   readonly key: string;
   /** The new value, or null if the key was deleted. */
@@ -26,7 +26,7 @@ export interface ToldChange {
  * response may have: the value of `newest(member)` when the client sent the request. It is captured then because
  * concurrent responses may overtake each other.
  */
-export type Told =
+export type MemberReport =
   /**
    * A range read at the current or an older revision: `asked` is the request and `answer` the response. A write's
    * response counts as a read of its key.
@@ -36,7 +36,7 @@ export type Told =
       readonly member: string;
       readonly atLeast: number;
       readonly asked: Pick<RangeRequest, 'key' | 'end' | 'revision'>;
-      readonly answer: Required<Pick<KvAnswered, 'revision' | 'kvs'>>;
+      readonly answer: Required<Pick<KvHistoryResponse, 'revision' | 'kvs'>>;
     }
   /**
    * The member accepts a watch on all keys, at this revision. `from` is the start revision; null means the next one.
@@ -53,7 +53,7 @@ export type Told =
   | {
       readonly type: 'changes';
       readonly watch: string;
-      readonly changes: readonly ToldChange[];
+      readonly changes: readonly ReportedChange[];
       readonly through: number;
     }
   /** The changes before `from` are compacted, so the watch can only resume at `from`. */
@@ -72,11 +72,11 @@ function usageError(usage: string): PolderError {
   return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
 }
 
-type ReportedRead = Extract<Told, { type: 'read' }>;
+type ReportedRead = Extract<MemberReport, { type: 'read' }>;
 
 /** The complete state of a `ToldRevisions` checker, as plain JSON. */
-export interface ToldState {
-  readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ToldChange[]])[];
+export interface RevisionCheckerState {
+  readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ReportedChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
   readonly newest: readonly (readonly [member: string, revision: number])[];
   /** Members that have announced that their reads may be stale. */
@@ -86,11 +86,11 @@ export interface ToldState {
 }
 
 /** The kind of response that violated a guarantee. */
-export type ToldRule = 'Watch' | 'Serializable read';
+export type RevisionGuarantee = 'Watch' | 'Serializable read';
 
 interface RevisionReport {
   readonly member: string;
-  readonly changes: readonly ToldChange[];
+  readonly changes: readonly ReportedChange[];
 }
 
 /** The revision of an empty store. */
@@ -101,11 +101,11 @@ const FIRST_REVISION = 1;
  * sort in the same order as their string forms.
  */
 export class ToldRevisions {
-  readonly #onViolation: (rule: ToldRule, sentence: string) => void;
+  readonly #onViolation: (rule: RevisionGuarantee, sentence: string) => void;
   /** The first report of each revision, and its source. */
   readonly #revisions = new Map<number, RevisionReport>();
   /** Changes of each key, in the order of their revisions. */
-  readonly #changes = new Map<string, ToldChange[]>();
+  readonly #changes = new Map<string, ReportedChange[]>();
   #knownThrough = FIRST_REVISION;
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newestRevisions = new Map<string, number>();
@@ -114,7 +114,7 @@ export class ToldRevisions {
   #waitingReads: readonly ReportedRead[] = [];
 
   /** `onViolation` is called for each violation. With `state`, the checker resumes where another one stopped. */
-  constructor(onViolation: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
+  constructor(onViolation: (rule: RevisionGuarantee, sentence: string) => void, state?: RevisionCheckerState) {
     if (typeof onViolation !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
       throw usageError('new ToldRevisions((rule, sentence) => { … }, savedState)');
     }
@@ -127,7 +127,7 @@ export class ToldRevisions {
     this.#waitingReads = state.waiting;
   }
 
-  get state(): ToldState {
+  get state(): RevisionCheckerState {
     return {
       revisions: [...this.#revisions].map(([revision, { member, changes }]) => [revision, member, changes]),
       watches: [...this.#watches].map(([watch, { member, through }]) => [watch, member, through]),
@@ -157,7 +157,7 @@ export class ToldRevisions {
     return (this.#watches.get(watch)?.through ?? FIRST_REVISION) + 1;
   }
 
-  add(report: Told): void {
+  add(report: MemberReport): void {
     if (typeof report?.type !== 'string') throw usageError("add({ type: 'changes', watch, changes, through })");
     switch (report.type) {
       case 'read':
@@ -174,7 +174,7 @@ export class ToldRevisions {
     }
   }
 
-  #onWatch({ watch, member, atLeast, from, revision }: Extract<Told, { type: 'watch' }>): void {
+  #onWatch({ watch, member, atLeast, from, revision }: Extract<MemberReport, { type: 'watch' }>): void {
     // A watch with an explicit start revision is correct even on a lagging member.
     if (revision < atLeast && from === null) {
       const effect = 'so it will report old changes as new ones';
@@ -187,11 +187,11 @@ export class ToldRevisions {
     this.#noteRevision(member, revision);
   }
 
-  #onChanges({ watch, changes, through }: Extract<Told, { type: 'changes' }>): void {
-    const open = this.#getWatch(watch);
-    const { member, through: previousRevision } = open;
+  #onChanges({ watch, changes, through }: Extract<MemberReport, { type: 'changes' }>): void {
+    const watchState = this.#getWatch(watch);
+    const { member, through: previousRevision } = watchState;
     /** The changes after `previousRevision`, grouped by revision. */
-    const changesByRevision: ToldChange[][] = [];
+    const changesByRevision: ReportedChange[][] = [];
     let last = previousRevision;
     for (const change of changes) {
       const { revision } = change;
@@ -201,26 +201,26 @@ export class ToldRevisions {
         this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}${explanation}`);
       }
       last = revision;
-      const all = changesByRevision[revision - previousRevision - 1];
-      if (all === undefined) changesByRevision[revision - previousRevision - 1] = [change];
-      else all.push(change);
+      const revisionChanges = changesByRevision[revision - previousRevision - 1];
+      if (revisionChanges === undefined) changesByRevision[revision - previousRevision - 1] = [change];
+      else revisionChanges.push(change);
     }
     for (let revision = previousRevision + 1; revision <= through; revision++) {
       this.#checkRevision(member, revision, changesByRevision[revision - previousRevision - 1] ?? []);
     }
-    open.through = Math.max(previousRevision, through);
+    watchState.through = Math.max(previousRevision, through);
     this.#noteRevision(member, through);
     if (this.#waitingReads.length > 0) this.#checkWaitingReads();
   }
 
-  #checkRevision(member: string, revision: number, changes: readonly ToldChange[]): void {
-    const known = this.#revisions.get(revision);
-    if (known !== undefined) {
-      if (haveSamePairs(changes, known.changes)) return;
+  #checkRevision(member: string, revision: number, changes: readonly ReportedChange[]): void {
+    const firstReport = this.#revisions.get(revision);
+    if (firstReport !== undefined) {
+      if (haveSamePairs(changes, firstReport.changes)) return;
       // The order of a revision's changes does not matter.
-      const [reported, first] = [formatChanges(changes), formatChanges(known.changes)];
+      const [reported, first] = [formatChanges(changes), formatChanges(firstReport.changes)];
       if (reported === first) return;
-      const explanation = `${known.member} reported: ${first}`;
+      const explanation = `${firstReport.member} reported: ${first}`;
       this.#onViolation('Watch', `${member} notifies a watch of revision ${revision}: ${reported}; ${explanation}`);
     } else if (changes.length === 0) {
       this.#onViolation(
@@ -233,29 +233,30 @@ export class ToldRevisions {
     } else this.#recordRevision(revision, member, changes);
   }
 
-  #recordRevision(revision: number, member: string, changes: readonly ToldChange[]): void {
+  #recordRevision(revision: number, member: string, changes: readonly ReportedChange[]): void {
     this.#revisions.set(revision, { member, changes });
     while (this.#revisions.has(this.#knownThrough + 1)) this.#knownThrough++;
     for (const change of changes) {
-      const all = this.#changes.get(change.key) ?? [];
+      const keyChanges = this.#changes.get(change.key) ?? [];
       // Insert in revision order, because a new watch may report a revision before an older watch has reported the
       // earlier ones.
-      all.splice(all.findLastIndex((earlier) => earlier.revision < revision) + 1, 0, change);
-      this.#changes.set(change.key, all);
+      keyChanges.splice(keyChanges.findLastIndex((earlier) => earlier.revision < revision) + 1, 0, change);
+      this.#changes.set(change.key, keyChanges);
     }
   }
 
-  #onCompacted({ watch, from }: Extract<Told, { type: 'compacted' }>): void {
-    const open = this.#getWatch(watch);
-    const next = open.through + 1;
-    if (from <= next) this.#onViolation('Watch', `${open.member} calls revision ${next} compacted, but not ${from}`);
-    open.through = from - 1;
+  #onCompacted({ watch, from }: Extract<MemberReport, { type: 'compacted' }>): void {
+    const watchState = this.#getWatch(watch);
+    const next = watchState.through + 1;
+    if (from <= next)
+      this.#onViolation('Watch', `${watchState.member} calls revision ${next} compacted, but not ${from}`);
+    watchState.through = from - 1;
   }
 
   #getWatch(watch: string): { readonly member: string; through: number } {
-    const open = this.#watches.get(watch);
-    assert(open !== undefined, 'a member accepts a watch before sending it any notification');
-    return open;
+    const watchState = this.#watches.get(watch);
+    assert(watchState !== undefined, 'a member accepts a watch before sending it any notification');
+    return watchState;
   }
 
   #onRead(read: ReportedRead): void {
@@ -286,9 +287,13 @@ export class ToldRevisions {
   #checkRead(read: ReportedRead): void {
     const revision = getReadRevision(read);
     const { kvs } = read.answer;
-    const known = this.#getRangeAt(read.asked, revision);
-    if (haveSamePairs(kvs, known) && kvs.every(({ modRevision }, i) => modRevision === known[i]?.modRevision)) return;
-    const [reported, expected] = [formatKeys(kvs), formatKeys(known)];
+    const expectedPairs = this.#getRangeAt(read.asked, revision);
+    if (
+      haveSamePairs(kvs, expectedPairs) &&
+      kvs.every(({ modRevision }, i) => modRevision === expectedPairs[i]?.modRevision)
+    )
+      return;
+    const [reported, expected] = [formatKeys(kvs), formatKeys(expectedPairs)];
     if (reported === expected) return;
     this.#onViolation(
       'Serializable read',
@@ -297,16 +302,16 @@ export class ToldRevisions {
   }
 
   /** Returns what a range contained at a revision, in the order of its keys. */
-  #getRangeAt({ key, end }: ReportedRead['asked'], revision: number): KeySeen[] {
+  #getRangeAt({ key, end }: ReportedRead['asked'], revision: number): ObservedKeyValue[] {
     const isInRange = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
     const keys = end === undefined ? [key] : [...this.#changes.keys()].filter(isInRange).sort();
-    const seen: KeySeen[] = [];
+    const pairs: ObservedKeyValue[] = [];
     for (const each of keys) {
       const last = this.#changes.get(each)?.findLast((change) => change.revision <= revision);
       if (last !== undefined && last.value !== null)
-        seen.push({ key: each, value: last.value, modRevision: last.revision });
+        pairs.push({ key: each, value: last.value, modRevision: last.revision });
     }
-    return seen;
+    return pairs;
   }
 }
 
@@ -316,16 +321,19 @@ function getReadRevision({ asked, answer }: ReportedRead): number {
 }
 
 /** Whether two lists have the same keys and values in the same order. This is much faster than comparing their JSON. */
-function haveSamePairs<Pair extends ToldChange | KeySeen>(a: readonly Pair[], b: readonly Pair[]): boolean {
+function haveSamePairs<Pair extends ReportedChange | ObservedKeyValue>(
+  a: readonly Pair[],
+  b: readonly Pair[],
+): boolean {
   return a.length === b.length && a.every(({ key, value }, i) => key === b[i]?.key && value === b[i].value);
 }
 
-function formatChanges(changes: readonly ToldChange[]): string {
+function formatChanges(changes: readonly ReportedChange[]): string {
   const descriptions = changes.map(({ key, value }) => (value === null ? `${key} deleted` : `${key}=${value}`));
   return descriptions.length === 0 ? 'nothing' : descriptions.sort().join(', ');
 }
 
-function formatKeys(kvs: readonly KeySeen[]): string {
+function formatKeys(kvs: readonly ObservedKeyValue[]): string {
   const descriptions = kvs.map(({ key, value, modRevision }) => `${key}=${value} of revision ${modRevision}`);
   return descriptions.length === 0 ? 'nothing' : descriptions.join(', ');
 }

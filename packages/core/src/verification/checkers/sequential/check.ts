@@ -78,9 +78,9 @@ export function checkSequential(
       return { ...buildVerdict<SequentialViolation>([], limitReason), states, order: null };
     }
     case 'invalid': {
-      const obstacles = result.stuck.map(({ step, met: value }) => {
-        const obstacle = step.sees === null ? 'may not be overwritten yet' : 'is the current value';
-        return `${describeOperation(step.operation)}, where ${formatValue(program.values[value])} ${obstacle}`;
+      const obstacles = result.stuck.map(({ step, currentValue }) => {
+        const obstacle = step.observedPair === null ? 'may not be overwritten yet' : 'is the current value';
+        return `${describeOperation(step.operation)}, where ${formatValue(program.values[currentValue])} ${obstacle}`;
       });
       const placedCount = result.order.length;
       const start = `No order that preserves each process's program order explains every response: the longest found places ${placedCount} operations`;

@@ -6,9 +6,9 @@ export interface Step {
   readonly operation: RecordedOperation;
   readonly key: number;
   /** The pair that the operation observes, or null for a write. */
-  readonly sees: number | null;
+  readonly observedPair: number | null;
   /** The pair that the operation writes, or null for a read. */
-  readonly leaves: number | null;
+  readonly writtenPair: number | null;
 }
 
 /** An operation of unknown outcome. It happened either once, after its process's earlier operations, or never. */
@@ -16,7 +16,7 @@ export interface OptionalStep {
   readonly step: Step;
   readonly process: number;
   /** Number of the process's operations that come before it. */
-  readonly after: number;
+  readonly predecessorCount: number;
 }
 
 /** A history split into each process's program order, as input for the sequential search. */
@@ -24,7 +24,7 @@ export class Program {
   readonly processes: Step[][] = [];
   readonly optionalSteps: OptionalStep[] = [];
   /** For each key, the id of its initial value, null. */
-  readonly initial: number[] = [];
+  readonly initialPairs: number[] = [];
   /**
    * For each key-value pair: how many mandatory operations observe it, and how many operations of any kind write it.
    */
@@ -40,14 +40,16 @@ export class Program {
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) this.#add(operation);
     this.#dropUnobservable();
-    for (const { step } of this.optionalSteps) this.#increment(this.writerCounts, step.leaves);
+    for (const { step } of this.optionalSteps) this.#increment(this.writerCounts, step.writtenPair);
     const steps = this.processes.flat();
     for (const step of steps) {
-      this.#increment(this.writerCounts, step.leaves);
-      this.#increment(this.observerCounts, step.sees);
+      this.#increment(this.writerCounts, step.writtenPair);
+      this.#increment(this.observerCounts, step.observedPair);
     }
-    this.thinAirSteps = steps.filter(({ key, sees }) => {
-      return sees !== null && sees !== this.initial[key] && (this.writerCounts[sees] ?? 0) === 0;
+    this.thinAirSteps = steps.filter(({ key, observedPair }) => {
+      return (
+        observedPair !== null && observedPair !== this.initialPairs[key] && (this.writerCounts[observedPair] ?? 0) === 0
+      );
     });
   }
 
@@ -57,13 +59,13 @@ export class Program {
     if (outcome === 'fail' || (outcome === 'info' && f === 'read')) return;
     const key = this.#internKey(name);
     const [old, next] = f === 'cas' ? (value as [unknown, unknown]) : [value, value];
-    const sees = f === 'write' ? null : this.#internValue(key, old);
-    const leaves = f === 'read' ? null : this.#internValue(key, next);
+    const observedPair = f === 'write' ? null : this.#internValue(key, old);
+    const writtenPair = f === 'read' ? null : this.#internValue(key, next);
     const index = this.#internProcess(process);
     const steps = defined(this.processes[index], 'the process is known');
-    const step = { operation, key, sees, leaves };
+    const step = { operation, key, observedPair, writtenPair };
     if (outcome === 'ok') steps.push(step);
-    else this.optionalSteps.push({ step, process: index, after: steps.length });
+    else this.optionalSteps.push({ step, process: index, predecessorCount: steps.length });
   }
 
   /** Removes optional steps whose value nobody read, because they cannot help to explain the history. */
@@ -71,9 +73,11 @@ export class Program {
     for (let previousCount = -1; previousCount !== this.optionalSteps.length; ) {
       previousCount = this.optionalSteps.length;
       const observedValues = new Set(
-        [...this.processes.flat(), ...this.optionalSteps.map(({ step }) => step)].map(({ sees }) => sees),
+        [...this.processes.flat(), ...this.optionalSteps.map(({ step }) => step)].map(
+          ({ observedPair }) => observedPair,
+        ),
       );
-      const observableSteps = this.optionalSteps.filter(({ step }) => observedValues.has(step.leaves));
+      const observableSteps = this.optionalSteps.filter(({ step }) => observedValues.has(step.writtenPair));
       this.optionalSteps.splice(0, previousCount, ...observableSteps);
     }
   }
@@ -81,10 +85,10 @@ export class Program {
   #internKey(name: string): number {
     const existingId = this.#keys.get(name);
     if (existingId !== undefined) return existingId;
-    const key = this.initial.length;
+    const key = this.initialPairs.length;
     this.#keys.set(name, key);
     this.#valueIds.push(new Map());
-    this.initial.push(this.#internValue(key, null));
+    this.initialPairs.push(this.#internValue(key, null));
     return key;
   }
 

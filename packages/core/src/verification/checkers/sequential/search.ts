@@ -11,15 +11,15 @@ export type SequentialResult =
   | {
       readonly type: 'invalid';
       readonly order: readonly RecordedOperation[];
-      readonly stuck: readonly { readonly step: Step; readonly met: number }[];
+      readonly stuck: readonly { readonly step: Step; readonly currentValue: number }[];
     };
 
 interface Move {
   /** A process index, or the number of processes plus the index of an optional step. */
-  readonly mover: number;
+  readonly choice: number;
   readonly step: Step;
   /** The id of the key's value before the move. */
-  readonly met: number;
+  readonly previousValue: number;
 }
 
 interface Frame {
@@ -59,7 +59,7 @@ export class SequentialSearch {
     this.#maxStates = maxStates;
     this.#positions = program.processes.map(() => 0);
     this.#isOptionalUsed = program.optionalSteps.map(() => false);
-    this.#values = [...program.initial];
+    this.#values = [...program.initialPairs];
     this.#observers = [...program.observerCounts];
     this.#writers = [...program.writerCounts];
     this.#stepCount = program.processes.reduce((sum, steps) => sum + steps.length, 0);
@@ -75,9 +75,9 @@ export class SequentialSearch {
     const stack: Frame[] = [];
     const pushFrame = (moveCountBefore: number): void => {
       this.#placeReads();
-      const name = this.#stateKey();
-      const isVisited = this.#visitedStates.has(name);
-      if (!isVisited) this.#visitedStates.add(name);
+      const stateKey = this.#stateKey();
+      const isVisited = this.#visitedStates.has(stateKey);
+      if (!isVisited) this.#visitedStates.add(stateKey);
       stack.push({ moveCountBefore, choices: isVisited ? [] : this.#enabledMoves(), next: 0 });
     };
     pushFrame(0);
@@ -91,9 +91,9 @@ export class SequentialSearch {
         this.#undo(frame.moveCountBefore);
         continue;
       }
-      const moves = this.#moves.length;
+      const moveCount = this.#moves.length;
       this.#place(choice);
-      pushFrame(moves);
+      pushFrame(moveCount);
     }
     return this.#best;
   }
@@ -104,36 +104,38 @@ export class SequentialSearch {
 
   /** Returns the enabled moves. Reads are not included, because the possible ones have already been placed. */
   #enabledMoves(): number[] {
-    const heads: { mover: number; at: number }[] = [];
+    const heads: { choice: number; invokedAt: number }[] = [];
     const awaitedValues = new Set<number>();
     for (let process = 0; process < this.#positions.length; process++) {
       const step = this.#nextStep(process);
       if (step === undefined) continue;
-      if (step.sees !== null) awaitedValues.add(step.sees);
-      if (step.leaves !== null && this.#canPlace(step)) heads.push({ mover: process, at: step.operation.invokedAt });
+      if (step.observedPair !== null) awaitedValues.add(step.observedPair);
+      if (step.writtenPair !== null && this.#canPlace(step))
+        heads.push({ choice: process, invokedAt: step.operation.invokedAt });
     }
-    for (const [at, { step }] of this.#program.optionalSteps.entries()) {
-      if (step.sees !== null && this.#isAvailable(at)) awaitedValues.add(step.sees);
+    for (const [index, { step }] of this.#program.optionalSteps.entries()) {
+      if (step.observedPair !== null && this.#isAvailable(index)) awaitedValues.add(step.observedPair);
     }
-    for (const [at, { step }] of this.#program.optionalSteps.entries()) {
-      const isUseful = step.leaves !== null && awaitedValues.has(step.leaves) && step.leaves !== this.#values[step.key];
-      if (isUseful && this.#isAvailable(at) && this.#canPlace(step)) {
-        heads.push({ mover: this.#positions.length + at, at: step.operation.invokedAt });
+    for (const [index, { step }] of this.#program.optionalSteps.entries()) {
+      const isUseful =
+        step.writtenPair !== null && awaitedValues.has(step.writtenPair) && step.writtenPair !== this.#values[step.key];
+      if (isUseful && this.#isAvailable(index) && this.#canPlace(step)) {
+        heads.push({ choice: this.#positions.length + index, invokedAt: step.operation.invokedAt });
       }
     }
-    return heads.sort((a, b) => a.at - b.at).map(({ mover }) => mover);
+    return heads.sort((a, b) => a.invokedAt - b.invokedAt).map(({ choice }) => choice);
   }
 
-  #isAvailable(optional: number): boolean {
-    const { process, after } = this.#program.optionalSteps[optional] as OptionalStep;
-    return this.#isOptionalUsed[optional] === false && (this.#positions[process] ?? 0) >= after;
+  #isAvailable(optionalIndex: number): boolean {
+    const { process, predecessorCount } = this.#program.optionalSteps[optionalIndex] as OptionalStep;
+    return this.#isOptionalUsed[optionalIndex] === false && (this.#positions[process] ?? 0) >= predecessorCount;
   }
 
-  #canPlace({ key, sees, leaves }: Step): boolean {
+  #canPlace({ key, observedPair, writtenPair }: Step): boolean {
     const current = this.#values[key] ?? 0;
-    if (sees !== null && sees !== current) return false;
-    if (leaves === null || leaves === current) return true;
-    const observers = (this.#observers[current] ?? 0) - (sees === current ? 1 : 0);
+    if (observedPair !== null && observedPair !== current) return false;
+    if (writtenPair === null || writtenPair === current) return true;
+    const observers = (this.#observers[current] ?? 0) - (observedPair === current ? 1 : 0);
     return observers <= 0 || (this.#writers[current] ?? 0) > 0;
   }
 
@@ -142,7 +144,7 @@ export class SequentialSearch {
       hasMoved = false;
       for (let process = 0; process < this.#positions.length; process++) {
         for (let step = this.#nextStep(process); step !== undefined; step = this.#nextStep(process)) {
-          if (step.leaves !== null || step.sees !== this.#values[step.key]) break;
+          if (step.writtenPair !== null || step.observedPair !== this.#values[step.key]) break;
           this.#place(process);
           hasMoved = true;
         }
@@ -150,33 +152,33 @@ export class SequentialSearch {
     }
   }
 
-  #place(mover: number): void {
-    const optional = this.#program.optionalSteps[mover - this.#positions.length];
-    const step = optional?.step ?? this.#nextStep(mover);
+  #place(choice: number): void {
+    const optional = this.#program.optionalSteps[choice - this.#positions.length];
+    const step = optional?.step ?? this.#nextStep(choice);
     if (step === undefined) return;
-    this.#moves.push({ mover, step, met: this.#values[step.key] ?? 0 });
-    this.#updateCounters(mover, step, 1);
-    if (step.leaves !== null) this.#values[step.key] = step.leaves;
+    this.#moves.push({ choice, step, previousValue: this.#values[step.key] ?? 0 });
+    this.#updateCounters(choice, step, 1);
+    if (step.writtenPair !== null) this.#values[step.key] = step.writtenPair;
   }
 
-  #undo(moves: number): void {
-    while (this.#moves.length > moves) {
+  #undo(moveCount: number): void {
+    while (this.#moves.length > moveCount) {
       const move = this.#moves.pop();
       if (move === undefined) return;
-      this.#updateCounters(move.mover, move.step, -1);
-      this.#values[move.step.key] = move.met;
+      this.#updateCounters(move.choice, move.step, -1);
+      this.#values[move.step.key] = move.previousValue;
     }
   }
 
-  #updateCounters(mover: number, { sees, leaves }: Step, delta: 1 | -1): void {
-    const optional = mover - this.#positions.length;
-    if (leaves !== null) this.#writers[leaves] = (this.#writers[leaves] ?? 0) - delta;
-    if (optional >= 0) {
-      this.#isOptionalUsed[optional] = delta === 1;
+  #updateCounters(choice: number, { observedPair, writtenPair }: Step, delta: 1 | -1): void {
+    const optionalIndex = choice - this.#positions.length;
+    if (writtenPair !== null) this.#writers[writtenPair] = (this.#writers[writtenPair] ?? 0) - delta;
+    if (optionalIndex >= 0) {
+      this.#isOptionalUsed[optionalIndex] = delta === 1;
       return;
     }
-    if (sees !== null) this.#observers[sees] = (this.#observers[sees] ?? 0) - delta;
-    this.#positions[mover] = (this.#positions[mover] ?? 0) + delta;
+    if (observedPair !== null) this.#observers[observedPair] = (this.#observers[observedPair] ?? 0) - delta;
+    this.#positions[choice] = (this.#positions[choice] ?? 0) + delta;
     this.#remaining -= delta;
   }
 
@@ -187,7 +189,7 @@ export class SequentialSearch {
     if (this.#remaining >= this.#bestRemaining) return;
     this.#bestRemaining = this.#remaining;
     const heads = this.#positions.map((_, process) => this.#nextStep(process)).filter((step) => step !== undefined);
-    const stuck = heads.map((step) => ({ step, met: this.#values[step.key] ?? 0 }));
+    const stuck = heads.map((step) => ({ step, currentValue: this.#values[step.key] ?? 0 }));
     this.#best = { type: 'invalid', order: this.#order(), stuck };
   }
 

@@ -37,16 +37,21 @@ const steps = fc.record({
   process: fc.nat(2),
   f: fc.constantFrom('read', 'read', 'read', 'write', 'write', 'cas'),
   key: fc.constantFrom('x', 'x', 'y'),
-  one: fc.nat(3),
-  other: fc.nat(3),
+  firstValue: fc.nat(3),
+  secondValue: fc.nat(3),
   outcome: fc.constantFrom('ok', 'ok', 'ok', 'ok', 'ok', 'ok', 'info', 'fail'),
 });
 
 const histories = fc.array(steps, { minLength: 2, maxLength: 7 }).map((all) =>
   sequentialHistory(
-    ...all.map(({ process, f, key, one, other, outcome }): OperationTuple => {
-      const value = (at: number): number | null => (at === 0 ? null : at);
-      const argument = f === 'cas' ? [value(one), value(other)] : f === 'write' ? Math.max(1, one) : value(one);
+    ...all.map(({ process, f, key, firstValue, secondValue, outcome }): OperationTuple => {
+      const toValue = (choice: number): number | null => (choice === 0 ? null : choice);
+      const argument =
+        f === 'cas'
+          ? [toValue(firstValue), toValue(secondValue)]
+          : f === 'write'
+            ? Math.max(1, firstValue)
+            : toValue(firstValue);
       return [process, f, argument, key, outcome as 'ok'];
     }),
   ),
@@ -67,7 +72,7 @@ describe('sequential consistency', () => {
           if (order !== null)
             expect(
               canOrder(
-                order.map((each, at) => ({ ...each, process: 0, invokedAt: at })),
+                order.map((each, index) => ({ ...each, process: 0, invokedAt: index })),
                 new Map(),
               ),
             ).toBe(true);
@@ -94,7 +99,7 @@ describe('sequential consistency', () => {
         for (const c of kinds) {
           for (const d of kinds) {
             const history = sequentialHistory(
-              ...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]),
+              ...[a, b, c, d].map(([, ...rest], index): OperationTuple => [index >> 1, ...rest]),
             );
             const { result } = checkSequential(history);
             if (result === 'unknown') continue;
@@ -188,13 +193,13 @@ describe('sequential consistency', () => {
     const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
     const seenUpTo = [0, 0, 0, 0, 0];
-    const operations = Array.from({ length: 10_000 }, (_, at): OperationTuple => {
+    const operations = Array.from({ length: 10_000 }, (_, index): OperationTuple => {
       const process = pick(5);
       const key = `k${pick(3)}`;
       if (pick(3) === 0) {
-        log.push([key, at]);
+        log.push([key, index]);
         seenUpTo[process] = log.length;
-        return [process, 'write', at, key];
+        return [process, 'write', index, key];
       }
       const from = seenUpTo[process] ?? 0;
       seenUpTo[process] = Math.min(log.length, from + pick(5));

@@ -66,18 +66,22 @@ function someOrderHolds(history: readonly RecordedOperation[], guarantees: reado
 }
 
 /** Random inputs for one operation: `f` selects its function, `pick` the value read, and `outcomeChoice` its outcome. */
-const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), odd: fc.nat(9) });
+const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), outcomeChoice: fc.nat(9) });
 
-const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((chosen) => {
-  const writes = chosen.map(({ f }) => f >= 4);
-  const written = chosen.flatMap(({ odd }, at) => (writes[at] === true && odd !== 0 ? [at + 1] : []));
+const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((inputs) => {
+  const writes = inputs.map(({ f }) => f >= 4);
+  const written = inputs.flatMap(({ outcomeChoice }, index) =>
+    writes[index] === true && outcomeChoice !== 0 ? [index + 1] : [],
+  );
   return sequentialHistory(
-    ...chosen.map(({ process, f, pick, odd }, at): OperationTuple => {
+    ...inputs.map(({ process, f, pick, outcomeChoice }, index): OperationTuple => {
       const values = [null, ...written];
       const value = values[pick % values.length];
       if (f < 4) return [process, 'read', value];
-      const outcome = odd === 0 ? 'fail' : odd === 1 ? 'info' : 'ok';
-      return f === 7 && outcome === 'ok' ? [process, 'cas', [value, at + 1]] : [process, 'write', at + 1, 'x', outcome];
+      const outcome = outcomeChoice === 0 ? 'fail' : outcomeChoice === 1 ? 'info' : 'ok';
+      return f === 7 && outcome === 'ok'
+        ? [process, 'cas', [value, index + 1]]
+        : [process, 'write', index + 1, 'x', outcome];
     }),
   );
 });
@@ -87,9 +91,9 @@ const versionHistories = fc
     minLength: 2,
     maxLength: 8,
   })
-  .map((chosen): VersionedOperation[] =>
+  .map((inputs): VersionedOperation[] =>
     sequentialHistory(
-      ...chosen.map(({ process, write, version, key }): OperationTuple => {
+      ...inputs.map(({ process, write, version, key }): OperationTuple => {
         return [
           process,
           write ? 'write' : 'read',
@@ -97,8 +101,8 @@ const versionHistories = fc
           ['x', 'y'][key] as string,
         ];
       }),
-    ).map((operation, at) => {
-      const version = chosen[at]?.version ?? 0;
+    ).map((operation, index) => {
+      const version = inputs[index]?.version ?? 0;
       return version === 0 && operation.f === 'read' ? operation : { ...operation, version };
     }),
   );
@@ -107,11 +111,11 @@ describe('session guarantees against their definitions', () => {
   test(
     'unique values: a set of guarantees holds if and only if some version order satisfies it',
     () => {
-      const seen = { valid: 0, invalid: 0, unknown: 0 };
+      const resultCounts = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
         fc.property(valueHistories, fc.subarray([...GUARANTEES], { minLength: 1 }), (history, guarantees) => {
           const { result, violations } = checkSessions(history, { guarantees });
-          seen[result]++;
+          resultCounts[result]++;
           if (result === 'unknown') return;
           expect(result, violations[0]?.sentence).toBe(someOrderHolds(history, guarantees) ? 'valid' : 'invalid');
           for (const violation of violations) {
@@ -121,7 +125,7 @@ describe('session guarantees against their definitions', () => {
         }),
         propertyOptions(4_000),
       );
-      expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(300);
+      expect(Math.min(resultCounts.valid, resultCounts.invalid)).toBeGreaterThan(300);
     },
     TIMEOUT_MS,
   );
@@ -135,9 +139,11 @@ describe('session guarantees against their definitions', () => {
           const rank = ({ version }: VersionedOperation): number => version ?? -1;
           const keys = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
           // A key without any version is checked by its values.
-          const tagged = keys.filter((keyOperations) => keyOperations.some(({ version }) => version !== undefined));
+          const versionedHistories = keys.filter((keyOperations) =>
+            keyOperations.some(({ version }) => version !== undefined),
+          );
           for (const guarantee of GUARANTEES) {
-            const holds = tagged.every((keyOperations) => satisfies(keyOperations, [guarantee], rank));
+            const holds = versionedHistories.every((keyOperations) => satisfies(keyOperations, [guarantee], rank));
             expect(violations.some(({ guarantees }) => guarantees.includes(guarantee))).toBe(!holds);
           }
           if (violations.length > 0) expect(result).toBe('invalid');
@@ -158,18 +164,21 @@ describe('session guarantees against their definitions', () => {
 test(
   'a causally convergent history satisfies all four guarantees',
   () => {
-    const seen = { valid: 0, invalid: 0, unknown: 0 };
+    const resultCounts = { valid: 0, invalid: 0, unknown: 0 };
     const keys = fc.array(fc.nat(1), { minLength: 8, maxLength: 8 });
     fc.assert(
-      fc.property(valueHistories, keys, (single, chosen) => {
-        const history = single.map((operation, at) => ({ ...operation, key: `k${chosen[at] ?? 0}` }));
+      fc.property(valueHistories, keys, (singleKeyHistory, keyIndexes) => {
+        const history = singleKeyHistory.map((operation, index) => ({
+          ...operation,
+          key: `k${keyIndexes[index] ?? 0}`,
+        }));
         const { result } = checkCausal(history, { model: 'CCv' });
-        seen[result]++;
+        resultCounts[result]++;
         if (result === 'valid') expect(checkSessions(history).result).toBe('valid');
       }),
       propertyOptions(2_000),
     );
-    expect(seen.valid).toBeGreaterThan(100);
+    expect(resultCounts.valid).toBeGreaterThan(100);
   },
   TIMEOUT_MS,
 );
@@ -244,8 +253,8 @@ describe('edge cases and inconclusive histories', () => {
 
   test('with versions, values may repeat and deletes are fine', () => {
     const history = sequentialHistory([0, 'write', 1], [0, 'write', null], [0, 'write', 1], [0, 'read', 1]);
-    const tagged = history.map((operation, at) => ({ ...operation, version: Math.min(at + 1, 3) }));
-    expect(checkSessions(tagged).result).toBe('valid');
+    const versionedHistory = history.map((operation, index) => ({ ...operation, version: Math.min(index + 1, 3) }));
+    expect(checkSessions(versionedHistory).result).toBe('valid');
   });
 
   test('a thin-air read is reported', () => {

@@ -31,7 +31,7 @@ interface Session {
    * The session's writes. `earlierWritesJunction` is a junction (a helper node) that comes after all values that the
    * session wrote earlier.
    */
-  readonly writes: { value: number; operation: number; behind: number }[];
+  readonly writes: { value: number; operation: number; earlierWritesJunction: number }[];
   /** A junction that comes after all values that the session read, or -1. */
   readsJunction: number;
 }
@@ -66,37 +66,37 @@ export class ValueOrder {
   check(): SessionViolation[] {
     const sessions = new Map<number, Session>();
     const ownWrites = new Map<number, Map<number, number>>();
-    for (const [at, operation] of this.#operations.entries()) {
+    for (const [position, operation] of this.#operations.entries()) {
       const { process, f, outcome } = operation;
       if (f === 'read' || outcome === 'fail') continue;
-      const own = ownWrites.get(process) ?? new Map<number, number>();
-      ownWrites.set(process, own.set(this.#valueId(getWrittenValue(operation)), at));
+      const processWrites = ownWrites.get(process) ?? new Map<number, number>();
+      ownWrites.set(process, processWrites.set(this.#valueId(getWrittenValue(operation)), position));
     }
-    for (const [at, operation] of this.#operations.entries()) {
+    for (const [position, operation] of this.#operations.entries()) {
       const { f, outcome, process, value } = operation;
       if (outcome === 'fail' || (outcome === 'info' && f === 'read')) continue;
       const session = sessions.get(process) ?? { lastRead: null, writes: [], readsJunction: -1 };
       sessions.set(process, session);
       if (f === 'read') {
-        this.#read(session, this.#valueId(value), at, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
+        this.#read(session, this.#valueId(value), position, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
         continue;
       }
       const written = this.#valueId(getWrittenValue(operation));
-      this.#builder.addEdge(INITIAL, written, LABELS.given, -1, at);
+      this.#builder.addEdge(INITIAL, written, LABELS.given, -1, position);
       if (f === 'cas') {
         const old = this.#valueId((value as unknown[])[0]);
-        if (outcome === 'ok') this.#read(session, old, at, ownWrites.get(process)?.get(old) ?? -1);
-        this.#builder.addEdge(old, written, LABELS.given, at, at);
+        if (outcome === 'ok') this.#read(session, old, position, ownWrites.get(process)?.get(old) ?? -1);
+        this.#builder.addEdge(old, written, LABELS.given, position, position);
       }
-      this.#write(session, written, at, outcome === 'ok');
+      this.#write(session, written, position, outcome === 'ok');
     }
     this.#findCycles(this.#builder.build());
     return this.#violations;
   }
 
   #valueId(value: unknown): number {
-    const number = this.#values.get(toMapKey(value));
-    return number ?? INITIAL;
+    const id = this.#values.get(toMapKey(value));
+    return id ?? INITIAL;
   }
 
   /** Returns an operation that observed a value which no other operation wrote, or null. Call this before `check`. */
@@ -111,30 +111,32 @@ export class ValueOrder {
   }
 
   /** `ownWrite` is the position at which the session itself writes the value, or -1. */
-  #read(session: Session, value: number, at: number, ownWrite: number): void {
+  #read(session: Session, value: number, position: number, ownWrite: number): void {
     const { lastRead, writes } = session;
-    if (lastRead !== null) this.#order('monotonic-reads', lastRead.value, value, lastRead.operation, at);
-    session.lastRead = { value, operation: at };
-    const own = writes.findIndex((write) => write.value === value);
-    for (const write of own < 0 ? writes.slice(-1) : writes.slice(own + 1)) {
-      this.#order('read-your-writes', write.value, value, write.operation, at);
+    if (lastRead !== null) this.#addOrderEdge('monotonic-reads', lastRead.value, value, lastRead.operation, position);
+    session.lastRead = { value, operation: position };
+    const ownWriteIndex = writes.findIndex((write) => write.value === value);
+    for (const write of ownWriteIndex < 0 ? writes.slice(-1) : writes.slice(ownWriteIndex + 1)) {
+      this.#addOrderEdge('read-your-writes', write.value, value, write.operation, position);
     }
-    this.#order('read-your-writes', writes.at(own)?.behind ?? -1, value, -1, at);
-    if (ownWrite >= at) this.#addFutureRead(at, ownWrite);
-    else session.readsJunction = this.#extendJunction('writes-follow-reads', session.readsJunction, value, at);
+    this.#addOrderEdge('read-your-writes', writes.at(ownWriteIndex)?.earlierWritesJunction ?? -1, value, -1, position);
+    if (ownWrite >= position) this.#addFutureRead(position, ownWrite);
+    else session.readsJunction = this.#extendJunction('writes-follow-reads', session.readsJunction, value, position);
   }
 
-  #write(session: Session, value: number, at: number, succeeded: boolean): void {
+  #write(session: Session, value: number, position: number, succeeded: boolean): void {
     const last = session.writes.at(-1);
-    if (last !== undefined) this.#order('monotonic-writes', last.value, value, last.operation, at);
-    this.#order('writes-follow-reads', session.readsJunction, value, -1, at);
+    if (last !== undefined) this.#addOrderEdge('monotonic-writes', last.value, value, last.operation, position);
+    this.#addOrderEdge('writes-follow-reads', session.readsJunction, value, -1, position);
     if (!succeeded) return;
-    const behind =
-      last === undefined ? -1 : this.#extendJunction('read-your-writes', last.behind, last.value, last.operation);
-    session.writes.push({ value, operation: at, behind });
+    const earlierWritesJunction =
+      last === undefined
+        ? -1
+        : this.#extendJunction('read-your-writes', last.earlierWritesJunction, last.value, last.operation);
+    session.writes.push({ value, operation: position, earlierWritesJunction });
   }
 
-  #order(guarantee: SessionGuarantee, before: number, after: number, first: number, second: number): void {
+  #addOrderEdge(guarantee: SessionGuarantee, before: number, after: number, first: number, second: number): void {
     if (before < 0 || !this.#guarantees.has(guarantee)) return;
     this.#builder.addEdge(before, after, LABELS[guarantee], first, second);
   }
@@ -148,8 +150,8 @@ export class ValueOrder {
     return next;
   }
 
-  #addFutureRead(at: number, ownWrite: number): void {
-    const [first, second] = [this.#operations[at], this.#operations[ownWrite]];
+  #addFutureRead(position: number, ownWrite: number): void {
+    const [first, second] = [this.#operations[position], this.#operations[ownWrite]];
     if (first === undefined || second === undefined || !this.#guarantees.has('writes-follow-reads')) return;
     const sentence = `writes-follow-reads is broken at ${quoteKey(this.#key)}: ${describeOperation(first)} came before that process wrote it.`;
     const pair = { guarantee: 'writes-follow-reads', first, second } as const;
@@ -158,12 +160,12 @@ export class ValueOrder {
 
   #findCycles(graph: Digraph): void {
     const allLabels = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
-    const all = findComponents(graph, allLabels);
-    if (all.cyclicComponents.length === 0) return;
+    const allComponents = findComponents(graph, allLabels);
+    if (allComponents.cyclicComponents.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
     const searchCycles = (start: number, rest: number, isSecondary: boolean): void => {
-      const { componentOf, cyclicComponents } = findComponents(graph, start | rest, all.componentOf);
+      const { componentOf, cyclicComponents } = findComponents(graph, start | rest, allComponents.componentOf);
       for (const members of cyclicComponents) {
         if (isSecondary && members.some((value) => reported.has(value))) continue;
         const cycle = search.findShortest(members, componentOf, { start, rest: start | rest }, null);
@@ -186,14 +188,14 @@ export class ValueOrder {
       };
     });
     const guarantees = GUARANTEES.filter((guarantee) => pairs.some((pair) => pair.guarantee === guarantee));
-    const why = cycle.map(({ from, to }, at) => {
+    const reasons = cycle.map(({ from, to }, index) => {
       const [older, newer] = [formatValue(this.#valuesById[from]), formatValue(this.#valuesById[to])];
-      return `${newer} is newer than ${older}, because ${explainPair(pairs[at] as SessionPair)}`;
+      return `${newer} is newer than ${older}, because ${explainPair(pairs[index] as SessionPair)}`;
     });
-    const broken =
+    const summary =
       guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
-    const start = guarantees.length === 0 ? 'the cas operations contradict each other' : broken;
-    const sentence = `${start} at ${quoteKey(this.#key)}: ${why.join('; and ')}.`;
+    const start = guarantees.length === 0 ? 'the cas operations contradict each other' : summary;
+    const sentence = `${start} at ${quoteKey(this.#key)}: ${reasons.join('; and ')}.`;
     return { guarantees, key: this.#key, pairs, sentence };
   }
 }

@@ -27,15 +27,15 @@ export function checkVersions(
       if (version > before.version || (version === before.version && !strict)) return;
       violations.push(buildViolation(guarantee, key, before, { version, operation }));
     };
-    const newest = { version, operation };
+    const current = { version, operation };
     if (operation.f === 'read') {
       compare('monotonic-reads', session.read, false);
       compare('read-your-writes', session.written, false);
-      if (session.read === null || version > session.read.version) session.read = newest;
+      if (session.read === null || version > session.read.version) session.read = current;
     } else {
       compare('monotonic-writes', session.written, true);
       compare('writes-follow-reads', session.read, true);
-      if (session.written === null || version > session.written.version) session.written = newest;
+      if (session.written === null || version > session.written.version) session.written = current;
     }
   }
   return violations;

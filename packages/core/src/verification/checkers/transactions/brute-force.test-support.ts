@@ -12,8 +12,8 @@ type MicroOperation = readonly [f: string, key: unknown, value: unknown];
 export function isSerializable(history: readonly RecordedOperation[], strict = false): boolean {
   const committed = history.filter(({ outcome }) => outcome === 'ok');
   const indeterminate = history.filter(({ outcome }) => outcome === 'info');
-  return subsets(indeterminate).some((happened) =>
-    permutations([...committed, ...happened]).some(
+  return subsets(indeterminate).some((appliedTransactions) =>
+    permutations([...committed, ...appliedTransactions]).some(
       (order) => (!strict || respectsRealTime(order)) && explainsReads(order),
     ),
   );
@@ -52,13 +52,13 @@ export function isFullyObserved(history: readonly RecordedOperation[]): boolean 
       observed.set(key, seen);
     }
   }
-  const happened = (value: unknown): boolean =>
+  const hasObservedAppend = (value: unknown): boolean =>
     (value as MicroOperation[]).some(([f, key, element]) => f === 'append' && observed.get(key)?.has(element) === true);
   return [...observed].every(([key, seen]) => {
     const unobservedWriters = history.filter(
       ({ value, outcome }) =>
         outcome !== 'fail' &&
-        (outcome === 'ok' || happened(value)) &&
+        (outcome === 'ok' || hasObservedAppend(value)) &&
         (value as MicroOperation[]).some(([f, name, element]) => f === 'append' && name === key && !seen.has(element)),
     );
     return unobservedWriters.length <= 1;

@@ -15,44 +15,47 @@ const listHistories = fc
   .record({
     shapes: fc.array(
       fc.record({
-        steps: fc.array(fc.record({ key: fc.nat(1), append: fc.boolean(), length: fc.nat(4), odd: fc.nat(19) }), {
-          minLength: 1,
-          maxLength: 3,
-        }),
+        steps: fc.array(
+          fc.record({ key: fc.nat(1), append: fc.boolean(), length: fc.nat(4), corruption: fc.nat(19) }),
+          {
+            minLength: 1,
+            maxLength: 3,
+          },
+        ),
         outcome: fc.constantFrom('ok', 'ok', 'ok', 'ok', 'ok', 'info', 'fail'),
         process: fc.nat(2),
-        begins: fc.nat(9),
-        lasts: fc.integer({ min: 1, max: 5 }),
+        startTime: fc.nat(9),
+        duration: fc.integer({ min: 1, max: 5 }),
       }),
       { minLength: 2, maxLength: 4 },
     ),
-    mixing: fc.array(fc.nat(5), { minLength: 8, maxLength: 8 }),
+    shuffleChoices: fc.array(fc.nat(5), { minLength: 8, maxLength: 8 }),
   })
-  .map(({ shapes, mixing }): RecordedOperation[] => {
+  .map(({ shapes, shuffleChoices }): RecordedOperation[] => {
     const appended: number[][] = [[], []];
     let next = 1;
     const planned = shapes.map((shape) => {
       const steps = shape.steps.map((step) => ({ ...step, value: step.append ? next++ : 0 }));
-      const counts = shape.outcome !== 'fail';
-      for (const { key, append, value } of steps) if (append && counts) appended[key]?.push(value);
+      const mayCommit = shape.outcome !== 'fail';
+      for (const { key, append, value } of steps) if (append && mayCommit) appended[key]?.push(value);
       return { ...shape, steps };
     });
-    const orders = appended.map((values) => shuffle(values, mixing));
-    return planned.map(({ steps, outcome, process, begins, lasts }) => {
-      const value = steps.map(({ key, append, value: element, length, odd }) => {
+    const orders = appended.map((values) => shuffle(values, shuffleChoices));
+    return planned.map(({ steps, outcome, process, startTime, duration }) => {
+      const value = steps.map(({ key, append, value: element, length, corruption }) => {
         if (append) return ['append', KEYS[key], element];
-        const order = odd === 0 ? shuffle(orders[key] ?? [], [1, 0, 0, 2, 1, 0, 0, 0]) : (orders[key] ?? []);
+        const order = corruption === 0 ? shuffle(orders[key] ?? [], [1, 0, 0, 2, 1, 0, 0, 0]) : (orders[key] ?? []);
         const list = order.slice(0, length);
-        return ['r', KEYS[key], outcome !== 'ok' ? null : odd === 1 ? [...list, 1] : list];
+        return ['r', KEYS[key], outcome !== 'ok' ? null : corruption === 1 ? [...list, 1] : list];
       });
-      const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : begins + lasts;
-      return { process, f: 'txn', key: '', value, outcome: outcome as 'ok', invokedAt: begins, completedAt };
+      const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : startTime + duration;
+      return { process, f: 'txn', key: '', value, outcome: outcome as 'ok', invokedAt: startTime, completedAt };
     });
   });
 
-function shuffle<Item>(items: readonly Item[], mixing: readonly number[]): Item[] {
+function shuffle<Item>(items: readonly Item[], shuffleChoices: readonly number[]): Item[] {
   const result: Item[] = [];
-  for (const [at, item] of items.entries()) result.splice((mixing[at] ?? 0) % (at + 1), 0, item);
+  for (const [index, item] of items.entries()) result.splice((shuffleChoices[index] ?? 0) % (index + 1), 0, item);
   return result;
 }
 
@@ -118,15 +121,15 @@ function* allHistories(): Generator<RecordedOperation[]> {
       append: ((shape >> (2 * at + 1)) & 1) === 1,
     }));
     for (const outcome of ['ok', 'info'] as const) {
-      let all: unknown[][] = [[]];
+      let stepLists: unknown[][] = [[]];
       for (const { at, key, append } of steps) {
         const appends = steps.filter((step) => step.append && step.key === key).map((step) => step.at);
         const lists = append || (outcome === 'info' && at > 1) ? [null] : selections(appends);
-        all = all.flatMap((start) =>
+        stepLists = stepLists.flatMap((start) =>
           lists.map((list) => [...start, append ? ['append', KEYS[key], at] : ['r', KEYS[key], list]]),
         );
       }
-      for (const value of all) {
+      for (const value of stepLists) {
         yield sequentialHistory([0, 'txn', value.slice(0, 2), ''], [1, 'txn', value.slice(2), '', outcome]);
       }
     }
@@ -158,8 +161,8 @@ const registerHistories = fc
         maxLength: 3,
       }),
       outcome: fc.constantFrom('ok', 'ok', 'ok', 'ok', 'info', 'fail'),
-      begins: fc.nat(9),
-      lasts: fc.integer({ min: 1, max: 5 }),
+      startTime: fc.nat(9),
+      duration: fc.integer({ min: 1, max: 5 }),
     }),
     { minLength: 2, maxLength: 4 },
   )
@@ -171,14 +174,14 @@ const registerHistories = fc
       for (const { key, write, value } of steps) if (write && shape.outcome !== 'fail') written[key]?.push(value);
       return { ...shape, steps };
     });
-    return planned.map(({ steps, outcome, begins, lasts }, process) => {
-      const value = steps.map(({ key, write, value: own, pick }) => {
-        if (write) return ['w', KEYS[key], own];
-        const all = [null, ...(written[key] ?? [])];
-        return ['r', KEYS[key], outcome === 'ok' ? all[pick % all.length] : null];
+    return planned.map(({ steps, outcome, startTime, duration }, process) => {
+      const value = steps.map(({ key, write, value: writtenValue, pick }) => {
+        if (write) return ['w', KEYS[key], writtenValue];
+        const readableValues = [null, ...(written[key] ?? [])];
+        return ['r', KEYS[key], outcome === 'ok' ? readableValues[pick % readableValues.length] : null];
       });
-      const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : begins + lasts;
-      return { process, f: 'txn', key: '', value, outcome: outcome as 'ok', invokedAt: begins, completedAt };
+      const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : startTime + duration;
+      return { process, f: 'txn', key: '', value, outcome: outcome as 'ok', invokedAt: startTime, completedAt };
     });
   });
 

@@ -36,7 +36,7 @@ const OPTIONS = /* @__PURE__ */ fields<TransactionOptions>({
   maxOfEach: POSITIVE,
 });
 const DEFAULT_MAX_VISITS = 20_000_000;
-const DEFAULT_MAX_OF_EACH = 8;
+const DEFAULT_MAX_PER_KIND = 8;
 
 /**
  * Finds the anomalies in a history of transactions, by Elle's method (Kingsbury and Alvaro, VLDB 2020). Operations
@@ -50,7 +50,7 @@ export function checkTransactions(
 ): TransactionVerdict {
   checkOperations(operations, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
-  const { model = 'serializable', maxVisits = DEFAULT_MAX_VISITS, maxOfEach = DEFAULT_MAX_OF_EACH } = options;
+  const { model = 'serializable', maxVisits = DEFAULT_MAX_VISITS, maxOfEach = DEFAULT_MAX_PER_KIND } = options;
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;
@@ -94,12 +94,12 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
   const [rewrittenKeys, blindKeys] = [new Set<number>(), new Set<number>()];
   for (const { outcome, steps } of transactions) {
     if (outcome === 'fail') continue;
-    const seen = new Set<number>();
+    const accessedKeys = new Set<number>();
     for (const step of steps) {
-      if (step.type === 'write' && !seen.has(step.key)) blindKeys.add(step.key);
+      if (step.type === 'write' && !accessedKeys.has(step.key)) blindKeys.add(step.key);
       if (step.type === 'write' && interned.isFinal[step.element])
         (writtenKeys.has(step.key) ? rewrittenKeys : writtenKeys).add(step.key);
-      seen.add(step.key);
+      accessedKeys.add(step.key);
     }
   }
   const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
@@ -147,8 +147,8 @@ function isNull({ valueOf }: TransactionHistory['interned'], element: number): b
 
 function whyUnknown({ transactions }: TransactionHistory, wasCutShort: boolean, maxVisits: number): string | null {
   if (!transactions.some(({ outcome }) => outcome === 'ok')) return 'no transaction succeeded: run for longer';
-  const seen = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
-  if (!seen) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
+  const hasReads = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
+  if (!hasReads) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';
   if (!wasCutShort) return null;
   return `only cycles that the model allows were found within ${maxVisits} visits: raise maxVisits`;
 }

@@ -1,7 +1,7 @@
 import { findComponents } from '../graph/components.ts';
 import { CycleSearch, type CycleShape } from '../graph/cycles.ts';
 import type { Digraph, Edge } from '../graph/digraph.ts';
-import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
+import { LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependencies.ts';
 import { explainCycle } from './explain.ts';
 import type { Findings } from './findings.ts';
 import type { Anomaly, TimeOrder } from './model.ts';
@@ -13,12 +13,12 @@ const { ww, wr, rw } = LABELS;
  * Patterns of cycles, most serious first: the label of the first edge and the labels allowed on the others. A secondary
  * pattern is skipped among transactions that are already part of a more serious cycle.
  */
-const SHAPES: readonly (CycleShape & { readonly lesser: boolean })[] = [
-  { start: ww, rest: ww, lesser: false },
-  { start: wr, rest: ww | wr, lesser: false },
-  { start: rw, rest: ww | wr, lesser: false },
-  { start: rw, rest: ww | wr | rw, nonAdjacentLabels: rw, lesser: true },
-  { start: rw, rest: ww | wr | rw, lesser: true },
+const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
+  { start: ww, rest: ww, isSecondary: false },
+  { start: wr, rest: ww | wr, isSecondary: false },
+  { start: rw, rest: ww | wr, isSecondary: false },
+  { start: rw, rest: ww | wr | rw, nonAdjacentLabels: rw, isSecondary: true },
+  { start: rw, rest: ww | wr | rw, isSecondary: true },
 ];
 
 /**
@@ -36,12 +36,12 @@ export function findCycles(
   const timeLabel = timeOrder === 'none' ? 0 : LABELS[timeOrder];
   /** Adds the rw and ww dependencies that follow only from process or real-time order. */
   const withTimeEdges = (labels: number): number =>
-    labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
+    labels | (labels & rw ? TEMPORAL_RW : 0) | (labels & ww ? TEMPORAL_WW : 0);
   const allComponents = findComponents(graph, timeLabel === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | timeLabel);
   if (allComponents.cyclicComponents.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
   const isReported = new Uint8Array(graph.nodeCount);
-  const searchShape = (shape: CycleShape, lesser: boolean): void => {
+  const searchShape = (shape: CycleShape, isSecondary: boolean): void => {
     const { componentOf, cyclicComponents } = findComponents(
       graph,
       shape.start | shape.rest,
@@ -49,7 +49,7 @@ export function findCycles(
     );
     const levels = cyclicComponents.length === 0 ? null : search.levels(shape);
     for (const members of cyclicComponents) {
-      if (lesser && members.some((node) => isReported[node] === 1)) continue;
+      if (isSecondary && members.some((node) => isReported[node] === 1)) continue;
       const cycle = search.findShortest(members, componentOf, shape, levels);
       if (cycle === null) continue;
       for (const { from } of cycle) isReported[from] = 1;
@@ -57,7 +57,7 @@ export function findCycles(
       findings.add(anomaly, () => explainCycle(cycle, history, anomaly));
     }
   };
-  for (const shape of SHAPES) searchShape(shape, shape.lesser);
+  for (const shape of SHAPES) searchShape(shape, shape.isSecondary);
   if (timeLabel !== 0) {
     for (const shape of SHAPES) {
       if (shape.nonAdjacentLabels === undefined)
@@ -78,7 +78,7 @@ function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   );
   const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
   const suffix = needsTime && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
-  const antiDependencies = count(rw) + count(RW_IN_TIME);
+  const antiDependencies = count(rw) + count(TEMPORAL_RW);
   if (antiDependencies > 1) return suffix === '' && !hasAdjacentAntiDependencies ? 'G-nonadjacent' : `G2-item${suffix}`;
   if (antiDependencies === 1) return `G-single${suffix}`;
   return `${count(wr) > 0 ? 'G1c' : 'G0'}${suffix}`;

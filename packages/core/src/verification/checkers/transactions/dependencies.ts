@@ -1,12 +1,12 @@
 import { DigraphBuilder } from '../graph/digraph.ts';
 import type { DependencyType, Transaction } from './model.ts';
-import { INITIAL, type InternTable, NOBODY } from './parse.ts';
+import { INITIAL, type InternTable, NO_WRITER } from './parse.ts';
 
 export const LABELS: Readonly<Record<DependencyType, number>> = { ww: 1, wr: 2, rw: 4, process: 8, realtime: 16 };
 
 /** Labels of rw and ww dependencies that hold only because the model requires process or real-time order. */
-export const RW_IN_TIME = 32;
-export const WW_IN_TIME = 64;
+export const TEMPORAL_RW = 32;
+export const TEMPORAL_WW = 64;
 
 /**
  * Limit on pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
@@ -32,16 +32,16 @@ export class Dependencies {
   readonly builder: DigraphBuilder;
   readonly #interned: InternTable;
   readonly #transactions: readonly Transaction[];
-  readonly #happened: Uint8Array;
+  readonly #isCommitted: Uint8Array;
 
   constructor(transactions: readonly Transaction[], interned: InternTable) {
     this.builder = new DigraphBuilder(transactions.length);
     this.#interned = interned;
     this.#transactions = transactions;
-    this.#happened = new Uint8Array(transactions.length);
+    this.#isCommitted = new Uint8Array(transactions.length);
     for (const { id, outcome, steps } of transactions) {
       if (outcome !== 'ok') continue;
-      this.#happened[id] = 1;
+      this.#isCommitted[id] = 1;
       for (const step of steps) {
         if (step.type === 'list') for (const element of step.elements) this.#markObserved(element);
         if (step.type === 'read') this.#markObserved(step.element);
@@ -53,23 +53,23 @@ export class Dependencies {
    * Whether the transaction certainly took effect: it succeeded, or its outcome is unknown but one of its writes was
    * read.
    */
-  hasHappened(transaction: number): boolean {
-    return this.#happened[transaction] === 1;
+  hasCommitted(transaction: number): boolean {
+    return this.#isCommitted[transaction] === 1;
   }
 
   #markObserved(element: number): void {
     const writer = this.writer(element);
-    if (writer !== NOBODY && this.#transactions[writer]?.outcome === 'info') this.#happened[writer] = 1;
+    if (writer !== NO_WRITER && this.#transactions[writer]?.outcome === 'info') this.#isCommitted[writer] = 1;
   }
 
   /** Whether the element's writer may have committed. */
-  isLive(element: number): boolean {
+  mayBeCommitted(element: number): boolean {
     const writer = this.writer(element);
-    return writer !== NOBODY && this.#transactions[writer]?.outcome !== 'fail';
+    return writer !== NO_WRITER && this.#transactions[writer]?.outcome !== 'fail';
   }
 
   writer(element: number): number {
-    return this.#interned.writerOf[element] ?? NOBODY;
+    return this.#interned.writerOf[element] ?? NO_WRITER;
   }
 
   addWriteWrite(before: number, after: number, label = LABELS.ww): void {

@@ -1,7 +1,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Edge } from '../graph/digraph.ts';
-import { canonical, clientOf } from '../history.ts';
-import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
+import { canonicalJson, clientOf } from '../history.ts';
+import { LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependencies.ts';
 import { formatElement, formatKey } from './describe.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type InternTable, type TransactionHistory } from './parse.ts';
@@ -37,10 +37,12 @@ export function explainCycle(
     return { type: getDependencyType(edge), from: index, to, sentence };
   });
   const legend = members.map(({ operation }, index) => {
-    return `T${index + 1} is process ${clientOf(operation)}'s ${canonical(operation.value)} (event ${operation.invokedAt})`;
+    return `T${index + 1} is process ${clientOf(operation)}'s ${canonicalJson(operation.value)} (event ${operation.invokedAt})`;
   });
   const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
-  const reasons = dependencies.map(({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, because ${sentence}`);
+  const reasons = dependencies.map(
+    ({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, because ${sentence}`,
+  );
   const sentence = `${anomaly}, ${meaning}. ${reasons.join('. ')}. So each comes before itself. ${legend.join('; ')}.`;
   return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
 }
@@ -73,8 +75,8 @@ function createEdgeFormatter(
 }
 
 function getDependencyType(edge: Edge): DependencyType {
-  if (edge.label === RW_IN_TIME) return 'rw';
-  if (edge.label === WW_IN_TIME) return 'ww';
+  if (edge.label === TEMPORAL_RW) return 'rw';
+  if (edge.label === TEMPORAL_WW) return 'ww';
   const type = DEPENDENCY_TYPES.find((each) => LABELS[each] === edge.label);
   return defined(type, 'an edge has one of the known labels');
 }

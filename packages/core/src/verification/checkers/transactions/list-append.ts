@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type InternTable, NOBODY, type TransactionHistory } from './parse.ts';
+import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
 
 interface ListRead {
   readonly transaction: Transaction;
@@ -51,8 +51,8 @@ export class ListAnalysis {
     for (const list of this.#keys) {
       this.#checkWriters(list);
       for (const { transaction, elements } of list.reads) {
-        const seen = elements.findLast((element) => this.#dependencies.isLive(element));
-        if (seen !== undefined) this.#dependencies.addWriteRead(seen, transaction);
+        const lastVisibleElement = elements.findLast((element) => this.#dependencies.mayBeCommitted(element));
+        if (lastVisibleElement !== undefined) this.#dependencies.addWriteRead(lastVisibleElement, transaction);
       }
       const order = this.#inferOrder(list);
       if (order !== null) this.#addOrder(list, order);
@@ -65,15 +65,15 @@ export class ListAnalysis {
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     // For each key: the list that the transaction read last (`base`), and its appends since then (`own`).
-    const local = new Map<number, { base: readonly number[] | null; own: number[] }>();
+    const localStates = new Map<number, { base: readonly number[] | null; own: number[] }>();
     const ownAppends = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
       const list = this.#keys[key];
-      const state = local.get(key);
+      const state = localStates.get(key);
       if (step.type === 'append') {
         list?.appends.push({ transaction, element: step.element });
-        if (state === undefined) local.set(key, { base: null, own: [step.element] });
+        if (state === undefined) localStates.set(key, { base: null, own: [step.element] });
         else state.own.push(step.element);
         if (state?.base?.every((element) => !ownAppends.has(element)) && state.own.length === 1) {
           updates.push({ transaction, key, version: state.base.at(-1) ?? INITIAL });
@@ -89,11 +89,14 @@ export class ListAnalysis {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
             const expected = formatList(this.#interned, [...(state.base ?? []), ...state.own]);
-            const what = state.base === null ? `a list that ends with ${expected}` : expected;
-            return acyclicAnomaly([transaction], `${readText}, but after its own steps it should have read ${what}.`);
+            const expectedText = state.base === null ? `a list that ends with ${expected}` : expected;
+            return acyclicAnomaly(
+              [transaction],
+              `${readText}, but after its own steps it should have read ${expectedText}.`,
+            );
           });
         }
-        local.set(key, { base: elements, own: [] });
+        localStates.set(key, { base: elements, own: [] });
       }
     }
   }
@@ -115,8 +118,8 @@ export class ListAnalysis {
       if (this.#interned.writerOf[element] !== transaction.id || ownAppends.has(element)) continue;
       this.#findings.add('future-read', () => {
         const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
-        const what = formatElement(this.#interned, element);
-        return acyclicAnomaly([transaction], `${readText}, before it appended ${what} itself.`);
+        const elementText = formatElement(this.#interned, element);
+        return acyclicAnomaly([transaction], `${readText}, before it appended ${elementText} itself.`);
       });
     }
   }
@@ -156,15 +159,15 @@ export class ListAnalysis {
     const interned = this.#interned;
     const longest = findLongest(reads);
     if (longest === null) return [];
-    let agreed = true;
+    let isConsistent = true;
     for (const read of reads) {
-      const isPrefix = read.elements.every((element, at) => element === longest.elements[at]);
+      const isPrefix = read.elements.every((element, index) => element === longest.elements[index]);
       if (isPrefix && read !== longest) continue;
       if (new Set(read.elements).size < read.elements.length) {
-        agreed = false;
+        isConsistent = false;
         this.#addDuplicate(read.transaction, key, read.elements);
       } else if (!isPrefix) {
-        agreed = false;
+        isConsistent = false;
         this.#findings.add('incompatible-order', () => {
           const readTexts = [read, longest].map(({ transaction, elements }) => {
             return describeRead(interned, transaction, key, formatList(interned, elements));
@@ -176,7 +179,7 @@ export class ListAnalysis {
         });
       }
     }
-    return agreed ? longest.elements : null;
+    return isConsistent ? longest.elements : null;
   }
 
   #addDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
@@ -191,69 +194,69 @@ export class ListAnalysis {
     this.#checkDirtyUpdate(order);
     this.#checkOwnOrder(order);
     const observed = new Set(order);
-    const live = this.#addWriteOrder(order);
+    const nonAbortedElements = this.#addWriteOrder(order);
     // Committed appends that no read observed. They come after all observed elements.
-    const late: number[] = [];
+    const unobservedElements: number[] = [];
     for (const { transaction, element } of appends) {
-      if (dependencies.hasHappened(transaction.id) && !observed.has(element)) late.push(element);
+      if (dependencies.hasCommitted(transaction.id) && !observed.has(element)) unobservedElements.push(element);
     }
-    const end = live.at(-1);
-    if (end !== undefined) for (const element of late) dependencies.addWriteWrite(end, element);
+    const end = nonAbortedElements.at(-1);
+    if (end !== undefined) for (const element of unobservedElements) dependencies.addWriteWrite(end, element);
     const readersOf: Transaction[][] = Array.from({ length: order.length + 1 }, () => []);
     for (const { transaction, elements } of reads) readersOf[elements.length]?.push(transaction);
-    let next: readonly number[] = late;
+    let next: readonly number[] = unobservedElements;
     for (let length = order.length; length >= 0; length--) {
       dependencies.addReadWrite(readersOf[length] ?? [], order[length - 1] ?? INITIAL, next);
       const element = order[length - 1] ?? INITIAL;
-      if (dependencies.isLive(element)) next = [element];
+      if (dependencies.mayBeCommitted(element)) next = [element];
     }
   }
 
   /** Adds the write-write dependencies between the elements whose writers did not fail, and returns these elements. */
   #addWriteOrder(order: readonly number[]): readonly number[] {
-    const live = order.filter((element) => this.#dependencies.isLive(element));
-    for (const [at, element] of live.entries())
-      if (at > 0) this.#dependencies.addWriteWrite(live[at - 1] ?? INITIAL, element);
-    return live;
+    const nonAbortedElements = order.filter((element) => this.#dependencies.mayBeCommitted(element));
+    for (const [index, element] of nonAbortedElements.entries())
+      if (index > 0) this.#dependencies.addWriteWrite(nonAbortedElements[index - 1] ?? INITIAL, element);
+    return nonAbortedElements;
   }
 
   /** Checks that each transaction's appends to a key appear in program order and without gaps. */
   #checkOwnOrder(order: readonly number[]): void {
-    const appended = new Map<number, number>();
+    const appendCounts = new Map<number, number>();
     for (const element of order) {
       const writer = this.#findWriter(element);
       if (writer === null) continue;
-      const expected = appended.get(writer.id) ?? 0;
+      const expected = appendCounts.get(writer.id) ?? 0;
       const ordinal = this.#interned.ordinalOf[element] ?? 0;
-      appended.set(writer.id, expected + 1);
+      appendCounts.set(writer.id, expected + 1);
       if (ordinal === expected) continue;
-      const what = describeWrite(this.#interned, writer, element, 'appended');
-      const sentence = `${what} as number ${ordinal + 1} of its appends there, but reads show it as number ${expected + 1}.`;
+      const writeText = describeWrite(this.#interned, writer, element, 'appended');
+      const sentence = `${writeText} as number ${ordinal + 1} of its appends there, but reads show it as number ${expected + 1}.`;
       this.#findings.add('incompatible-order', () => acyclicAnomaly([writer], sentence));
       return;
     }
   }
 
   #checkDirtyUpdate(order: readonly number[]): void {
-    let failed: number | null = null;
+    let abortedElement: number | null = null;
     for (const element of order) {
       const writer = this.#findWriter(element);
-      if (writer?.outcome === 'fail') failed ??= element;
-      if (failed === null || writer === null || writer.outcome === 'fail') continue;
-      const abortedWriter = this.#findWriter(failed);
+      if (writer?.outcome === 'fail') abortedElement ??= element;
+      if (abortedElement === null || writer === null || writer.outcome === 'fail') continue;
+      const abortedWriter = this.#findWriter(abortedElement);
       if (abortedWriter === null) continue;
-      const lost = describeWrite(this.#interned, abortedWriter, failed, 'appended');
-      const kept = describeWrite(this.#interned, writer, element, 'appended');
+      const abortedAppend = describeWrite(this.#interned, abortedWriter, abortedElement, 'appended');
+      const laterAppend = describeWrite(this.#interned, writer, element, 'appended');
       this.#findings.add('dirty-update', () =>
-        acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept} after it.`),
+        acyclicAnomaly([abortedWriter, writer], `${abortedAppend} and failed, yet ${laterAppend} after it.`),
       );
       return;
     }
   }
 
   #findWriter(element: number): Transaction | null {
-    const writer = this.#interned.writerOf[element] ?? NOBODY;
-    return writer === NOBODY ? null : (this.#transactions[writer] ?? null);
+    const writer = this.#interned.writerOf[element] ?? NO_WRITER;
+    return writer === NO_WRITER ? null : (this.#transactions[writer] ?? null);
   }
 }
 
@@ -268,7 +271,8 @@ function findLongest(reads: readonly ListRead[]): ListRead | null {
  * any, followed by the later appends.
  */
 function matchesOwnSteps(elements: readonly number[], base: readonly number[] | null, own: readonly number[]): boolean {
-  const before = elements.length - own.length;
-  if (base !== null && (before !== base.length || !base.every((element, at) => element === elements[at]))) return false;
-  return before >= 0 && own.every((element, at) => element === elements[before + at]);
+  const prefixLength = elements.length - own.length;
+  if (base !== null && (prefixLength !== base.length || !base.every((element, at) => element === elements[at])))
+    return false;
+  return prefixLength >= 0 && own.every((element, at) => element === elements[prefixLength + at]);
 }

@@ -1,9 +1,9 @@
-import { canonical } from '../history.ts';
+import { canonicalJson } from '../history.ts';
 import { malformedOperation, type RecordedOperation, toMapKey } from '../recorded.ts';
 import type { Step, Transaction } from './model.ts';
 
 /** The writer of an element that no transaction wrote. */
-export const NOBODY = -1;
+export const NO_WRITER = -1;
 /** The value of a key before the first write. */
 export const INITIAL = -1;
 
@@ -27,18 +27,18 @@ export class InternTable {
   readonly #keys = new Map<unknown, number>();
   readonly #elements: Map<unknown, number>[] = [];
 
-  key(name: unknown): number {
+  internKey(name: unknown): number {
     const identity = toMapKey(name);
     const existingId = this.#keys.get(identity);
     if (existingId !== undefined) return existingId;
     const key = this.keyNames.length;
     this.#keys.set(identity, key);
-    this.keyNames.push(canonical(name));
+    this.keyNames.push(canonicalJson(name));
     this.#elements.push(new Map());
     return key;
   }
 
-  element(key: number, value: unknown): number {
+  internElement(key: number, value: unknown): number {
     const elements = this.#elements[key];
     const identity = toMapKey(value);
     const existingId = elements?.get(identity);
@@ -47,15 +47,15 @@ export class InternTable {
     elements?.set(identity, element);
     this.keyOf.push(key);
     this.valueOf.push(value);
-    this.writerOf.push(NOBODY);
+    this.writerOf.push(NO_WRITER);
     this.ordinalOf.push(0);
     this.isFinal.push(false);
     return element;
   }
 
   recordWrite(key: number, value: unknown, transaction: number): number {
-    const element = this.element(key, value);
-    if (this.writerOf[element] !== NOBODY && this.duplicateElement === INITIAL) this.duplicateElement = element;
+    const element = this.internElement(key, value);
+    if (this.writerOf[element] !== NO_WRITER && this.duplicateElement === INITIAL) this.duplicateElement = element;
     this.writerOf[element] = transaction;
     return element;
   }
@@ -80,7 +80,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
     const parsed: Step[] = [];
     const lastElementByKey = new Map<number, number>();
     for (const [f, name, value] of microOperations(operation)) {
-      const key = interned.key(name);
+      const key = interned.internKey(name);
       if (f === 'r') {
         if (operation.outcome === 'ok') parsed.push(parseRead(operation, type, key, value, interned));
         continue;
@@ -131,7 +131,7 @@ function microOperations(operation: RecordedOperation): readonly MicroOperation[
     const step = parseStep(each);
     if (step !== null) return step;
     const advice = 'write ["append", key, value], ["w", key, value] or ["r", key, value]';
-    throw malformedOperation(operation, `has the step ${canonical(each)} in its txn: ${advice}`);
+    throw malformedOperation(operation, `has the step ${canonicalJson(each)} in its txn: ${advice}`);
   });
 }
 
@@ -163,8 +163,13 @@ function parseRead(
   interned: InternTable,
 ): Step {
   const isAbsent = value === null || value === undefined;
-  if (type === 'register') return { type: 'read', key, element: isAbsent ? INITIAL : interned.element(key, value) };
+  if (type === 'register')
+    return { type: 'read', key, element: isAbsent ? INITIAL : interned.internElement(key, value) };
   if (isAbsent) return { type: 'list', key, elements: [] };
-  if (Array.isArray(value)) return { type: 'list', key, elements: value.map((each) => interned.element(key, each)) };
-  throw malformedOperation(operation, `reads ${canonical(value)} where a list was expected: write the list, or null`);
+  if (Array.isArray(value))
+    return { type: 'list', key, elements: value.map((each) => interned.internElement(key, each)) };
+  throw malformedOperation(
+    operation,
+    `reads ${canonicalJson(value)} where a list was expected: write the list, or null`,
+  );
 }

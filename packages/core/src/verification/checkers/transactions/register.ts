@@ -10,7 +10,7 @@ import {
 } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
-import { INITIAL, type InternTable, NOBODY, type TransactionHistory } from './parse.ts';
+import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
 
 interface RegisterKey {
   readonly key: number;
@@ -21,7 +21,7 @@ interface RegisterKey {
    * preceding read are in `blindWrites`.
    */
   readonly replacements: Map<number, number[]>;
-  readonly blind: number[];
+  readonly blindWrites: number[];
 }
 
 /**
@@ -43,7 +43,12 @@ export class RegisterAnalysis {
     this.#interned = interned;
     this.#dependencies = dependencies;
     this.#findings = findings;
-    this.#keys = interned.keyNames.map((_, key) => ({ key, readers: new Map(), replacements: new Map(), blind: [] }));
+    this.#keys = interned.keyNames.map((_, key) => ({
+      key,
+      readers: new Map(),
+      replacements: new Map(),
+      blindWrites: [],
+    }));
   }
 
   /** Adds the dependencies, and reports the anomalies that are not cycles. Returns the read-then-write updates. */
@@ -56,7 +61,7 @@ export class RegisterAnalysis {
 
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     /** For each key, the value that a read must return, and the value from before the transaction wrote the key. */
-    const localStates = new Map<number, { due: number; replaced: number | null; isOwn: boolean }>();
+    const localStates = new Map<number, { expected: number; replaced: number | null; hasWritten: boolean }>();
     const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
@@ -65,28 +70,32 @@ export class RegisterAnalysis {
       const state = localStates.get(key);
       if (step.type === 'write') {
         ownWrites.add(step.element);
-        const replaced = state === undefined ? null : state.isOwn ? state.replaced : state.due;
-        if (state?.isOwn === false) updates.push({ transaction, key, version: state.due });
+        const replaced = state === undefined ? null : state.hasWritten ? state.replaced : state.expected;
+        if (state?.hasWritten === false) updates.push({ transaction, key, version: state.expected });
         if (this.#interned.isFinal[step.element]) addWrite(register, step.element, replaced);
-        localStates.set(key, { due: step.element, replaced, isOwn: true });
+        localStates.set(key, { expected: step.element, replaced, hasWritten: true });
       } else if (step.type === 'read') {
         const { element } = step;
         if (!ownWrites.has(element) && this.#findWriter(element) === transaction)
           this.#reportFutureRead(transaction, key, element);
-        else if (state !== undefined && state.due !== element) {
+        else if (state !== undefined && state.expected !== element) {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
-            const expectedText = formatElement(this.#interned, state.due);
+            const expectedText = formatElement(this.#interned, state.expected);
             return acyclicAnomaly(
               [transaction],
               `${readText}, but after its own steps it should have read ${expectedText}.`,
             );
           });
         }
-        if (state?.due === element) continue;
+        if (state?.expected === element) continue;
         addTo(register.readers, element, transaction);
         this.#checkWriter(transaction, key, element);
-        localStates.set(key, { due: element, replaced: state?.replaced ?? null, isOwn: state?.isOwn ?? false });
+        localStates.set(key, {
+          expected: element,
+          replaced: state?.replaced ?? null,
+          hasWritten: state?.hasWritten ?? false,
+        });
       }
     }
   }
@@ -108,7 +117,10 @@ export class RegisterAnalysis {
       this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${describe()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        acyclicAnomaly([writer, transaction], `${describe()}, which ${describeTransaction(writer)} wrote before it failed.`),
+        acyclicAnomaly(
+          [writer, transaction],
+          `${describe()}, which ${describeTransaction(writer)} wrote before it failed.`,
+        ),
       );
     } else if (!interned.isFinal[element]) {
       const sentence = `which ${describeTransaction(writer)} wrote and then overwrote before committing`;
@@ -116,13 +128,13 @@ export class RegisterAnalysis {
     }
   }
 
-  #addOrder({ key, readers, replacements, blind }: RegisterKey, allowsDirtyReads: boolean): void {
+  #addOrder({ key, readers, replacements, blindWrites }: RegisterKey, allowsDirtyReads: boolean): void {
     const dependencies = this.#dependencies;
     const firstVersions: number[] = [];
-    const isCommitted = (element: number): boolean => dependencies.hasHappened(dependencies.writer(element));
-    for (const element of blind) if (isCommitted(element)) firstVersions.push(element);
+    const isCommitted = (element: number): boolean => dependencies.hasCommitted(dependencies.writer(element));
+    for (const element of blindWrites) if (isCommitted(element)) firstVersions.push(element);
     for (const [version, elements] of replacements) {
-      if (!dependencies.isLive(version)) {
+      if (!dependencies.mayBeCommitted(version)) {
         for (const element of elements) if (isCommitted(element)) firstVersions.push(element);
         this.#checkDirtyUpdate(key, version, elements);
         continue;
@@ -134,7 +146,7 @@ export class RegisterAnalysis {
     }
     dependencies.addReadWrite(readers.get(INITIAL) ?? [], INITIAL, firstVersions);
     for (const [version, transactions] of readers) {
-      if (!dependencies.isLive(version)) continue;
+      if (!dependencies.mayBeCommitted(version)) continue;
       for (const transaction of transactions) dependencies.addWriteRead(version, transaction);
     }
   }
@@ -154,12 +166,12 @@ export class RegisterAnalysis {
   }
 
   #findWriter(element: number): Transaction | null {
-    const writer = this.#interned.writerOf[element] ?? NOBODY;
-    return writer === NOBODY ? null : (this.#transactions[writer] ?? null);
+    const writer = this.#interned.writerOf[element] ?? NO_WRITER;
+    return writer === NO_WRITER ? null : (this.#transactions[writer] ?? null);
   }
 }
 
-function addWrite({ blind, replacements }: RegisterKey, element: number, replaced: number | null): void {
-  if (replaced === null) blind.push(element);
+function addWrite({ blindWrites, replacements }: RegisterKey, element: number, replaced: number | null): void {
+  if (replaced === null) blindWrites.push(element);
   else addTo(replacements, replaced, element);
 }

@@ -8,19 +8,19 @@ import type { Transaction } from './model.ts';
  * never ends, so nothing comes after it (rule D6 in zoo/README.md).
  */
 export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly Transaction[]): void {
-  const events: { at: number; node: number; ends: boolean }[] = [];
+  const events: { time: number; node: number; isCompletion: boolean }[] = [];
   for (const { id, outcome, operation } of transactions) {
     if (outcome === 'fail') continue;
-    events.push({ at: operation.invokedAt, node: id, ends: false });
-    if (outcome === 'ok') events.push({ at: operation.completedAt, node: id, ends: true });
+    events.push({ time: operation.invokedAt, node: id, isCompletion: false });
+    if (outcome === 'ok') events.push({ time: operation.completedAt, node: id, isCompletion: true });
   }
   // If one transaction begins at the instant at which another ends, neither is certain to be first. So invocations sort
   // before completions.
-  events.sort((a, b) => a.at - b.at || Number(a.ends) - Number(b.ends));
+  events.sort((a, b) => a.time - b.time || Number(a.isCompletion) - Number(b.isCompletion));
   let junction = -1;
   let needsNewJunction = true;
-  for (const { node, ends } of events) {
-    if (!ends) {
+  for (const { node, isCompletion } of events) {
+    if (!isCompletion) {
       if (junction >= 0) builder.addEdge(junction, node, LABELS.realtime);
       needsNewJunction = true;
       continue;
@@ -37,12 +37,12 @@ export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly
 
 /** Adds the order in which each process ran its own transactions. */
 export function addProcessOrder(builder: DigraphBuilder, transactions: readonly Transaction[]): void {
-  const last = new Map<number, Transaction>();
+  const lastByProcess = new Map<number, Transaction>();
   for (const transaction of transactions) {
     if (transaction.outcome === 'fail') continue;
     const { process } = transaction.operation;
-    const before = last.get(process);
-    if (before !== undefined) builder.addEdge(before.id, transaction.id, LABELS.process);
-    if (transaction.outcome === 'ok') last.set(process, transaction);
+    const previous = lastByProcess.get(process);
+    if (previous !== undefined) builder.addEdge(previous.id, transaction.id, LABELS.process);
+    if (transaction.outcome === 'ok') lastByProcess.set(process, transaction);
   }
 }

@@ -16,10 +16,10 @@ type MicroOperation = ['append' | 'w' | 'r', string, unknown];
 interface Client {
   readonly process: number;
   steps: MicroOperation[];
-  done: MicroOperation[];
+  executedSteps: MicroOperation[];
   snapshot: State;
-  snapshotAt: number;
-  own: Map<string, List>;
+  snapshotVersion: number;
+  pendingWrites: Map<string, List>;
   invokedAt: number;
   lastCommit: number;
 }
@@ -48,8 +48,8 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
   const begin = (client: Client): void => {
     startedCount++;
     client.invokedAt = time++;
-    client.done = [];
-    client.own = new Map();
+    client.executedSteps = [];
+    client.pendingWrites = new Map();
     client.steps = Array.from({ length: 1 + randomInt(3) }, (): MicroOperation => {
       const key = `k${randomInt(run.keys)}`;
       if (randomInt(2) === 0) return ['r', key, null];
@@ -58,8 +58,8 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
     const readOnly = client.steps.every(([f]) => f === 'r');
     const oldest = run.isolation === 'session-reads' ? client.lastCommit : 0;
     const isStale = readOnly && (run.isolation === 'stale-reads' || run.isolation === 'session-reads');
-    client.snapshotAt = isStale ? oldest + randomInt(versions.length - oldest) : versions.length - 1;
-    client.snapshot = versions[client.snapshotAt] as State;
+    client.snapshotVersion = isStale ? oldest + randomInt(versions.length - oldest) : versions.length - 1;
+    client.snapshot = versions[client.snapshotVersion] as State;
   };
 
   const readBaseValue = (client: Client, key: string): List => {
@@ -68,36 +68,39 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
   };
 
   const step = (client: Client): void => {
-    const [f, key, value] = client.steps[client.done.length] as MicroOperation;
-    const ownWrites = client.own.get(key) ?? [];
+    const [f, key, value] = client.steps[client.executedSteps.length] as MicroOperation;
+    const ownWrites = client.pendingWrites.get(key) ?? [];
     if (f !== 'r') {
-      client.own.set(key, [...ownWrites, value as number]);
+      client.pendingWrites.set(key, [...ownWrites, value as number]);
       if (run.isolation === 'dirty-writes') versions.push(withAppended(current(), new Map([[key, [value as number]]])));
-      client.done.push([f, key, value]);
+      client.executedSteps.push([f, key, value]);
       return;
     }
     const list =
       run.isolation === 'dirty-writes' ? readBaseValue(client, key) : [...readBaseValue(client, key), ...ownWrites];
-    client.done.push(['r', key, run.type === 'list-append' ? list : (list.at(-1) ?? null)]);
+    client.executedSteps.push(['r', key, run.type === 'list-append' ? list : (list.at(-1) ?? null)]);
   };
 
   const end = (client: Client): void => {
     const conflict =
       run.isolation === 'snapshot-isolation' &&
-      [...client.own.keys()].some((key) => (current().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length);
+      [...client.pendingWrites.keys()].some(
+        (key) => (current().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length,
+      );
     const roll = randomInt(100);
     const commits = !conflict && roll >= run.fail;
     const isIndeterminate = randomInt(100) < run.info;
-    if (commits && run.isolation !== 'dirty-writes' && client.own.size > 0) {
-      versions.push(withAppended(current(), client.own));
+    if (commits && run.isolation !== 'dirty-writes' && client.pendingWrites.size > 0) {
+      versions.push(withAppended(current(), client.pendingWrites));
     }
     const outcome = isIndeterminate ? 'info' : commits ? 'ok' : 'fail';
-    if (outcome === 'ok') client.lastCommit = client.own.size > 0 ? versions.length - 1 : client.snapshotAt;
+    if (outcome === 'ok')
+      client.lastCommit = client.pendingWrites.size > 0 ? versions.length - 1 : client.snapshotVersion;
     history.push({
       process: client.process,
       f: 'txn',
       key: '',
-      value: outcome === 'ok' ? client.done : client.steps,
+      value: outcome === 'ok' ? client.executedSteps : client.steps,
       outcome,
       invokedAt: client.invokedAt,
       completedAt: outcome === 'info' ? Number.POSITIVE_INFINITY : time,
@@ -114,14 +117,20 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
     if (runnable.length === 0) break;
     const client = runnable[randomInt(runnable.length)] as Client;
     if (client.steps.length === 0) begin(client);
-    else if (client.done.length < client.steps.length) step(client);
+    else if (client.executedSteps.length < client.steps.length) step(client);
     else end(client);
   }
   return history.sort((a, b) => a.invokedAt - b.invokedAt);
 }
 
 function idleClient(process: number): Client {
-  const emptyState = { steps: [], done: [], snapshot: new Map(), snapshotAt: 0, own: new Map() };
+  const emptyState = {
+    steps: [],
+    executedSteps: [],
+    snapshot: new Map(),
+    snapshotVersion: 0,
+    pendingWrites: new Map(),
+  };
   return { process, ...emptyState, invokedAt: 0, lastCommit: 0 };
 }
 

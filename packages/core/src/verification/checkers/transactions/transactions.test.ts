@@ -20,7 +20,11 @@ function findAnomalies(history: readonly RecordedOperation[], model?: Transactio
 const RUN = { clients: 4, transactions: 24, keys: 3, fail: 10, info: 10 };
 
 /** Runs a tiny database with this isolation many times, and collects the verdicts and anomalies under `model`. */
-function survey(isolation: Isolation, model: TransactionModel, type: 'list-append' | 'register' = 'list-append') {
+function collectVerdicts(
+  isolation: Isolation,
+  model: TransactionModel,
+  type: 'list-append' | 'register' = 'list-append',
+) {
   const results = { valid: 0, invalid: 0, unknown: 0 };
   const anomalies = new Set<string>();
   for (let seed = 0; seed < runCount(800) / 4; seed++) {
@@ -37,41 +41,49 @@ describe.each(['list-append', 'register'] as const)(
   'tiny databases, %s: histories are classified as the theory says',
   (type) => {
     test('serial execution shows no anomaly, even under strict serializability', () => {
-      expect(survey('serial', 'strict-serializable', type)).toMatchObject({ results: { invalid: 0 }, anomalies: [] });
+      expect(collectVerdicts('serial', 'strict-serializable', type)).toMatchObject({
+        results: { invalid: 0 },
+        anomalies: [],
+      });
     });
 
     test('stale read-only transactions are serializable, but not strictly serializable', () => {
-      expect(survey('stale-reads', 'serializable', type)).toMatchObject({ results: { invalid: 0 }, anomalies: [] });
-      const { results, anomalies } = survey('stale-reads', 'strict-serializable', type);
+      expect(collectVerdicts('stale-reads', 'serializable', type)).toMatchObject({
+        results: { invalid: 0 },
+        anomalies: [],
+      });
+      const { results, anomalies } = collectVerdicts('stale-reads', 'strict-serializable', type);
       expect(results.invalid).toBeGreaterThan(10);
       expect(anomalies.every((anomaly) => anomaly.endsWith('-realtime'))).toBe(true);
-      expect(survey('stale-reads', 'strong-session-serializable', type).results.invalid).toBeGreaterThan(10);
+      expect(collectVerdicts('stale-reads', 'strong-session-serializable', type).results.invalid).toBeGreaterThan(10);
     });
 
     test('session-consistent reads are strong session serializable, but not strictly serializable', () => {
-      expect(survey('session-reads', 'strong-session-serializable', type)).toMatchObject({ results: { invalid: 0 } });
-      expect(survey('session-reads', 'strict-serializable', type).results.invalid).toBeGreaterThan(10);
+      expect(collectVerdicts('session-reads', 'strong-session-serializable', type)).toMatchObject({
+        results: { invalid: 0 },
+      });
+      expect(collectVerdicts('session-reads', 'strict-serializable', type).results.invalid).toBeGreaterThan(10);
     });
 
     test('snapshot isolation shows write skew (G2-item), never read skew (G-single) or anything worse', () => {
-      const { results, anomalies } = survey('snapshot-isolation', 'serializable', type);
+      const { results, anomalies } = collectVerdicts('snapshot-isolation', 'serializable', type);
       expect(results.invalid).toBeGreaterThan(10);
       expect(anomalies).toEqual(['G2-item']);
-      expect(survey('snapshot-isolation', 'snapshot-isolation', type).results.invalid).toBe(0);
+      expect(collectVerdicts('snapshot-isolation', 'snapshot-isolation', type).results.invalid).toBe(0);
     });
 
     test('read committed shows lost updates and read skew, never a dirty read or a cycle without anti-dependency', () => {
-      const { anomalies } = survey('read-committed', 'serializable', type);
+      const { anomalies } = collectVerdicts('read-committed', 'serializable', type);
       expect(anomalies).toEqual(expect.arrayContaining(['G-single', 'internal', 'lost-update']));
       for (const worse of ['G0', 'G1a', 'G1b', 'G1c', 'dirty-update']) expect(anomalies).not.toContain(worse);
-      expect(survey('read-committed', 'read-committed', type).results.invalid).toBe(0);
-      expect(survey('read-committed', 'snapshot-isolation', type).results.invalid).toBeGreaterThan(10);
+      expect(collectVerdicts('read-committed', 'read-committed', type).results.invalid).toBe(0);
+      expect(collectVerdicts('read-committed', 'snapshot-isolation', type).results.invalid).toBeGreaterThan(10);
     });
   },
 );
 
 test('dirty writes without rollback show every anomaly that locks and snapshots prevent', () => {
-  const { anomalies } = survey('dirty-writes', 'serializable');
+  const { anomalies } = collectVerdicts('dirty-writes', 'serializable');
   const expected = ['G0', 'G1a', 'G1b', 'G1c', 'G-single', 'dirty-update', 'lost-update', 'internal'];
   expect(anomalies).toEqual(expect.arrayContaining(expected));
 });
@@ -422,7 +434,7 @@ describe('other anomalies and edge cases', () => {
       [1, 'txn', [['r', 'x', [1]]], ''],
     );
     expect(checkTransactions(late, { model: 'strict-serializable' }).result).toBe('valid');
-    const half = sequentialHistory(
+    const partlyObserved = sequentialHistory(
       [
         0,
         'txn',
@@ -443,7 +455,7 @@ describe('other anomalies and edge cases', () => {
         '',
       ],
     );
-    expect(checkTransactions(half)).toMatchObject({ result: 'invalid', anomalies: { 'G-single': 1 } });
+    expect(checkTransactions(partlyObserved)).toMatchObject({ result: 'invalid', anomalies: { 'G-single': 1 } });
   });
 
   test('a history without transactions, commits or reads is unknown, not valid (D5)', () => {
@@ -470,9 +482,9 @@ describe('other anomalies and edge cases', () => {
       [['r', 'x', [2]]],
     );
     expect(checkTransactions(skew, { model: 'snapshot-isolation' }).result).toBe('valid');
-    const cut = checkTransactions(skew, { model: 'snapshot-isolation', maxVisits: 1 });
-    expect(cut).toMatchObject({ result: 'unknown', tolerated: [{ anomaly: 'G2-item' }] });
-    expect(cut.reason).toContain('raise maxVisits');
+    const limitedVerdict = checkTransactions(skew, { model: 'snapshot-isolation', maxVisits: 1 });
+    expect(limitedVerdict).toMatchObject({ result: 'unknown', tolerated: [{ anomaly: 'G2-item' }] });
+    expect(limitedVerdict.reason).toContain('raise maxVisits');
     expect(checkTransactions(skew, { maxVisits: 1 })).toMatchObject({ result: 'invalid' });
   });
 
@@ -486,11 +498,11 @@ describe('other anomalies and edge cases', () => {
     const verdict = checkTransactions(txns([['w', 'x', 1]], [['w', 'x', null]], [['r', 'x', null]]));
     expect(verdict).toMatchObject({ result: 'unknown', anomalies: {} });
     expect(verdict.reason).toContain('wrote null to "x", which looks like the initial value');
-    const own: unknown[][] = [
+    const readOwnNull: unknown[][] = [
       ['w', 'x', null],
       ['r', 'x', null],
     ];
-    expect(checkTransactions(txns(own))).toMatchObject({ result: 'unknown' });
+    expect(checkTransactions(txns(readOwnNull))).toMatchObject({ result: 'unknown' });
     expect(checkTransactions(txns([['w', 'x', null]], [['w', 'x', 1]], [['r', 'x', 1]]))).toMatchObject({
       result: 'valid',
     });
@@ -510,15 +522,15 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('keys and values may be any JSON, and long lists are truncated in messages', () => {
-    const long = Array.from({ length: 40 }, (_, at) => at);
+    const elements = Array.from({ length: 40 }, (_, at) => at);
     const history = txns(
-      long.map((at) => ['append', ['a', 1], { at }]),
-      [['r', ['a', 1], long.map((at) => ({ at }))]],
+      elements.map((at) => ['append', ['a', 1], { at }]),
+      [['r', ['a', 1], elements.map((at) => ({ at }))]],
     );
     expect(checkTransactions(history).result).toBe('valid');
     const torn = txns(
-      long.map((at) => ['append', 7, at]),
-      [['r', 7, long.slice(0, 30)]],
+      elements.map((at) => ['append', 7, at]),
+      [['r', 7, elements.slice(0, 30)]],
     );
     expect(checkTransactions(torn).violations[0]?.sentence).toContain('[(18 more), 18, 19');
   });
@@ -540,15 +552,15 @@ describe('registers with blind writes', () => {
 
   test('after concurrent writes complete, either may win, but all later reads must agree', () => {
     const written = concurrent([['w', 'x', 1]], [['w', 'x', 2]]);
-    const reading = (...values: number[]): RecordedOperation[] => [
+    const withReads = (...values: number[]): RecordedOperation[] => [
       ...written,
       ...txns(...values.map((value) => [['r', 'x', value]])).map((operation) => {
         return { ...operation, invokedAt: operation.invokedAt + 200, completedAt: operation.completedAt + 200 };
       }),
     ];
-    expect(checkTransactions(reading(1, 1), { model: 'strict-serializable' }).result).toBe('valid');
-    expect(checkTransactions(reading(2, 2), { model: 'strict-serializable' }).result).toBe('valid');
-    expect(checkTransactions(reading(1, 2), { model: 'strict-serializable' }).result).toBe('invalid');
+    expect(checkTransactions(withReads(1, 1), { model: 'strict-serializable' }).result).toBe('valid');
+    expect(checkTransactions(withReads(2, 2), { model: 'strict-serializable' }).result).toBe('valid');
+    expect(checkTransactions(withReads(1, 2), { model: 'strict-serializable' }).result).toBe('invalid');
   });
 
   test('two transactions that each overwrite what the other read are write skew', () => {

@@ -1,4 +1,4 @@
-import { type Dependencies, LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
+import { type Dependencies, LABELS, TEMPORAL_RW, TEMPORAL_WW } from './dependencies.ts';
 import type { TimeOrder, Transaction } from './model.ts';
 import { INITIAL, type TransactionHistory } from './parse.ts';
 
@@ -27,7 +27,7 @@ export function addVersionOrder(
   const byKey: Version[][] = interned.keyNames.map(() => []);
   const versions = new Map<number, Version>();
   for (const writer of transactions) {
-    if (!dependencies.hasHappened(writer.id)) continue;
+    if (!dependencies.hasCommitted(writer.id)) continue;
     for (const step of writer.steps) {
       if (step.type !== 'write' || interned.isFinal[step.element] !== true) continue;
       const version = { element: step.element, writer, readers: [] };
@@ -49,7 +49,7 @@ export function addVersionOrder(
     dependencies.addReplacement(readers, element, later.element, LABELS.rw);
   };
   const addTimeOrder = ({ readers, element }: Version, later: Version): void => {
-    dependencies.addReplacement(readers, element, later.element, RW_IN_TIME);
+    dependencies.addReplacement(readers, element, later.element, TEMPORAL_RW);
   };
   const addReadOrder = (version: Version, later: Version): void => {
     addTimeOrder(version, later);
@@ -58,7 +58,7 @@ export function addVersionOrder(
       getStartTime(version) < later.writer.operation.completedAt &&
       getStartTime(later) < version.writer.operation.completedAt
     )
-      dependencies.addWriteWrite(version.element, later.element, WW_IN_TIME);
+      dependencies.addWriteWrite(version.element, later.element, TEMPORAL_WW);
   };
   for (const keyVersions of byKey) {
     if (keyVersions.length < 2) continue;

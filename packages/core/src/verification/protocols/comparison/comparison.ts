@@ -6,11 +6,11 @@ import {
   measureCommit,
   measureLatency,
   measureOutage,
-  TROUBLES,
-  type Trouble,
+  OUTAGE_FAULTS,
+  type OutageFault,
 } from './measure.ts';
 
-export interface Compared {
+export interface ProtocolMeasurements {
   readonly name: string;
   /** The default cluster size, at which everything except `growth` is measured. */
   readonly members: number;
@@ -18,7 +18,7 @@ export interface Compared {
   readonly lan: Latencies;
   readonly regions: Latencies;
   /** For each fault, the longest time without any response. */
-  readonly outagesUs: Readonly<Record<Trouble, number>>;
+  readonly outagesUs: Readonly<Record<OutageFault, number>>;
   /** Messages per write, by cluster size. */
   readonly growth: readonly { readonly members: number; readonly messages: number }[];
   /** The theoretical values from the papers, or null. */
@@ -28,7 +28,7 @@ export interface Compared {
 }
 
 /** Measures one protocol, and yields a label before each measurement so that the caller can show progress or stop. */
-export function* comparing(contestant: Contestant): Generator<string, Compared> {
+export function* measureProtocol(contestant: Contestant): Generator<string, ProtocolMeasurements> {
   const { name, sizes, theory } = contestant;
   const [members = 3] = sizes;
   yield 'a write';
@@ -37,8 +37,8 @@ export function* comparing(contestant: Contestant): Generator<string, Compared> 
   const lan = measureLatency(contestant, members, 'LAN');
   yield 'latencies across regions';
   const regions = measureLatency(contestant, members, 'regions');
-  const outages = new Map<Trouble, number>();
-  for (const fault of TROUBLES) {
+  const outages = new Map<OutageFault, number>();
+  for (const fault of OUTAGE_FAULTS) {
     yield fault;
     outages.set(fault, measureOutage(contestant, members, fault));
   }
@@ -53,7 +53,7 @@ export function* comparing(contestant: Contestant): Generator<string, Compared> 
     commit,
     lan,
     regions,
-    outagesUs: Object.fromEntries(outages) as Record<Trouble, number>,
+    outagesUs: Object.fromEntries(outages) as Record<OutageFault, number>,
     growth,
     theory:
       theory === undefined

@@ -1,3 +1,3 @@
-export { type Compared, comparing } from './comparison.ts';
+export { measureProtocol, type ProtocolMeasurements } from './comparison.ts';
 export { CONTESTANTS, type Contestant, type Theory } from './contestant.ts';
-export { OBSERVED_US, TROUBLES, type Trouble } from './measure.ts';
+export { OBSERVED_US, OUTAGE_FAULTS, type OutageFault } from './measure.ts';

@@ -21,15 +21,15 @@ export interface Latencies {
 }
 
 /** The faults for which the length of the outage is measured. */
-export const TROUBLES = ['the leader stops', 'one member is slow', 'a link is cut in one direction'] as const;
-export type Trouble = (typeof TROUBLES)[number];
+export const OUTAGE_FAULTS = ['the leader stops', 'one member is slow', 'a link is cut in one direction'] as const;
+export type OutageFault = (typeof OUTAGE_FAULTS)[number];
 
 const WRITES = 100;
 const SETTLE_US = 15_000_000;
 const DELAY_US = 1_000;
 /** How long clients keep writing after a fault is injected. */
 export const OBSERVED_US = 10_000_000;
-const SLOW_US = 200_000;
+const SLOW_LINK_DELAY_US = 200_000;
 const MAX_SEEDS = 200;
 /** The interval between the writes that probe for outages. */
 const PROBE_INTERVAL_US = 50_000;
@@ -42,17 +42,17 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   const initialTraffic = meter.traffic;
   const sinceUs = simulation.nowUs;
   writers.start([leader]);
-  simulation.runUntil(() => writers.done.length >= WRITES, OBSERVED_US);
-  writers.end();
+  simulation.runUntil(() => writers.completedWrites.length >= WRITES, OBSERVED_US);
+  writers.stop();
   const busyUs = simulation.nowUs - sinceUs;
-  const count = writers.done.length;
+  const count = writers.completedWrites.length;
   const trafficAfterWrites = meter.traffic;
   simulation.run(busyUs);
   const trafficAfterIdle = meter.traffic;
   const perWrite = (metric: keyof Traffic): number =>
     (trafficAfterWrites[metric] - initialTraffic[metric] - (trafficAfterIdle[metric] - trafficAfterWrites[metric])) /
     count;
-  const delays = quantile(writers.done.map(latencyUs), 0.5) / DELAY_US;
+  const delays = quantile(writers.completedWrites.map(latencyUs), 0.5) / DELAY_US;
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
 
@@ -64,13 +64,13 @@ export function measureLatency(contestant: Contestant, members: number, topology
     requireLeaderOne: topology === 'regions',
   });
   writers.start([leader]);
-  simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
-  const latenciesUs = writers.done.map(latencyUs);
+  simulation.runUntil(() => writers.completedWrites.length >= 10 * WRITES, 100 * OBSERVED_US);
+  const latenciesUs = writers.completedWrites.map(latencyUs);
   return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
 
 /** Returns the longest time without any response, while clients at all running members write continuously. */
-export function measureOutage(contestant: Contestant, members: number, fault: Trouble): number {
+export function measureOutage(contestant: Contestant, members: number, fault: OutageFault): number {
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency: LOCAL_LATENCY,
     paceUs: PROBE_INTERVAL_US,
@@ -84,7 +84,7 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
   else if (fault === 'one member is slow') slowDown(simulation, victim);
   else simulation.blockOneWay(leader, victim);
   simulation.run(OBSERVED_US);
-  const times = [sinceUs, ...writers.done.map(({ answeredUs }) => answeredUs), simulation.nowUs];
+  const times = [sinceUs, ...writers.completedWrites.map(({ answeredUs }) => answeredUs), simulation.nowUs];
   const timesAfterFault = times.filter((atUs) => atUs >= sinceUs).toSorted((a, b) => a - b);
   return timesAfterFault.reduce((longest, atUs, i) => Math.max(longest, atUs - (timesAfterFault[i - 1] ?? atUs)), 0);
 }
@@ -92,7 +92,7 @@ export function measureOutage(contestant: Contestant, members: number, fault: Tr
 /** Adds latency to all links to and from the member. */
 function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
   const zoneOf = simulation.ids.map((id) => (id === victim ? 1 : 0));
-  const slowLatency: Latency = { type: 'uniform', minUs: SLOW_US, maxUs: SLOW_US };
+  const slowLatency: Latency = { type: 'uniform', minUs: SLOW_LINK_DELAY_US, maxUs: SLOW_LINK_DELAY_US };
   const between = [
     [LOCAL_LATENCY, slowLatency],
     [slowLatency, slowLatency],
@@ -124,11 +124,11 @@ function startCluster(contestant: Contestant, members: number, options: ClusterO
     meter.watch(simulation);
     const warmUp = new Writers(simulation, contestant);
     warmUp.start(simulation.ids);
-    simulation.runUntil(() => warmUp.done.length > 0, SETTLE_US);
-    warmUp.end();
+    simulation.runUntil(() => warmUp.completedWrites.length > 0, SETTLE_US);
+    warmUp.stop();
     simulation.run(1_000_000);
     const leader = simulation.status().find((status) => status?.leads === true)?.id ?? 1;
-    if (warmUp.done.length === 0 || (requireLeaderOne && leader !== 1)) continue;
+    if (warmUp.completedWrites.length === 0 || (requireLeaderOne && leader !== 1)) continue;
     return { simulation, writers: new Writers(simulation, contestant, paceUs), leader };
   }
   throw new Error(`${contestant.name} with ${members} members served no client in ${MAX_SEEDS} seeds`);

@@ -14,7 +14,7 @@ export interface Write {
 
 export class Writers {
   /** The successful writes, in the order of their responses. */
-  readonly done: Write[] = [];
+  readonly completedWrites: Write[] = [];
   readonly #simulation: Simulation<ProtocolTypes>;
   readonly #contestant: Contestant;
   readonly #thinkTimeUs: number;
@@ -41,7 +41,7 @@ export class Writers {
     for (const member of members) this.#simulation.timer(this.#participantId, this.#simulation.nowUs, member);
   }
 
-  end(): void {
+  stop(): void {
     this.#isStopped = true;
   }
 
@@ -63,8 +63,12 @@ export class Writers {
     if (request === undefined) return;
     this.#pending.delete(id);
     const { nowUs, protocol } = this.#simulation;
-    const isDone = protocol.answerOf(outcome).completion === 'ok';
-    if (isDone) this.done.push({ requestedUs: request.atUs, answeredUs: nowUs });
-    this.#simulation.timer(this.#participantId, nowUs + (isDone ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
+    const hasSucceeded = protocol.answerOf(outcome).completion === 'ok';
+    if (hasSucceeded) this.completedWrites.push({ requestedUs: request.atUs, answeredUs: nowUs });
+    this.#simulation.timer(
+      this.#participantId,
+      nowUs + (hasSucceeded ? this.#thinkTimeUs : RETRY_DELAY_US),
+      request.member,
+    );
   }
 }

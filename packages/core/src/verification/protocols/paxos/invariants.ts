@@ -85,7 +85,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    * Durably accepted proposals that cannot be evaluated until an earlier configuration is decided, by index *
    * BALLOT_LIMIT + ballot.
    */
-  #waiting = new Set<number>();
+  #deferredProposals = new Set<number>();
 
   /** The first `founders` members bootstrap the cluster. The others may be added later. */
   constructor(members: number, violated: RunContext['violated'], founders: number) {
@@ -158,10 +158,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const voters = getVoters(configuration);
     const expected = this.#configurationAt(commitIndex + 1).voters;
     if (String(voters) === String(expected) || configuration.members.length === 0) return;
-    this.violated(
-      'Membership',
-      `member ${member} has [${voters}] as the voters at ${commitIndex}, not [${expected}]`,
-    );
+    this.violated('Membership', `member ${member} has [${voters}] as the voters at ${commitIndex}, not [${expected}]`);
   }
 
   /**
@@ -171,12 +168,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #onConfiguration({ index, command }: Entry): void {
     const configuration = decodeConfiguration(command);
     const { ballot } = defined(this.#chosen.get(index), 'a learned entry was chosen');
-    const before = defined(this.#configurations.at(-1), 'the initial configuration exists');
+    const previous = defined(this.#configurations.at(-1), 'the initial configuration exists');
     const voters = getVoters(configuration);
     const { joint } = configuration;
-    if (joint ? before.joint : String(voters) !== String(before.voters)) {
+    if (joint ? previous.joint : String(voters) !== String(previous.voters)) {
       const sentence = `the configuration at index ${index} does not follow from the one before it`;
-      this.violated('Membership', `${sentence}: voters [${before.voters}], then [${voters}]`);
+      this.violated('Membership', `${sentence}: voters [${previous.voters}], then [${voters}]`);
     }
     this.#configurations.push({ index, ballot, voters, joint });
     this.newest = configuration;
@@ -195,7 +192,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   onEffect(member: number, effect: Effect<PaxosMessage>): void {
     if (effect.type === 'apply' && this.#undecidedConfigs.delete(effect.entry.index)) {
       if (isConfiguration(effect.entry)) this.#onConfiguration(effect.entry);
-      for (const key of this.#waiting) this.#checkChosen(Math.floor(key / BALLOT_LIMIT), key % BALLOT_LIMIT);
+      for (const key of this.#deferredProposals) this.#checkChosen(Math.floor(key / BALLOT_LIMIT), key % BALLOT_LIMIT);
     }
     const { pending } = this.#getMember(member);
     if (effect.type === 'persist' && effect.record.type === 'accepted') {
@@ -226,10 +223,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       this.violated('One value chosen', sentence, { term: ballot, index });
     }
     if (isConfiguration(entry) && chosen === undefined) this.#undecidedConfigs.add(index);
-    const proposed = this.#proposals.get(index * BALLOT_LIMIT + ballot);
-    if (proposed === undefined)
+    const proposal = this.#proposals.get(index * BALLOT_LIMIT + ballot);
+    if (proposal === undefined)
       this.#proposals.set(index * BALLOT_LIMIT + ballot, { fingerprint, acceptors: 0, fills: entry.term === 0 });
-    else if (proposed.fingerprint !== fingerprint) {
+    else if (proposal.fingerprint !== fingerprint) {
       this.violated('One proposal', `ballot ${ballot} has two proposals for index ${index}`);
     }
   }
@@ -248,8 +245,11 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #onDurable(member: number, index: number, ballot: number): void {
     const observed = this.#getMember(member);
     observed.accepted.push([index, ballot]);
-    const proposed = defined(this.#proposals.get(index * BALLOT_LIMIT + ballot), 'a durable proposal was recorded when it was written');
-    proposed.acceptors |= 1 << member;
+    const proposal = defined(
+      this.#proposals.get(index * BALLOT_LIMIT + ballot),
+      'a durable proposal was recorded when it was written',
+    );
+    proposal.acceptors |= 1 << member;
     this.#checkChosen(index, ballot);
   }
 
@@ -259,16 +259,16 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    */
   #checkChosen(index: number, ballot: number): void {
     const key = index * BALLOT_LIMIT + ballot;
-    for (const open of this.#undecidedConfigs) {
-      if (open >= index) continue;
-      this.#waiting.add(key);
+    for (const undecidedIndex of this.#undecidedConfigs) {
+      if (undecidedIndex >= index) continue;
+      this.#deferredProposals.add(key);
       return;
     }
-    this.#waiting.delete(key);
+    this.#deferredProposals.delete(key);
     const chosenConfig = this.#configurationAt(index);
     const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'the proposal has been recorded');
-    const accepted = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
-    if (accepted.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
+    const acceptingVoters = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
+    if (acceptingVoters.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
     const chosen = this.#chosen.get(index);
     if (chosen === undefined) this.#chosen.set(index, { fingerprint, ballot, fills });
     else if (chosen.fingerprint !== fingerprint) {
@@ -316,8 +316,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       this.violated('Promise', `member ${member} went back from ballot ${observed.promised} to ${term}`);
     }
     if (commitIndex < observed.commitIndex || commitIndex > lastIndex) {
-      const before = `it was ${observed.commitIndex}, and its log ends at ${lastIndex}`;
-      this.violated('Commit index', `member ${member} commits ${commitIndex}: ${before}`);
+      const details = `it was ${observed.commitIndex}, and its log ends at ${lastIndex}`;
+      this.violated('Commit index', `member ${member} commits ${commitIndex}: ${details}`);
     }
     observed.promised = term;
     observed.commitIndex = commitIndex;
@@ -336,9 +336,13 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       const index = Math.floor(key / BALLOT_LIMIT);
       const chosen = this.#chosen.get(index);
       if (chosen === undefined || key % BALLOT_LIMIT <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
-      this.violated('One value chosen', `a later ballot proposed a different entry for index ${index} than was chosen`, {
-        index,
-      });
+      this.violated(
+        'One value chosen',
+        `a later ballot proposed a different entry for index ${index} than was chosen`,
+        {
+          index,
+        },
+      );
     }
   }
 
@@ -350,7 +354,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     this.late = field(varint, this.late);
     this.#configurations = field(json(), this.#configurations);
     this.#undecidedConfigs = field(jsonSet(), this.#undecidedConfigs);
-    this.#waiting = field(jsonSet(), this.#waiting);
+    this.#deferredProposals = field(jsonSet(), this.#deferredProposals);
   }
 
   #getMember(member: number): ObservedMember {

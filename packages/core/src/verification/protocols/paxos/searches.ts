@@ -2,12 +2,12 @@
 import {
   crash,
   disk,
+  falseSuspicion,
   leaderChurn,
   leaderReturns,
   network,
   partition,
   pause,
-  rumour,
 } from '../../simulation/faults/index.ts';
 import { consistent } from '../../simulation/search/check.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
@@ -16,8 +16,8 @@ import {
   badDisks,
   generalSearch,
   leadershipTransfer,
-  membershipReplaced,
   membershipStorm,
+  membershipWalkScenario,
   type ProtocolFactory,
   restarts,
 } from '../store/searches.ts';
@@ -51,7 +51,7 @@ export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scen
  * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return membershipReplaced('paxos-membership', protocolFactory(options));
+  return membershipWalkScenario('paxos-membership', protocolFactory(options));
 }
 
 /**
@@ -73,7 +73,7 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
       leaderChurn(),
       leaderReturns(),
       disk.slow(),
-      rumour(),
+      falseSuspicion(),
       pause(),
       leadershipTransfer(),
     )

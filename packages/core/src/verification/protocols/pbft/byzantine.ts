@@ -55,11 +55,11 @@ interface DelayedFrame {
 }
 
 const DELAYED_FRAME = record<DelayedFrame>({ to: varint, frame: bytes, atUs: varint });
-const CHANGES_EVERY_US = 250_000;
+const BEHAVIOUR_PERIOD_US = 250_000;
 /** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
 const MAX_REMEMBERED = 24;
-const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
-const STREAM = { behaviour: 1, chance: 2 } as const;
+const SUSPICION_TYPE_BYTE = PBFT_MESSAGE_TYPES.indexOf('suspicion');
+const STREAM = { behaviour: 1, random: 2 } as const;
 
 export class ByzantineMember extends Archived {
   readonly #options: ByzantineOptions;
@@ -82,7 +82,7 @@ export class ByzantineMember extends Archived {
   }
 
   /** Number of messages that this member has tampered with. */
-  get lies(): number {
+  get tamperCount(): number {
     return this.#tamperCount;
   }
 
@@ -93,13 +93,13 @@ export class ByzantineMember extends Archived {
   /** The current behaviour, which all Byzantine members share and which changes from time to time. */
   get behaviour(): Behaviour {
     const { collusionSeed, nowUs } = this.#options;
-    const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
+    const epoch = Math.floor(nowUs() / BEHAVIOUR_PERIOD_US);
     return BEHAVIOURS[scaled(draw(collusionSeed, STREAM.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
   onFrame(frame: Uint8Array): void {
     if (this.#oneIn(4)) this.#capturedFrames = [...this.#capturedFrames.slice(1 - MAX_REMEMBERED), frame];
-    const message = frame[0] === SUSPICION ? tryDecodeFrame(frame) : null;
+    const message = frame[0] === SUSPICION_TYPE_BYTE ? tryDecodeFrame(frame) : null;
     if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member))
       this.#supportSuspicion(message);
   }
@@ -111,14 +111,14 @@ export class ByzantineMember extends Archived {
   #supportSuspicion(suspicion: Suspicion): void {
     const { member, members, send } = this.#options;
     if (!members.includes(suspicion.member)) return;
-    const own = this.#sign({ ...suspicion, member });
+    const ownSuspicion = this.#sign({ ...suspicion, member });
     const isForged = this.#oneIn(2);
-    const proof = [suspicion, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(
-      0,
-      members.length,
-    );
+    const proof = [
+      suspicion,
+      ...members.map((signerId) => (isForged ? { ...ownSuspicion, member: signerId } : ownSuspicion)),
+    ].slice(0, members.length);
     this.#tamperCount++;
-    send(suspicion.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : own));
+    send(suspicion.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : ownSuspicion));
   }
 
   onTick(): void {
@@ -218,34 +218,34 @@ export class ByzantineMember extends Archived {
   #forgeViewChange(view: number, stable: number): ViewChange {
     const { member, members, window } = this.#options;
     const primary = this.#proofs.getPrimary(view - 1);
-    const others = members.filter((by) => by !== primary);
+    const backups = members.filter((id) => id !== primary);
     const isForged = this.#oneIn(2);
     const prepared = Array.from({ length: window }, (_, i) => ({
       prePrepare: this.#vote('prePrepare', primary, view - 1, stable + 1 + i, true),
-      prepares: others.map((by) => this.#vote('prepare', by, view - 1, stable + 1 + i, isForged)),
+      prepares: backups.map((voter) => this.#vote('prepare', voter, view - 1, stable + 1 + i, isForged)),
     }));
     return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared });
   }
 
   #forgeCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
     const isForged = this.#oneIn(2);
-    const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isForged));
+    const commits = this.#options.members.map((voter) => this.#vote('commit', voter, view, executed + 1, isForged));
     return { type: 'committed', commits, batch: [] };
   }
 
   /** Returns a vote for the empty batch: with an invalid signature of another member, or validly signed by this one. */
-  #vote(type: Vote['type'], by: number, view: number, sequence: number, isForged: boolean): Vote {
+  #vote(type: Vote['type'], voter: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;
     const vote = { type, member, view, sequence, digest: this.#proofs.emptyBatchDigest } as const;
-    if (by === member || !isForged) return this.#proofs.sign<Vote>(vote);
-    return { ...vote, member: by, signature: invalidSignature(by) };
+    if (voter === member || !isForged) return this.#proofs.sign<Vote>(vote);
+    return { ...vote, member: voter, signature: invalidSignature(voter) };
   }
 
   /** Returns a new-view message that replaces every prepared batch with the empty batch. */
   #forgeNewView(message: Extract<Outgoing, { type: 'newView' }>): Outgoing {
     const { member } = this.#options;
     const { view, prePrepares, viewChanges } = message;
-    const others = prePrepares.map(({ sequence }) => {
+    const emptyPrePrepares = prePrepares.map(({ sequence }) => {
       return this.#proofs.sign<Vote>({
         type: 'prePrepare',
         member,
@@ -259,7 +259,7 @@ export class ByzantineMember extends Archived {
       member,
       view,
       viewChanges,
-      prePrepares: others,
+      prePrepares: emptyPrePrepares,
       signature: message.signature,
     });
   }
@@ -273,8 +273,8 @@ export class ByzantineMember extends Archived {
   /** Sends a frame that passes the checksum but is malformed. */
   #garble(to: number, frame: Uint8Array): void {
     const garbled = frame.slice(0, 1 + this.#randomBelow(frame.length));
-    const at = this.#randomBelow(garbled.length);
-    garbled[at] = this.#randomBelow(256);
+    const offset = this.#randomBelow(garbled.length);
+    garbled[offset] = this.#randomBelow(256);
     this.#tamperCount++;
     this.#options.send(to, garbled);
   }
@@ -297,7 +297,7 @@ export class ByzantineMember extends Archived {
 
   #randomBelow(bound: number): number {
     const { collusionSeed, member } = this.#options;
-    return scaled(draw(collusionSeed, STREAM.chance, member, this.#draws++), bound);
+    return scaled(draw(collusionSeed, STREAM.random, member, this.#draws++), bound);
   }
 
   archive(field: Archive): void {
@@ -383,8 +383,8 @@ export class Equivocator extends Archived {
   /** Returns a single request of the batch. Consecutive correct members get different ones. */
   #pickRequestFor(to: number, batch: readonly Request[]): readonly Request[] {
     const { members, isCorrect } = this.#options;
-    const at = members.filter(isCorrect).indexOf(to) % Math.max(1, batch.length);
-    return batch.slice(at, at + 1);
+    const index = members.filter(isCorrect).indexOf(to) % Math.max(1, batch.length);
+    return batch.slice(index, index + 1);
   }
 
   #remember(digest: string, batch: readonly Request[]): void {

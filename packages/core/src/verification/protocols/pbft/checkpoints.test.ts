@@ -131,6 +131,6 @@ describe('PBFT, checkpoints (§4.3)', () => {
     cluster.shouldDrop = () => false;
     cluster.broadcast(cluster.request(CLIENT + 9, 1, 'x', 99), [2, 3, 4]);
     cluster.run(1_500 * MS);
-    expect(cluster.answers(CLIENT + 9, 1)).toEqual(new Map([['99', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT + 9, 1)).toEqual(new Map([['99', 3]]));
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
-import { contentOf } from '../../../consensus/pbft/codec.ts';
+import { bytesToSign } from '../../../consensus/pbft/codec.ts';
 import { PbftClient, type Reply, type Request } from '../../../consensus/pbft/index.ts';
 import { createSigner } from './frames.ts';
 import { CLIENT, MS } from './manual-cluster.ts';
@@ -19,7 +19,7 @@ function newClient() {
   });
   const reply = (member: number, result: string, overrides: Partial<Reply> = {}): void => {
     const unsigned = { type: 'reply', member, view: 2, client: CLIENT, timestamp: 10, result: utf8(result) } as const;
-    client.onReply({ ...unsigned, signature: createSigner(member).sign(contentOf(unsigned)), ...overrides });
+    client.onReply({ ...unsigned, signature: createSigner(member).sign(bytesToSign(unsigned)), ...overrides });
   };
   return { client, sent, results, reply };
 }
@@ -27,15 +27,15 @@ function newClient() {
 describe('a client of PBFT (§4.1)', () => {
   it('resends to the new primary immediately, and only once, when it learns of a later view (PB27)', () => {
     const { client, sent } = newClient();
-    client.follow(1);
-    client.ask(0, utf8('question'));
-    for (const view of [0, 1, 2, 2]) client.follow(view);
+    client.adoptView(1);
+    client.submit(0, utf8('question'));
+    for (const view of [0, 1, 2, 2]) client.adoptView(view);
     expect(sent.map(({ to }) => to)).toEqual([2, 3]);
   });
 
   it('accepts a result that f + 1 members returned, and counts each member once (B9, PB20)', () => {
     const { client, results, reply } = newClient();
-    client.ask(0, utf8('question'));
+    client.submit(0, utf8('question'));
     reply(4, 'false');
     reply(4, 'false');
     reply(3, 'false', { signature: new Uint8Array(8) });
@@ -44,12 +44,12 @@ describe('a client of PBFT (§4.1)', () => {
     expect(results).toEqual([]);
     reply(2, 'true');
     expect(results).toEqual(['true']);
-    expect(client.idle).toBe(true);
+    expect(client.isIdle).toBe(true);
   });
 
   it('ignores a reply to another request (PB20)', () => {
     const { client, results, reply } = newClient();
-    client.ask(0, utf8('question'));
+    client.submit(0, utf8('question'));
     reply(1, 'true');
     reply(2, 'true', { timestamp: 9 });
     expect(results).toEqual([]);
@@ -57,7 +57,7 @@ describe('a client of PBFT (§4.1)', () => {
 
   it('sends to the last known primary, then broadcasts with exponential backoff', () => {
     const { client, sent, reply } = newClient();
-    client.ask(0, utf8('question'));
+    client.submit(0, utf8('question'));
     expect(sent.map(({ to }) => to)).toEqual([1]);
     client.onTick(99 * MS);
     client.onTick(100 * MS);
@@ -66,7 +66,7 @@ describe('a client of PBFT (§4.1)', () => {
     reply(1, 'true');
     reply(2, 'true');
     expect(client.deadlineUs).toBe(Number.POSITIVE_INFINITY);
-    client.ask(300 * MS, utf8('another'));
+    client.submit(300 * MS, utf8('another'));
     expect(sent.at(-1)).toMatchObject({ to: 3, request: { timestamp: 11 } });
   });
 });

@@ -76,7 +76,8 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
   cluster.broadcast(cluster.request(CLIENT, 1, 'last', 1));
   cluster.run(120_000 * MS);
   const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
-  const isServed = cluster.answers(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;
+  const isServed =
+    cluster.countRepliesByResult(CLIENT, 1).get('1') === correctMembers.length && executedCounts.size === 1;
   return findDisagreement() ?? (isServed ? null : `schedule ${seed}: the members do not converge`);
 }
 

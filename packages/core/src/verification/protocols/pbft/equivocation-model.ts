@@ -3,8 +3,8 @@
  * one sequence number and votes for both. `explore` visits every state; consensus/pbft/SPEC.md gives the bounds.
  */
 import { defined } from '../../../base/assert.ts';
-import { ByteReader, encoded } from '../../../base/bytes.ts';
-import { contentOf } from '../../../consensus/pbft/codec.ts';
+import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
+import { bytesToSign } from '../../../consensus/pbft/codec.ts';
 import {
   PBFT_RULES,
   Pbft,
@@ -18,7 +18,7 @@ import {
 } from '../../../consensus/pbft/index.ts';
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import type { Goal, Model, Property } from '../../explore/index.ts';
-import { byteKey, Interned } from '../../explore/interned.ts';
+import { byteKey, Interner } from '../../explore/interned.ts';
 import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 
@@ -49,9 +49,9 @@ interface MemberState {
   /** The digest of the batch that was executed, if any. */
   readonly executed: string | null;
   /** The interned IDs of the messages that this member has sent. */
-  readonly said: readonly number[];
+  readonly sent: readonly number[];
   /** The interned IDs of the view changes that it has received and may still need. */
-  readonly changes: readonly number[];
+  readonly receivedViewChanges: readonly number[];
 }
 
 export interface EquivocationState {
@@ -60,7 +60,7 @@ export interface EquivocationState {
   /**
    * The interned IDs of the messages that correct members have sent. Each may reach any member at any time, or never.
    */
-  readonly said: readonly number[];
+  readonly sent: readonly number[];
 }
 
 /** Delivers messages, given by interned ID, to a correct member. With no messages, its timeout fires instead. */
@@ -71,7 +71,7 @@ export interface EquivocationAction {
 
 interface Step {
   readonly local: number;
-  readonly said: readonly number[];
+  readonly sent: readonly number[];
 }
 
 export class EquivocationModel implements Model<EquivocationState, EquivocationAction> {
@@ -80,8 +80,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   readonly #options: EquivocationOptions;
   readonly #rules: PbftRules;
   readonly #byzantineProofs: Proofs;
-  readonly #locals = new Interned<MemberState>();
-  readonly #messages = new Interned<PbftMessage>();
+  readonly #locals = new Interner<MemberState>();
+  readonly #messages = new Interner<PbftMessage>();
   /** The messages that the Byzantine member can always send. */
   readonly #byzantineMessages: readonly number[];
   readonly #steps = new Map<string, Step>();
@@ -104,16 +104,18 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       {
         name: 'Agreement',
         sentence: (state) => {
-          const done = this.#executed(state).map((digest, i) => `member ${CORRECT[i]} executed ${digest ?? 'nothing'}`);
-          return `correct members executed different batches at the same sequence number: ${done.join(', ')}`;
+          const descriptions = this.#getExecutedDigests(state).map(
+            (digest, i) => `member ${CORRECT[i]} executed ${digest ?? 'nothing'}`,
+          );
+          return `correct members executed different batches at the same sequence number: ${descriptions.join(', ')}`;
         },
-        holds: (state) => new Set(this.#executed(state).filter((digest) => digest !== null)).size <= 1,
+        holds: (state) => new Set(this.#getExecutedDigests(state).filter((digest) => digest !== null)).size <= 1,
       },
     ];
     const isReached = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
       state.locals.some((local) => {
-        const { executed, view: at } = this.#locals.at(local);
-        return at === view && executed === this.#byzantineProofs.digestBatch(batch);
+        const { executed, view: memberView } = this.#locals.get(local);
+        return memberView === view && executed === this.#byzantineProofs.digestBatch(batch);
       });
     this.sometimes = [
       { name: 'the request is executed in the first view', reached: isReached(0, [request()]) },
@@ -130,14 +132,14 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   initial(): readonly EquivocationState[] {
     const requestId = this.#intern(request());
     const locals = CORRECT.map((member) => this.#step(member, null, [requestId]).local);
-    return [{ locals, said: [] }];
+    return [{ locals, sent: [] }];
   }
 
-  actions({ locals, said }: EquivocationState): readonly EquivocationAction[] {
-    const all = [...this.#byzantineMessages, ...said, ...this.#byzantineViewChanges(said)];
+  actions({ locals, sent }: EquivocationState): readonly EquivocationAction[] {
+    const deliverable = [...this.#byzantineMessages, ...sent, ...this.#byzantineViewChanges(sent)];
     return CORRECT.flatMap((member, i) => {
-      const arrivals = this.#arrivals(all.filter((message) => this.#getSender(message) !== member));
-      const { view } = this.#locals.at(defined(locals[i], 'each member has a state'));
+      const arrivals = this.#groupDeliveries(deliverable.filter((message) => this.#getSender(message) !== member));
+      const { view } = this.#locals.get(defined(locals[i], 'each member has a state'));
       if (this.#options.viewChange !== false && view === 0) arrivals.push([]);
       return arrivals.map((messages) => ({ member, messages }));
     });
@@ -146,23 +148,24 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   next(state: EquivocationState, { member, messages }: EquivocationAction): EquivocationState | null {
     const index = CORRECT.indexOf(member);
     const before = defined(state.locals[index], 'each member has a state');
-    const { local, said } = this.#step(member, before, messages);
-    const newMessages = said.filter((message) => !state.said.includes(message));
-    const isSilent = newMessages.length === 0 && this.#locals.at(local).executed === this.#locals.at(before).executed;
+    const { local, sent } = this.#step(member, before, messages);
+    const newMessages = sent.filter((message) => !state.sent.includes(message));
+    const hasNoVisibleEffect =
+      newMessages.length === 0 && this.#locals.get(local).executed === this.#locals.get(before).executed;
     // A vote that does not complete a quorum can be delivered later instead, together with the votes that complete it.
-    const mayWait = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
-    if (local === before || (isSilent && mayWait)) return null;
+    const canPostpone = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
+    if (local === before || (hasNoVisibleEffect && canPostpone)) return null;
     const locals = state.locals.map((each, i) => (i === index ? local : each));
-    return { locals, said: [...state.said, ...newMessages].sort((a, b) => a - b) };
+    return { locals, sent: [...state.sent, ...newMessages].sort((a, b) => a - b) };
   }
 
-  encode({ locals, said }: EquivocationState): number[] {
-    return [...locals, ...said];
+  encode({ locals, sent }: EquivocationState): number[] {
+    return [...locals, ...sent];
   }
 
   describe({ member, messages }: EquivocationAction): string {
     if (messages.length === 0) return `member ${member} asks for another primary`;
-    const received = messages.map((message) => this.#messages.at(message));
+    const received = messages.map((message) => this.#messages.get(message));
     const senders = messages.map((message) => this.#getSender(message)).join(', ');
     const digest = received.map((message) => ('digest' in message ? ` for ${message.digest}` : ''))[0] ?? '';
     return `member ${member} receives ${received[0]?.type}${digest} from ${senders}`;
@@ -170,52 +173,54 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
 
   /** Returns the externally visible part of a state: what was sent and executed. */
   outcome(state: EquivocationState): string {
-    const said = state.said.map((message) => messageKey(this.#messages.at(message))).sort();
-    return JSON.stringify([said, this.#executed(state)]);
+    const sentKeys = state.sent.map((message) => messageKey(this.#messages.get(message))).sort();
+    return JSON.stringify([sentKeys, this.#getExecutedDigests(state)]);
   }
 
-  #executed({ locals }: EquivocationState): (string | null)[] {
-    return locals.map((local) => this.#locals.at(local).executed);
+  #getExecutedDigests({ locals }: EquivocationState): (string | null)[] {
+    return locals.map((local) => this.#locals.get(local).executed);
   }
 
   #intern(message: PbftMessage): number {
-    return this.#messages.numberOf(messageKey(message), () => message);
+    return this.#messages.intern(messageKey(message), () => message);
   }
 
   #isVote(message: number): boolean {
-    const { type } = this.#messages.at(message);
+    const { type } = this.#messages.get(message);
     return type === 'prepare' || type === 'commit';
   }
 
   #getSender(message: number): number {
-    const said = this.#messages.at(message);
-    return 'member' in said ? said.member : BYZANTINE;
+    const decoded = this.#messages.get(message);
+    return 'member' in decoded ? decoded.member : BYZANTINE;
   }
 
   #byzantineMessagesFor(batch: readonly Request[]): PbftMessage[] {
     const digest = this.#byzantineProofs.digestBatch(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
       this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
-    const later = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
-    return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
+    const secondViewVotes = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
+    return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...secondViewVotes];
   }
 
   /**
    * Returns the view changes that the Byzantine member can send. Each claims either that nothing was prepared, or that
    * a batch was prepared for which the member has a certificate.
    */
-  #byzantineViewChanges(said: readonly number[]): readonly number[] {
+  #byzantineViewChanges(sent: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];
-    const received = said.map((message) => this.#messages.at(message));
+    const received = sent.map((message) => this.#messages.get(message));
     const prepares = received.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
-    const known = this.#viewChanges.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#viewChanges.get(key);
+    if (cached !== undefined) return cached;
     const proposals = this.#byzantineMessages.flatMap((byzantineMessage) => {
-      const message = this.#messages.at(byzantineMessage);
+      const message = this.#messages.get(byzantineMessage);
       return message.type === 'proposal' ? [message.prePrepare] : [];
     });
-    const certificates = proposals.flatMap((proposal) => this.#byzantineProofs.prepared(proposal, prepares) ?? []);
+    const certificates = proposals.flatMap(
+      (proposal) => this.#byzantineProofs.buildPreparedCertificate(proposal, prepares) ?? [],
+    );
     const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
       const fields = { view: 1, stable: 0, proof: [], prepared };
       return this.#intern(this.#byzantineProofs.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE, ...fields }));
@@ -225,13 +230,13 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   /** Returns the batches in which messages arrive: equal votes together, others alone. */
-  #arrivals(messages: readonly number[]): (readonly number[])[] {
+  #groupDeliveries(messages: readonly number[]): (readonly number[])[] {
     if (this.#options.votes === 'singly') return messages.map((message) => [message]);
     const groups = new Map<string, number[]>();
     for (const message of messages) {
-      const said = this.#messages.at(message);
-      const isVote = said.type === 'prepare' || said.type === 'commit';
-      const name = isVote ? `${said.type} ${said.view} ${said.digest}` : `${message}`;
+      const decoded = this.#messages.get(message);
+      const isVote = decoded.type === 'prepare' || decoded.type === 'commit';
+      const name = isVote ? `${decoded.type} ${decoded.view} ${decoded.digest}` : `${message}`;
       groups.set(name, [...(groups.get(name) ?? []), message]);
     }
     return [...groups.values()];
@@ -240,9 +245,9 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   /** Delivers messages to a member, or fires its timeout if there are none. `before` is null when the member starts. */
   #step(member: number, before: number | null, messages: readonly number[]): Step {
     const key = `${member} ${before} ${messages.join()}`;
-    const known = this.#steps.get(key) ?? this.#compute(member, before, messages);
-    this.#steps.set(key, known);
-    return known;
+    const step = this.#steps.get(key) ?? this.#compute(member, before, messages);
+    this.#steps.set(key, step);
+    return step;
   }
 
   #compute(member: number, before: number | null, messages: readonly number[]): Step {
@@ -259,36 +264,38 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       },
       { put: (effect) => effects.push(effect) },
     );
-    const known = before === null ? null : this.#locals.at(before);
-    if (known === null) pbft.step(0, { type: 'start', records: [] });
-    else pbft.load(new ByteReader(known.saved));
-    for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.at(message) });
+    const previous = before === null ? null : this.#locals.get(before);
+    if (previous === null) pbft.step(0, { type: 'start', records: [] });
+    else pbft.load(new ByteReader(previous.saved));
+    for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.get(message) });
     pbft.step(0, { type: messages.length === 0 ? 'tick' : 'flush' });
     for (let synced = 0; synced < effects.length; ) {
       const mark = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
       synced = effects.length;
       pbft.step(0, { type: 'persisted', mark });
     }
-    const said = new Set<number>();
-    let executed = known?.executed ?? null;
+    const sent = new Set<number>();
+    let executed = previous?.executed ?? null;
     for (const effect of effects) {
       if (effect.type === 'executed' && effect.sequence === SEQUENCE) executed = effect.digest;
-      if (effect.type === 'send' && isDelivered(effect.message)) said.add(this.#intern(effect.message));
+      if (effect.type === 'send' && isDelivered(effect.message)) sent.add(this.#intern(effect.message));
     }
     const { view, active, primary } = pbft.status();
     const needsChanges = view === 0 || (primary === member && !active);
-    const received = messages.filter((message) => this.#messages.at(message).type === 'viewChange');
-    const changes = needsChanges ? union(known?.changes ?? [], received) : [];
+    const received = messages.filter((message) => this.#messages.get(message).type === 'viewChange');
+    const receivedViewChanges = needsChanges ? union(previous?.receivedViewChanges ?? [], received) : [];
     const local = {
-      saved: encoded((writer) => pbft.save(writer)),
+      saved: encodeToBytes((writer) => pbft.save(writer)),
       view,
       executed,
-      said: union(known?.said ?? [], [...said]),
-      changes,
+      sent: union(previous?.sent ?? [], [...sent]),
+      receivedViewChanges,
     };
     const summary =
-      this.#options.votes === 'singly' ? byteKey(local.saved) : `${local.said} ${changes} ${view} ${active}`;
-    return { local: this.#locals.numberOf(`${member} ${executed} ${summary}`, () => local), said: [...said] };
+      this.#options.votes === 'singly'
+        ? byteKey(local.saved)
+        : `${local.sent} ${receivedViewChanges} ${view} ${active}`;
+    return { local: this.#locals.intern(`${member} ${executed} ${summary}`, () => local), sent: [...sent] };
   }
 }
 
@@ -309,7 +316,7 @@ function request(): Request {
     timestamp: 1,
     operation: encodeOperation({ f: 'write', key: 'x', value: 1 }),
   } as const;
-  return { ...unsigned, signature: createSigner(CLIENT).sign(contentOf(unsigned)) };
+  return { ...unsigned, signature: createSigner(CLIENT).sign(bytesToSign(unsigned)) };
 }
 
 /**
@@ -321,5 +328,5 @@ function messageKey(message: PbftMessage): string {
   if (message.type === 'viewChange')
     return `${message.type} ${message.member} ${digests(message.prepared.map(({ prePrepare }) => prePrepare))}`;
   if (message.type === 'newView') return `${message.type} ${digests(message.prePrepares)}`;
-  return byteKey(encoded((writer) => writePbftMessage(writer, message)));
+  return byteKey(encodeToBytes((writer) => writePbftMessage(writer, message)));
 }

@@ -1,5 +1,5 @@
 /** How simulated members encode and sign their messages. */
-import { ByteReader, ByteWriter, encoded } from '../../../base/bytes.ts';
+import { ByteReader, ByteWriter, encodeToBytes } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import {
   PBFT_MESSAGE_TYPES,
@@ -28,7 +28,7 @@ export const PBFT_FRAMES = {
 };
 
 export function encodeFrame(message: PbftMessage | Reply): Uint8Array {
-  return encoded((writer) => writePbftMessage(writer, message));
+  return encodeToBytes((writer) => writePbftMessage(writer, message));
 }
 
 /** Returns the reply in a frame, or null if the frame is malformed or holds another kind of message. */

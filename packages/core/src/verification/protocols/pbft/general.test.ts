@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { explore } from '../../explore/index.ts';
 import { runOnce } from '../../simulation/search/run.ts';
-import { unseen } from '../../simulation/search/search.ts';
+import { unreachedConditions } from '../../simulation/search/search.ts';
 import type { Trace } from '../../simulation/search/trace.ts';
 import { EquivocationModel } from './equivocation-model.ts';
 import { generalPbft, longPbft } from './searches.ts';
@@ -21,7 +21,7 @@ describe('PBFT with Byzantine members, under random faults', () => {
     // Check that the runs exercised the protocol, because a run in which nothing happened proves nothing (rule D5 in
     // zoo/README.md).
     expect(report.undecided).toBe(0);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
     expect(report.operations.ok).toBeGreaterThan(50 * SEEDS);
   });
 

@@ -117,7 +117,7 @@ export class PbftInvariants extends Archived {
   }
 
   /** Called after each step of a member, so it must be cheap when nothing has changed. */
-  onStatus(member: number, status: PbftHostStatus, lies: number): void {
+  onStatus(member: number, status: PbftHostStatus, tamperCount: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
     const lastCounts = this.#incarnationCounts.get(member) ?? {};
     const isUnchanged =
@@ -125,14 +125,17 @@ export class PbftInvariants extends Archived {
       stable === lastCounts.checkpoints &&
       transfers === lastCounts.transfers &&
       malformedFrames === lastCounts.malformedFrames &&
-      lies === lastCounts.lies;
+      tamperCount === lastCounts.lies;
     if (!isUnchanged) {
-      const currentCounts = { views: view, checkpoints: stable, transfers, malformedFrames, lies };
+      const currentCounts = { views: view, checkpoints: stable, transfers, malformedFrames, lies: tamperCount };
       for (const name of PER_INCARNATION_COUNTERS) this.#count(name, currentCounts[name] - (lastCounts[name] ?? 0));
       this.#incarnationCounts.set(member, currentCounts);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
-      this.#reportViolation('Window', `member ${member} stores sequence number ${highest}, although only ${stable} is stable`);
+      this.#reportViolation(
+        'Window',
+        `member ${member} stores sequence number ${highest}, although only ${stable} is stable`,
+      );
   }
 
   onDied(member: number): void {

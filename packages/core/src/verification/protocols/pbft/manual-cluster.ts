@@ -1,6 +1,6 @@
 /** Lets a test control PBFT members step by step: messages, disks and the clock advance only when the test says so. */
-import { ByteReader, encoded, text } from '../../../base/bytes.ts';
-import { contentOf } from '../../../consensus/pbft/codec.ts';
+import { ByteReader, encodeToBytes, text } from '../../../base/bytes.ts';
+import { bytesToSign } from '../../../consensus/pbft/codec.ts';
 import type { PbftEffect } from '../../../consensus/pbft/contract.ts';
 import {
   decodePbftRecord,
@@ -141,8 +141,8 @@ export class PbftCluster {
   }
 
   /** Notifies `recipients` that their connection to `peer` has closed. */
-  close(peer: number, at: readonly number[]): void {
-    for (const id of at) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
+  close(peer: number, recipients: readonly number[]): void {
+    for (const id of recipients) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
   }
 
   wipe(id: number): void {
@@ -153,7 +153,7 @@ export class PbftCluster {
   request(client: number, timestamp: number, key: string, value: number | null): Request {
     const operation = encodeOperation({ f: value === null ? 'read' : 'write', key, value });
     const unsigned = { type: 'request', client, timestamp, operation } as const;
-    return { ...unsigned, signature: createSigner(client).sign(contentOf(unsigned)) };
+    return { ...unsigned, signature: createSigner(client).sign(bytesToSign(unsigned)) };
   }
 
   /** Delivers a message to one member immediately, bypassing the network. */
@@ -172,7 +172,7 @@ export class PbftCluster {
   }
 
   /** Returns how many distinct members have replied with each result. */
-  answers(client: number, timestamp: number): Map<string, number> {
+  countRepliesByResult(client: number, timestamp: number): Map<string, number> {
     const membersByResult = new Map<string, Set<number>>();
     for (const reply of this.replies) {
       if (reply.client !== client || reply.timestamp !== timestamp) continue;
@@ -287,5 +287,5 @@ export class PbftCluster {
 }
 
 function roundTrip(message: PbftMessage): PbftMessage | Reply {
-  return readPbftMessage(new ByteReader(encoded((writer) => writePbftMessage(writer, message))));
+  return readPbftMessage(new ByteReader(encodeToBytes((writer) => writePbftMessage(writer, message))));
 }

@@ -22,7 +22,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.run(10 * MS);
     for (const id of cluster.ids) expect(cluster.status(id)).toMatchObject({ view: 0, waiting: 0 });
     expect(new Set(cluster.ids.map((id) => cluster.pbft(id).state().join())).size).toBe(1);
-    expect(cluster.answers(CLIENT + 7, 1)).toEqual(new Map([['7', 4]]));
+    expect(cluster.countRepliesByResult(CLIENT + 7, 1)).toEqual(new Map([['7', 4]]));
   });
 
   it('an equivocating primary cannot make two members execute different batches (B1, PB2)', () => {
@@ -37,7 +37,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     const [first, ...rest] = [2, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(first).not.toBeNull();
     expect(rest).toEqual([first, first]);
-    for (const client of [1, 2]) expect(cluster.answers(CLIENT + client, 1).size).toBe(1);
+    for (const client of [1, 2]) expect(cluster.countRepliesByResult(CLIENT + client, 1).size).toBe(1);
   });
 
   it('a member accepts only the first proposal for a sequence number, even after a power loss (B1, PB2)', () => {
@@ -62,9 +62,9 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.stalledDisks.add(2);
     cluster.sync(1);
     expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([1, 1, 1, 1]);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
     cluster.sync(2);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 4]]));
   });
 
   it('a member counts its own commit only after the prepare certificate is durable (PB3)', () => {
@@ -85,11 +85,11 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.shouldDrop = () => true;
     const { prePrepare, batch } = proposal(cluster, 1, 0, 1, [1]);
     cluster.deliverTo(2, { type: 'proposal', prePrepare, batch });
-    const own = vote(cluster, 1, 'commit', prePrepare);
-    cluster.deliverTo(2, { type: 'committed', commits: [own, own, own], batch });
+    const primaryCommit = vote(cluster, 1, 'commit', prePrepare);
+    cluster.deliverTo(2, { type: 'committed', commits: [primaryCommit, primaryCommit, primaryCommit], batch });
     for (const member of [1, 3, 4])
       cluster.deliverTo(2, vote(cluster, member, 'commit', { ...prePrepare, digest: `other ${member}` }));
-    cluster.deliverTo(2, own);
+    cluster.deliverTo(2, primaryCommit);
     expect(cluster.status(2).executed).toBe(0);
     const others = [3, 4].map((member) => vote(cluster, member, 'commit', { ...prePrepare, view: 1 }));
     for (const commit of others) cluster.deliverTo(2, commit);
@@ -115,7 +115,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.broadcast(proposal(cluster, 1, 0, 16, [2]));
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 7));
     cluster.run(3_000 * MS);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['7', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['7', 3]]));
     expect(cluster.status(2).executed).toBeGreaterThan(16);
   });
 
@@ -156,7 +156,7 @@ describe('PBFT, the normal case (§4.2)', () => {
       cluster.broadcast(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
     cluster.shouldDrop = () => false;
     cluster.run(3_000 * MS);
-    expect(sizes.map((_, i) => cluster.answers(CLIENT + i, 1).size)).toEqual([1, 1]);
+    expect(sizes.map((_, i) => cluster.countRepliesByResult(CLIENT + i, 1).size)).toEqual([1, 1]);
   });
 
   it('members that were given the same member list in different orders agree on the primary', () => {
@@ -165,7 +165,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     });
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 4]]));
   });
 
   it("reads are ordered like writes, never served from one member's local state (B11, PB8)", () => {
@@ -174,10 +174,10 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
     cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', null), [4]);
-    expect(cluster.answers(CLIENT + 1, 1).size).toBe(0);
+    expect(cluster.countRepliesByResult(CLIENT + 1, 1).size).toBe(0);
     cluster.run(20 * MS);
     cluster.shouldDrop = () => false;
     cluster.run(200 * MS);
-    expect(cluster.answers(CLIENT + 1, 1)).toEqual(new Map([['1', 4]]));
+    expect(cluster.countRepliesByResult(CLIENT + 1, 1)).toEqual(new Map([['1', 4]]));
   });
 });

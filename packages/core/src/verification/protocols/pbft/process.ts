@@ -10,7 +10,7 @@ import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { decodeOperation, decodeResult, encodeOperation, RegisterStore } from './register-store.ts';
-import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
+import { type PbftMemberStatus, type PbftSimulationOptions, QUICK_PBFT, SMALL_PBFT } from './types.ts';
 
 /**
  * Maximum number of clients per machine. A client's ID encodes its machine and the member's data directory ID, so no ID
@@ -24,14 +24,14 @@ const REPLY_TYPE = PBFT_MESSAGE_TYPES.indexOf('reply');
 interface ClientSlot {
   readonly client: PbftClient;
   /** ID of the client's pending request, or 0. */
-  asked: number;
+  requestId: number;
 }
 
 /**
  * One incarnation of a machine. It runs a member with the production code, and clients with their own keys. The clients
  * are correct even if the member is Byzantine.
  */
-export class PbftProcess extends Archived implements Process<PbftStatusOfMember> {
+export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
   readonly #environment: Environment<Answer>;
   readonly #options: PbftSimulationOptions;
   readonly #rules: PbftRules;
@@ -113,10 +113,10 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     assert(intent !== null, 'simulated clients send well-formed operations');
     if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
     if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readLocally(id, intent);
-    const slot = this.#clients.find(({ client }) => client.idle) ?? this.#newClient(boot);
+    const slot = this.#clients.find(({ client }) => client.isIdle) ?? this.#newClient(boot);
     if (slot === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
-    slot.asked = id;
-    slot.client.ask(this.#nowUs(), bytes);
+    slot.requestId = id;
+    slot.client.submit(this.#nowUs(), bytes);
   }
 
   replicatedState(): Uint8Array {
@@ -141,13 +141,13 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     for (const { client } of this.#clients) client.onTick(nowUs);
     this.#byzantine?.onTick();
     this.#host.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#byzantine?.lies ?? 0);
+    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#byzantine?.tamperCount ?? 0);
     let nextUs = Math.min(this.#host.deadlineUs(), this.#byzantine?.deadlineUs ?? Number.POSITIVE_INFINITY);
     for (const { client } of this.#clients) nextUs = Math.min(nextUs, client.deadlineUs);
     this.#environment.world.clock.wakeAt(nextUs);
   }
 
-  status(): PbftStatusOfMember {
+  status(): PbftMemberStatus {
     const { member } = this.#environment;
     const status = this.#host.status();
     const leads = status.active && status.primary === member;
@@ -161,11 +161,11 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     this.#equivocator = field(orNull(part(() => this.#newEquivocator())), this.#equivocator);
     for (const [i, requestId] of field(
       list(varint),
-      this.#clients.map((slot) => slot.asked),
+      this.#clients.map((slot) => slot.requestId),
     ).entries()) {
       const slot = this.#clients[i] ?? this.#newClient(1);
       assert(slot !== null, 'a loaded process has as many clients as the saved one');
-      slot.asked = requestId;
+      slot.requestId = requestId;
       slot.client.archive(field);
     }
   }
@@ -185,10 +185,10 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       send: (to, request) => this.#route(to, encodeFrame(request)),
       onResult: (result, timestamp) => {
         this.#invariants.onResultAccepted(clientId, timestamp, result);
-        answer(slot.asked, decodeResult(result));
+        answer(slot.requestId, decodeResult(result));
       },
     });
-    const slot: ClientSlot = { client, asked: 0 };
+    const slot: ClientSlot = { client, requestId: 0 };
     this.#clients.push(slot);
     return slot;
   }

@@ -20,7 +20,7 @@ import { decodeFrame, PBFT_FRAMES } from './frames.ts';
 import { PbftInvariants } from './invariants.ts';
 import { PbftProcess } from './process.ts';
 import { decodeOperation, encodeOperation } from './register-store.ts';
-import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SMALL_PBFT } from './types.ts';
+import { type PbftMemberStatus, type PbftSimulationOptions, type PbftTypes, SMALL_PBFT } from './types.ts';
 
 /** Returns PBFT as a protocol for `scenario`. */
 export function pbft(members: number, rawOptions: PbftSimulationOptions = {}): Protocol<PbftTypes> {
@@ -55,19 +55,19 @@ interface ServiceParts<Types extends ProtocolTypes> {
   readonly create: (
     environment: Environment<Types['outcome']>,
     invariants: PbftInvariants,
-  ) => Process<PbftStatusOfMember> & HasReplicatedState;
+  ) => Process<PbftMemberStatus> & HasReplicatedState;
   /** Returns the outcome for a client whose member died. */
   readonly lost: (request: Uint8Array) => Types['outcome'];
   readonly counts?: () => Readonly<Record<string, number>>;
   /** Additional checkers, which are saved with the run. */
-  readonly checks?: Pick<Archived, 'save' | 'load'>;
+  readonly checkers?: Pick<Archived, 'save' | 'load'>;
 }
 
 interface HasReplicatedState {
   replicatedState(): Uint8Array;
 }
 
-export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatusOfMember }>
+export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftMemberStatus }>
   implements ProtocolRun<Types>
 {
   readonly #parts: ServiceParts<Types>;
@@ -81,7 +81,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     this.#invariants = new PbftInvariants(context.violated, byzantine, shape.window);
   }
 
-  createProcess(environment: Environment<Types['outcome']>): Process<PbftStatusOfMember> {
+  createProcess(environment: Environment<Types['outcome']>): Process<PbftMemberStatus> {
     return this.#parts.create(environment, this.#invariants);
   }
 
@@ -99,9 +99,11 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
   }
 
   /** Returns null if enough correct members run to form a quorum, or else the reason why not. */
-  suffices(runningMembers: readonly PbftStatusOfMember[]): string | null {
+  suffices(runningMembers: readonly PbftMemberStatus[]): string | null {
     const correct = runningMembers.filter((status) => status.correct).length;
-    return correct >= this.#quorum ? null : `only ${correct} correct members are running, but ${this.#quorum} are needed`;
+    return correct >= this.#quorum
+      ? null
+      : `only ${correct} correct members are running, but ${this.#quorum} are needed`;
   }
 
   onCrashed(member: number): void {
@@ -117,7 +119,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
   }
 
   /** Returns null if all correct members are idle and have equal states, or else a description of what is missing. */
-  settled(runningMembers: readonly PbftStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
+  settled(runningMembers: readonly PbftMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const correct = runningMembers.filter((status) => status.correct);
     const [first, ...others] = correct;
     if (first === undefined) return 'no correct member runs';
@@ -134,26 +136,26 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     return null;
   }
 
-  stateOf(process: Process<PbftStatusOfMember>): Uint8Array | null {
-    return (process as Process<PbftStatusOfMember> & HasReplicatedState).replicatedState();
+  stateOf(process: Process<PbftMemberStatus>): Uint8Array | null {
+    return (process as Process<PbftMemberStatus> & HasReplicatedState).replicatedState();
   }
 
   sweep(): void {}
 
   save(writer: ByteWriter): void {
     this.#invariants.save(writer);
-    this.#parts.checks?.save(writer);
+    this.#parts.checkers?.save(writer);
   }
 
   load(reader: ByteReader): void {
     this.#invariants.load(reader);
-    this.#parts.checks?.load(reader);
+    this.#parts.checkers?.load(reader);
   }
 }
 
 const FIELDS = ['view', 'sequence', 'stable', 'executed', 'prepared', 'missing'];
 
-export const readablePbft: Readable<PbftStatusOfMember> = {
+export const readablePbft: Readable<PbftMemberStatus> = {
   message: (frame) => describeMessage(decodeFrame(frame)),
   state: ({ view, active, executed, stable, correct }) => ({ view, active, executed, stable, correct }),
 };

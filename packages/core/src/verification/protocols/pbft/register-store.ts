@@ -1,5 +1,5 @@
 /** The result of a failed operation. */
-import { ByteReader, encoded, text, utf8 } from '../../../base/bytes.ts';
+import { ByteReader, encodeToBytes, text, utf8 } from '../../../base/bytes.ts';
 import type { Service } from '../../../consensus/pbft/index.ts';
 import type { Answer, Json } from '../../simulation/protocol.ts';
 import type { Intent } from '../../simulation/workloads/workload.ts';
@@ -18,7 +18,7 @@ export class RegisterStore implements Service {
 
   snapshot(): Uint8Array {
     const names = [...this.#values.keys()].sort();
-    return encoded((writer) => {
+    return encodeToBytes((writer) => {
       writer.varint(names.length);
       for (const name of names) {
         writer.string(name);

@@ -19,19 +19,19 @@ import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type { Control, Environment, Process, Protocol } from '../../simulation/protocol.ts';
 import { LeaseSafety } from '../store/lease-invariants.ts';
 import { WrappedStateMachine } from '../store/observed.ts';
-import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
+import { answerOf, encodeStoreRequest, outcomeAfterCrash, StoreRequests } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
 import { ByzantineMember } from './byzantine.ts';
 import { createSigner, PBFT_FRAMES } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { PbftRun, readablePbft } from './protocol.ts';
-import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';
+import { type PbftMemberStatus, type PbftSimulationOptions, SMALL_PBFT } from './types.ts';
 
 /** The request, outcome and status types of members that replicate the key-value store with PBFT. */
 export interface PbftStoreTypes {
   readonly request: StoreRequest;
   readonly outcome: StoreOutcome;
-  readonly status: PbftStatusOfMember;
+  readonly status: PbftMemberStatus;
 }
 
 /** Returns PBFT with the key-value store, as a protocol for `scenario`. */
@@ -53,9 +53,9 @@ export function pbftStore(members: number, rawOptions: PbftSimulationOptions = {
       const parts = {
         create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
           new PbftStoreProcess(environment, options, { invariants, leaseSafety }),
-        lost,
+        lost: outcomeAfterCrash,
         counts: () => ({ leasesKeptAlive: leaseSafety.keepAliveCount, leasesRanOut: leaseSafety.expiredCount }),
-        checks: leaseSafety,
+        checkers: leaseSafety,
       };
       return new PbftRun<PbftStoreTypes>(parts, options, members, context);
     },
@@ -70,7 +70,7 @@ interface Checkers {
   readonly leaseSafety: LeaseSafety;
 }
 
-export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMember> {
+export class PbftStoreProcess extends Archived implements Process<PbftMemberStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #invariants: PbftInvariants;
   readonly #machine = new KvStateMachine();
@@ -95,8 +95,8 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
     const byzantineOptions = { member, members, byzantine, collusionSeed, window: shape.window, delayUs, nowUs, send };
     this.#byzantine = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
     const network: World['network'] = { send: (to, frame) => this.#send(to, frame) };
-    this.#requests = new StoreRequests({ environment, promises: leaseSafety, lessor: this.#lessor });
-    const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.answer(driverId, outcome);
+    this.#requests = new StoreRequests({ environment, leaseSafety, lessor: this.#lessor });
+    const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.respond(driverId, outcome);
     this.#driver = new PbftDriver<KvResult, KvRequest, KvResult>({
       member,
       members,
@@ -139,7 +139,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
     const isRead = reader.bool();
     const bytes = reader.bytes();
     const kvRequest = decodeKvRequest(bytes);
-    this.#requests.ask(id, kvRequest, () => (isRead ? this.#driver.read(kvRequest) : this.#driver.propose(bytes)));
+    this.#requests.submit(id, kvRequest, () => (isRead ? this.#driver.read(kvRequest) : this.#driver.propose(bytes)));
   }
 
   onControl({ type, peer }: Control): void {
@@ -149,10 +149,10 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   turn(): void {
     this.#byzantine?.onTick();
     this.#driver.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#byzantine?.lies ?? 0);
+    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#byzantine?.tamperCount ?? 0);
   }
 
-  status(): PbftStatusOfMember {
+  status(): PbftMemberStatus {
     const { member } = this.#environment;
     const status = this.#driver.pbftStatus();
     const leads = status.active && status.primary === member;

@@ -5,7 +5,7 @@
 
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
-import { type FaultSource, type PlannedStep, pickRandom, source } from '../../simulation/faults/source.ts';
+import { createFaultSource, type FaultSource, type PlannedStep, pickRandom } from '../../simulation/faults/source.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { consistent, linearizable } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
@@ -107,15 +107,15 @@ function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
  * Tells most members that their connection to one peer, usually the primary, has closed. Without `mayFail`, this is
  * always a false alarm. With `mayFail`, three times out of four the peer really crashes or the primary is cut off.
  */
-export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
-  return source('closed connections', 2, (scene, draw) => {
+export function closedConnections({ dies: mayFail }: { readonly dies: boolean }): FaultSource {
+  return createFaultSource('closed connections', 2, (scene, draw) => {
     const leader = scene.leader();
     const peer = leader !== 0 && draw(4) > 0 ? leader : pickRandom(scene.ids, draw);
     const command = { type: 'unreachable', peer };
     const hints = scene.ids
       .filter((member) => member !== peer && draw(8) > 0)
       .map((member): PlannedStep => ({ afterUs: draw(scene.paceUs / 20), act: { type: 'control', member, command } }));
-    if (!dies || draw(4) === 0) return hints;
+    if (!mayFail || draw(4) === 0) return hints;
     const act =
       draw(3) > 0 ? ({ type: 'crash', member: peer, power: false } as const) : ({ type: 'isolateLeader' } as const);
     return [{ afterUs: 0, act }, ...hints];

@@ -50,7 +50,7 @@ describe('PBFT, a connection to the primary closes', () => {
       cluster.shouldDrop = (_, __, message) => message.type === 'commit' && message.view === 0;
       cluster.run(SHORT_WAIT_US);
       expect(getViews(cluster, backups)).toEqual(backups.map(() => 1));
-      expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', size - 1]]));
+      expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', size - 1]]));
     },
   );
 
@@ -169,7 +169,7 @@ describe('PBFT, a connection to the primary closes', () => {
 
 describe('a simulated key-value store whose view timeout is longer than the run', () => {
   const storeTiming = { electionTimeoutUs: seconds(60), heartbeatUs: 15_000, proposalTimeoutUs: seconds(2) };
-  const run = (dies: boolean) =>
+  const run = (mayFail: boolean) =>
     scenario<PbftStoreTypes>({
       name: 'pbft-closed',
       replicas: pbftStore(4, { storeTiming }),
@@ -177,7 +177,7 @@ describe('a simulated key-value store whose view timeout is longer than the run'
       faultPhaseUs: seconds(0.5),
     })
       .workload(kv.registers())
-      .faults(closedConnections({ dies }))
+      .faults(closedConnections({ dies: mayFail }))
       .run({ seeds: 2 });
 
   it('changes the view when the primary dies, but not after false hints (PB27, PB28)', () => {

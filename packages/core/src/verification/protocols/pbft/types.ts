@@ -27,7 +27,7 @@ export interface PbftSimulationOptions {
   readonly readsUnordered?: boolean;
 }
 
-export type PbftStatusOfMember = PbftHostStatus & {
+export type PbftMemberStatus = PbftHostStatus & {
   readonly member: number;
   readonly leads: boolean;
   readonly ready: boolean;
@@ -39,7 +39,7 @@ export type PbftStatusOfMember = PbftHostStatus & {
 export interface PbftTypes {
   readonly request: Intent;
   readonly outcome: Answer;
-  readonly status: PbftStatusOfMember;
+  readonly status: PbftMemberStatus;
 }
 
 /** Short timeouts, so that everything happens within a second or two of virtual time. */

@@ -78,7 +78,7 @@ describe('PBFT, view changes (§4.4)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
-    const [before] = [cluster.digestAt(2, 1)];
+    const [originalDigest] = [cluster.digestAt(2, 1)];
     const proofs = cluster.proofs(4);
     const vote = (type: Vote['type'], member: number): Vote => {
       return {
@@ -94,8 +94,15 @@ describe('PBFT, view changes (§4.4)', () => {
     const fields = { type: 'viewChange', member: 4, view: 1 } as const;
     cluster.broadcast(proofs.sign<ViewChange>({ ...fields, stable: 0, proof: [], prepared }));
     const checkpoint = { type: 'checkpoint', member: 4, sequence: 4, digest: 'invented' } as const;
-    const own = proofs.sign<Checkpoint>(checkpoint);
-    cluster.broadcast(proofs.sign<ViewChange>({ ...fields, stable: 4, proof: [own, own, own], prepared: [] }));
+    const signedCheckpoint = proofs.sign<Checkpoint>(checkpoint);
+    cluster.broadcast(
+      proofs.sign<ViewChange>({
+        ...fields,
+        stable: 4,
+        proof: [signedCheckpoint, signedCheckpoint, signedCheckpoint],
+        prepared: [],
+      }),
+    );
     cluster.crash(1);
     cluster.broadcast(cluster.request(CLIENT + 1, 1, 'x', 2));
     cluster.run(500 * MS);
@@ -106,7 +113,7 @@ describe('PBFT, view changes (§4.4)', () => {
     cluster.broadcast(emptyViewChange(cluster, 4, 1));
     cluster.run(MS);
     expect(cluster.status(2).active).toBe(true);
-    expect([2, 3].map((id) => cluster.digestAt(id, 1))).toEqual([before, before]);
+    expect([2, 3].map((id) => cluster.digestAt(id, 1))).toEqual([originalDigest, originalDigest]);
   });
 
   it('the timeout doubles with each view that makes no progress (B8, PB12)', () => {
@@ -144,7 +151,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect([2, 3, 4].map((id) => cluster.status(id).view)).toEqual([8, 8, 10]);
     cluster.shouldDrop = () => false;
     cluster.run(20_000 * MS);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a primary that ignores one client is replaced, however well it serves the others (B10, PB13)', () => {
@@ -160,7 +167,7 @@ describe('PBFT, view changes (§4.4)', () => {
     }
     expect(cluster.nowUs).toBeLessThan(450 * MS);
     cluster.run(500 * MS);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a member sends no more messages for a view that it has left, even after a restart (PB14)', () => {
@@ -224,7 +231,7 @@ describe('PBFT, view changes (§4.4)', () => {
     const executedDigests = [1, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(executedDigests[0]).not.toBeNull();
     expect(new Set(executedDigests).size).toBe(1);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a member fetches a missing batch that a new view carries over (PB15)', () => {
@@ -241,12 +248,12 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('a one-member cluster that lost power between two views enters the next view', () => {
-    const one = new PbftCluster(1);
-    one.members.get(1)?.log.push(encodePbftRecord({ type: 'left', view: 1 }));
-    one.crash(1);
-    one.start(1);
-    one.broadcast(one.request(CLIENT, 1, 'x', 1));
-    expect(one.answers(CLIENT, 1).size).toBe(1);
+    const cluster = new PbftCluster(1);
+    cluster.members.get(1)?.log.push(encodePbftRecord({ type: 'left', view: 1 }));
+    cluster.crash(1);
+    cluster.start(1);
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
+    expect(cluster.countRepliesByResult(CLIENT, 1).size).toBe(1);
   });
 
   it("a client's result survives if all members lose power (PB16)", () => {

@@ -30,7 +30,7 @@ export abstract class Agent<Action> implements Actor<Outcome> {
     this.onDue(action);
   }
 
-  protected after(delayUs: number, action: Action): void {
+  protected schedule(delayUs: number, action: Action): void {
     this.#scheduled.set(++this.#lastToken, action);
     this.simulation.timer(this.#actorId, this.simulation.nowUs + delayUs, this.#lastToken);
   }

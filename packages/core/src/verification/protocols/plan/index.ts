@@ -8,5 +8,12 @@ export {
   withinVersions,
 } from './pbs.ts';
 export { Plan, type PlanReport } from './plan.ts';
-export { type LevelWeights, memberCount, type PlanFaults, type PlanRegion, type PlanSpec, placesOf } from './spec.ts';
-export { LANDMARKS_US, type PlannedVisibility, PROBED_US } from './visibility.ts';
+export {
+  getMemberRegions,
+  type LevelWeights,
+  memberCount,
+  type PlanFaults,
+  type PlanRegion,
+  type PlanSpec,
+} from './spec.ts';
+export { type PlannedVisibility, PROBED_US, STRONG_PROBE_DELAYS_US } from './visibility.ts';

@@ -13,11 +13,11 @@ export type Kind = (typeof KINDS)[number];
 export const BEHIND_MAX = 16;
 
 export class RequestStats {
-  asked = 0;
-  readonly answeredUs: number[] = [];
+  requestCount = 0;
+  readonly latenciesUs: number[] = [];
   readonly failures = new Map<string, number>();
   /** A histogram of staleness: index k counts the reads that missed k writes acknowledged before they started. */
-  readonly behind: number[] = Array.from({ length: BEHIND_MAX + 1 }, () => 0);
+  readonly stalenessHistogram: number[] = Array.from({ length: BEHIND_MAX + 1 }, () => 0);
 
   fail(code: string): void {
     this.failures.set(code, (this.failures.get(code) ?? 0) + 1);
@@ -59,16 +59,16 @@ export class Measurements {
     this.#cells = Array.from({ length: regions.length * KINDS.length * LEVELS.length }, () => new RequestStats());
   }
 
-  cell(region: number, kind: Kind, level: Level): RequestStats {
+  getStats(region: number, kind: Kind, level: Level): RequestStats {
     const index = (region * KINDS.length + KINDS.indexOf(kind)) * LEVELS.length + LEVELS.indexOf(level);
     return defined(this.#cells[index], 'every region, kind and level has a cell');
   }
 
   /** Reports all regions together first, then each region. Combinations without requests are left out. */
   report(): PlannedRequests[] {
-    const all = this.#regions.map((_, region) => region);
-    const groups: [string | null, number[]][] = [[null, all]];
-    for (const region of all) groups.push([this.#regions[region] ?? null, [region]]);
+    const allRegions = this.#regions.map((_, region) => region);
+    const groups: [string | null, number[]][] = [[null, allRegions]];
+    for (const region of allRegions) groups.push([this.#regions[region] ?? null, [region]]);
     return groups
       .flatMap(([name, regions]) =>
         KINDS.flatMap((kind) => LEVELS.map((level) => this.#summarize(name, regions, kind, level))),
@@ -77,18 +77,18 @@ export class Measurements {
   }
 
   #summarize(region: string | null, regions: readonly number[], kind: Kind, level: Level): PlannedRequests {
-    const cells = regions.map((each) => this.cell(each, kind, level));
-    const answeredUs = cells.flatMap((cell) => cell.answeredUs).sort((a, b) => a - b);
+    const cells = regions.map((each) => this.getStats(each, kind, level));
+    const latenciesUs = cells.flatMap((cell) => cell.latenciesUs).sort((a, b) => a - b);
     const failures: Record<string, number> = {};
     for (const cell of cells) for (const [code, count] of cell.failures) failures[code] = (failures[code] ?? 0) + count;
     return {
       region,
       kind,
       level,
-      asked: cells.reduce((sum, { asked }) => sum + asked, 0),
-      answered: answeredUs.length,
+      asked: cells.reduce((sum, { requestCount }) => sum + requestCount, 0),
+      answered: latenciesUs.length,
       failures,
-      latency: computePercentiles(answeredUs),
+      latency: computePercentiles(latenciesUs),
       withinVersions: kind === 'read' ? stalenessCdf(cells) : null,
     };
   }
@@ -102,10 +102,10 @@ function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null 
 
 function stalenessCdf(cells: readonly RequestStats[]): number[] | null {
   const counts = Array.from({ length: BEHIND_MAX + 1 }, (_, k) =>
-    cells.reduce((sum, { behind }) => sum + (behind[k] ?? 0), 0),
+    cells.reduce((sum, { stalenessHistogram }) => sum + (stalenessHistogram[k] ?? 0), 0),
   );
-  const all = counts.reduce((sum, count) => sum + count, 0);
-  if (all === 0) return null;
+  const total = counts.reduce((sum, count) => sum + count, 0);
+  if (total === 0) return null;
   let cumulativeCount = 0;
-  return counts.slice(0, BEHIND_MAX).map((count) => (cumulativeCount += count) / all);
+  return counts.slice(0, BEHIND_MAX).map((count) => (cumulativeCount += count) / total);
 }

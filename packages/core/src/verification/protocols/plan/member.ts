@@ -2,7 +2,7 @@
  * The request, outcome and status types of a member in a `Plan`, the simulation that predicts a deployment's latency
  * and staleness. The member runs the production code without invariant checks.
  */
-import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import {
   type RegisterOutcome,
   type RegisterRequest,
@@ -13,7 +13,7 @@ import {
 } from '../../../registers/index.ts';
 import type { Environment, Process, Protocol, ProtocolRun } from '../../simulation/protocol.ts';
 import { HostedProcess } from '../registers/hosted.ts';
-import { lostWith, registers } from '../registers/index.ts';
+import { registerOutcomeAfterCrash, registers } from '../registers/index.ts';
 
 export interface PlanTypes {
   readonly request: RegisterRequest;
@@ -30,7 +30,7 @@ export function plannedRegisters(members: number, timing: RegisterTiming): Proto
     frameKinds,
     kindOf,
     answerOf,
-    encodeRequest: (request) => encoded((writer) => writeRegisterRequest(writer, request)),
+    encodeRequest: (request) => encodeToBytes((writer) => writeRegisterRequest(writer, request)),
     begin: () => new PlanRun(timing),
   };
 }
@@ -48,7 +48,7 @@ class PlanRun implements ProtocolRun<PlanTypes> {
 
   /** Returns the outcome for a client whose member crashed while the request was pending. */
   lost(bytes: Uint8Array): RegisterOutcome {
-    return lostWith(readRegisterRequest(new ByteReader(bytes)));
+    return registerOutcomeAfterCrash(readRegisterRequest(new ByteReader(bytes)));
   }
 
   onAnswered(): void {}

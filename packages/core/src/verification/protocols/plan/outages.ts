@@ -2,7 +2,7 @@ import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
 import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
-import { type PlanSpec, placesOf } from './spec.ts';
+import { getMemberRegions, type PlanSpec } from './spec.ts';
 
 /** A scheduled fault or repair. `parts` partitions two regions, and `meets` heals that partition. */
 type Action =
@@ -27,7 +27,7 @@ export class Outages extends Agent<Action> {
     super(simulation);
     this.#spec = spec;
     this.#random = random;
-    const memberRegions = placesOf(spec);
+    const memberRegions = getMemberRegions(spec);
     this.#membersByRegion = spec.regions.map((_, region) =>
       simulation.ids.filter((id) => memberRegions[id - 1] === region),
     );
@@ -57,7 +57,10 @@ export class Outages extends Agent<Action> {
         if (!this.#isActive) return;
         this.memberOutages++;
         this.simulation.crash(action.member, false);
-        return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: action.member });
+        return this.schedule(this.#random.intervalUs(faults.memberOutageUs), {
+          type: 'recovers',
+          member: action.member,
+        });
       case 'recovers':
         this.simulation.restart(action.member);
         return this.#scheduleFailure(action.member);
@@ -65,7 +68,7 @@ export class Outages extends Agent<Action> {
         if (!this.#isActive) return;
         this.regionCuts++;
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
-        return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
+        return this.schedule(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
       case 'meets':
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.unblock(from, to));
         return this.#scheduleCut(action.regions);
@@ -76,12 +79,15 @@ export class Outages extends Agent<Action> {
 
   #scheduleFailure(member: number): void {
     const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
-    this.after(this.#random.intervalUs(meanUptimeUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
+    this.schedule(this.#random.intervalUs(meanUptimeUs(memberDownPerMillion, memberOutageUs)), {
+      type: 'fails',
+      member,
+    });
   }
 
   #scheduleCut(regions: readonly [number, number]): void {
     const { regionsCutPerMillion, cutUs } = this.#spec.faults;
-    this.after(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
+    this.schedule(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
   }
 
   #forEachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {

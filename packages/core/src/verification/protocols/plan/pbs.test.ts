@@ -10,10 +10,10 @@ const sizes = fc
 
 /** Returns `count` random members out of `n`, determined by the stream and the trial. */
 function quorum(n: number, count: number, stream: number, trial: number): Set<number> {
-  const members = Array.from({ length: n }, (_, i) => ({ i, at: draw(7, stream, i, trial) }));
+  const members = Array.from({ length: n }, (_, i) => ({ i, sortKey: draw(7, stream, i, trial) }));
   return new Set(
     members
-      .sort((a, b) => a.at - b.at)
+      .sort((a, b) => a.sortKey - b.sortKey)
       .slice(0, count)
       .map(({ i }) => i),
   );
@@ -28,13 +28,13 @@ describe('the closed-form probability of reading one of the last k versions', ()
       { n: 5, r: 2, w: 1, k: 2 },
       { n: 7, r: 2, w: 3, k: 2 },
     ]) {
-      let seen = 0;
+      let hitCount = 0;
       for (let trial = 0; trial < trials; trial++) {
         const read = quorum(n, r, 0, trial);
         const writes = Array.from({ length: k }, (_, i) => quorum(n, w, i + 1, trial));
-        if (writes.some((write) => [...write].some((member) => read.has(member)))) seen++;
+        if (writes.some((write) => [...write].some((member) => read.has(member)))) hitCount++;
       }
-      expect(Math.abs(seen / trials - withinVersions({ n, r, w }, k))).toBeLessThan(0.015);
+      expect(Math.abs(hitCount / trials - withinVersions({ n, r, w }, k))).toBeLessThan(0.015);
     }
   });
 
@@ -94,10 +94,10 @@ describe('the Monte Carlo simulation of the WARS latency model', () => {
     const quorum = fc.integer({ min: 1, max: 2 });
     fc.assert(
       fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, extraUs) => {
-        const seen = trials.visibleWithin(r, w, us);
-        expect(trials.visibleWithin(r, w, us + extraUs)).toBeGreaterThanOrEqual(seen);
-        expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(seen);
-        expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(seen);
+        const visibleFraction = trials.visibleWithin(r, w, us);
+        expect(trials.visibleWithin(r, w, us + extraUs)).toBeGreaterThanOrEqual(visibleFraction);
+        expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(visibleFraction);
+        expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(visibleFraction);
         for (const fraction of [0.5, 0.999]) {
           expect(trials.readUs(r + 1, fraction)).toBeGreaterThanOrEqual(trials.readUs(r, fraction));
           expect(trials.writeUs(w + 1, fraction)).toBeGreaterThanOrEqual(trials.writeUs(w, fraction));

@@ -77,16 +77,16 @@ export class WarsTrials {
     for (let trial = 0; trial < trials; trial++) {
       const delays = replicas.map((replica, i) => drawDelays(replica, seed, i, trial));
       const acknowledgedUs = delays.map(({ w, a }) => w + a).sort(ascending);
-      const answers = delays.map(({ w, r, s }) => ({ answeredUs: r + s, lateUs: w - r }));
-      answers.sort((x, y) => x.answeredUs - y.answeredUs);
-      let minLateUs = Number.POSITIVE_INFINITY;
-      for (const [r, { answeredUs, lateUs }] of answers.entries()) {
-        setSample(readsUs, r, trial, answeredUs);
+      const responses = delays.map(({ w, r, s }) => ({ responseUs: r + s, writeLagUs: w - r }));
+      responses.sort((x, y) => x.responseUs - y.responseUs);
+      let minWriteLagUs = Number.POSITIVE_INFINITY;
+      for (const [r, { responseUs, writeLagUs }] of responses.entries()) {
+        setSample(readsUs, r, trial, responseUs);
         setSample(writesUs, r, trial, defined(acknowledgedUs[r], 'there are as many acknowledgements as responses'));
         // The first r responses contain the write if at least one of these replicas received the write before the read.
-        minLateUs = Math.min(minLateUs, lateUs);
+        minWriteLagUs = Math.min(minWriteLagUs, writeLagUs);
         for (const [w, us] of acknowledgedUs.entries()) {
-          setSample(visibleUs, r * n + w, trial, Math.max(0, minLateUs - us));
+          setSample(visibleUs, r * n + w, trial, Math.max(0, minWriteLagUs - us));
         }
       }
     }

@@ -63,8 +63,8 @@ const baseline = runPlan();
 describe('a plan', () => {
   it('answers every request when nothing fails', () => {
     for (const { asked, answered } of baseline.requests) expect(answered).toBe(asked);
-    const all = baseline.requests.filter(({ region }) => region === null);
-    expect(all.reduce((sum, { asked }) => sum + asked, 0)).toBe(SPEC.requests);
+    const totals = baseline.requests.filter(({ region }) => region === null);
+    expect(totals.reduce((sum, { asked }) => sum + asked, 0)).toBe(SPEC.requests);
   });
 
   it('serves weak requests locally, and strong ones after a round trip to the nearest other member', () => {
@@ -126,25 +126,27 @@ describe('a plan', () => {
   });
 
   it('returns old versions more often if keys are popular and members far apart', () => {
-    const hot = {
+    const hotKeySpec = {
       keys: 2,
       readLevels: { ...EQUAL_WEIGHTS, strong: 0 },
       writeLevels: { ...EQUAL_WEIGHTS, strong: 0 },
       probes: 0,
     };
     const freshFraction = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
-    const far = freshFraction(runPlan(hot));
-    expect(far).toBeLessThan(0.95);
-    const near = SPEC.between.map((row) => row.map(() => fixed(300)));
-    expect(freshFraction(runPlan({ ...hot, between: near }))).toBeGreaterThan(far + 0.02);
-    expect(freshFraction(baseline)).toBeGreaterThan(far + 0.02);
+    const distantFreshFraction = freshFraction(runPlan(hotKeySpec));
+    expect(distantFreshFraction).toBeLessThan(0.95);
+    const shortLatencies = SPEC.between.map((row) => row.map(() => fixed(300)));
+    expect(freshFraction(runPlan({ ...hotKeySpec, between: shortLatencies }))).toBeGreaterThan(
+      distantFreshFraction + 0.02,
+    );
+    expect(freshFraction(baseline)).toBeGreaterThan(distantFreshFraction + 0.02);
   });
 
   it('delays causal sessions only if they move between regions', () => {
-    const moving = runPlan({ roamingPerMillion: 500_000, requestsPerSecond: 500, probes: 0 });
-    expect(findRow(moving, 'read', 'causal').latency.p99Us).toBeGreaterThan(5_000);
+    const roamingReport = runPlan({ roamingPerMillion: 500_000, requestsPerSecond: 500, probes: 0 });
+    expect(findRow(roamingReport, 'read', 'causal').latency.p99Us).toBeGreaterThan(5_000);
     expect(findRow(baseline, 'read', 'causal').latency.p99Us).toBeLessThan(100);
-    expect(findRow(moving, 'read', 'eventual').latency.p99Us).toBeLessThan(100);
+    expect(findRow(roamingReport, 'read', 'eventual').latency.p99Us).toBeLessThan(100);
   });
 });
 
@@ -188,9 +190,9 @@ describe('a plan with faults', () => {
     });
     for (const writer of ['a', 'b']) {
       for (const { reader, seen } of report.visibility.filter((each) => each.writer === writer)) {
-        const within = seen[report.probedUs.indexOf(100_000)] ?? 0;
-        if (reader === writer) expect(within).toBe(1);
-        else expect(within).toBeLessThan(0.7);
+        const visibleFraction = seen[report.probedUs.indexOf(100_000)] ?? 0;
+        if (reader === writer) expect(visibleFraction).toBe(1);
+        else expect(visibleFraction).toBeLessThan(0.7);
       }
     }
   });
@@ -207,11 +209,11 @@ describe('a plan is reproducible', () => {
   const small = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
 
   it('gives the same report for the same seed, at any step size, and a different one for another seed', () => {
-    const once = runPlan({ ...small, seed: 7 });
-    const slow = new Plan({ ...SPEC, ...small, seed: 7 });
-    while (!slow.finished) slow.advance(17);
-    expect(slow.report()).toEqual(once);
-    expect(runPlan({ ...small, seed: 8 })).not.toEqual(once);
+    const report = runPlan({ ...small, seed: 7 });
+    const smallStepPlan = new Plan({ ...SPEC, ...small, seed: 7 });
+    while (!smallStepPlan.finished) smallStepPlan.advance(17);
+    expect(smallStepPlan.report()).toEqual(report);
+    expect(runPlan({ ...small, seed: 8 })).not.toEqual(report);
   });
 
   it('leaves out levels that nobody uses', () => {

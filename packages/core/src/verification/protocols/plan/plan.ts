@@ -10,7 +10,7 @@ import type { PlannedRequests } from './measurements.ts';
 import { type PlanTypes, plannedRegisters } from './member.ts';
 import { Outages } from './outages.ts';
 import { PlanRandom } from './random.ts';
-import { memberCount, type PlanSpec, placesOf } from './spec.ts';
+import { getMemberRegions, memberCount, type PlanSpec } from './spec.ts';
 import { Traffic } from './traffic.ts';
 import { type PlannedVisibility, PROBED_US, Visibility } from './visibility.ts';
 
@@ -45,10 +45,13 @@ export class Plan {
 
   constructor(spec: PlanSpec) {
     const members = memberCount(spec);
-    const latency: Latency = { type: 'links', placeOf: placesOf(spec), between: spec.between };
+    const latency: Latency = { type: 'links', placeOf: getMemberRegions(spec), between: spec.between };
     checkLatency(latency);
     checkLatency(spec.client);
-    assert(spec.requests >= 1 && spec.requestsPerSecond > 0, 'a plan has at least one request and a positive request rate');
+    assert(
+      spec.requests >= 1 && spec.requestsPerSecond > 0,
+      'a plan has at least one request and a positive request rate',
+    );
     this.#spec = spec;
     this.#simulation = new Simulation<PlanTypes>({
       protocol: plannedRegisters(members, spec.timing),

@@ -68,6 +68,6 @@ export function memberCount({ regions }: Pick<PlanSpec, 'regions'>): number {
 }
 
 /** Returns the index of each member's region; member 1 comes first. */
-export function placesOf({ regions }: Pick<PlanSpec, 'regions'>): number[] {
+export function getMemberRegions({ regions }: Pick<PlanSpec, 'regions'>): number[] {
   return regions.flatMap(({ members }, region) => Array.from({ length: members }, () => region));
 }

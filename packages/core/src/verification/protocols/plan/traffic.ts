@@ -12,7 +12,7 @@ import { Agent } from './agent.ts';
 import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
 import { PlanRandom, WeightedChoice, zipfWeights } from './random.ts';
-import { type PlanSpec, placesOf } from './spec.ts';
+import { getMemberRegions, type PlanSpec } from './spec.ts';
 
 interface Session {
   token: Uint8Array;
@@ -28,7 +28,7 @@ interface Operation {
   readonly startedUs: number;
   /** Members in the order in which the client tries them, nearest first. `attempt` is the index of the current one. */
   readonly order: readonly number[];
-  tries: number;
+  attempt: number;
 }
 
 type Action =
@@ -43,7 +43,7 @@ const MEDIAN = 0x80000000;
 const VALUE = utf8('planned');
 
 /** One random stream per purpose, so that an extra random value for one purpose does not change the others. */
-const STREAMS = { arrivals: 1, choices: 2, ways: 3 } as const;
+const STREAMS = { arrivals: 1, choices: 2, latencies: 3 } as const;
 
 export class Traffic extends Agent<Action> {
   readonly measurements: Measurements;
@@ -72,12 +72,12 @@ export class Traffic extends Agent<Action> {
     this.measurements = new Measurements(spec.regions.map(({ name }) => name));
     this.#arrivals = new PlanRandom(simulation.decisions, STREAMS.arrivals);
     this.#choices = new PlanRandom(simulation.decisions, STREAMS.choices);
-    this.#latencies = new PlanRandom(simulation.decisions, STREAMS.ways);
+    this.#latencies = new PlanRandom(simulation.decisions, STREAMS.latencies);
     this.#keys = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
     this.#readLevels = new WeightedChoice(LEVELS.map((level) => spec.readLevels[level]));
     this.#writeLevels = new WeightedChoice(LEVELS.map((level) => spec.writeLevels[level]));
     this.#sessions = spec.regions.map(({ sessions }) => Array.from({ length: sessions }, () => ({ token: EMPTY })));
-    this.#memberRegions = placesOf(spec);
+    this.#memberRegions = getMemberRegions(spec);
     this.#membersByDistance = spec.regions.map((_, region) => this.#sortByDistance(region));
   }
 
@@ -100,7 +100,7 @@ export class Traffic extends Agent<Action> {
     this.#pending.delete(id);
     const member = this.#currentMember(operation);
     if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#getRegion(member));
-    this.after(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
+    this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
   }
 
   protected onDue(action: Action): void {
@@ -120,9 +120,9 @@ export class Traffic extends Agent<Action> {
 
   #scheduleArrival(region: number): void {
     const { regions, requestsPerSecond } = this.#spec;
-    const all = regions.reduce((sum, { load }) => sum + load, 0);
-    const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / all;
-    this.after(this.#arrivals.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
+    const totalLoad = regions.reduce((sum, { load }) => sum + load, 0);
+    const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / totalLoad;
+    this.schedule(this.#arrivals.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
   }
 
   #startOperation(home: number): void {
@@ -147,14 +147,17 @@ export class Traffic extends Agent<Action> {
       key: `k${this.#keys.draw(choices)}`,
       startedUs: this.simulation.nowUs,
       order: this.#orderFor(region, sessionIndex),
-      tries: 0,
+      attempt: 0,
     };
-    this.measurements.cell(region, kind, level).asked++;
+    this.measurements.getStats(region, kind, level).requestCount++;
     this.#sendToMember(operation);
   }
 
   #sendToMember(operation: Operation): void {
-    this.after(this.#drawLatencyUs(operation.region, this.#currentMember(operation)), { type: 'arrives', operation });
+    this.schedule(this.#drawLatencyUs(operation.region, this.#currentMember(operation)), {
+      type: 'arrives',
+      operation,
+    });
   }
 
   #submit(operation: Operation): void {
@@ -162,12 +165,12 @@ export class Traffic extends Agent<Action> {
     const id = this.simulation.ask(member, this.#buildRequest(operation));
     if (id !== 0) this.#pending.set(id, operation);
     // The member is down. The client notices after a round trip.
-    else this.after(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
+    else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
   }
 
   #tryNext(operation: Operation): void {
-    operation.tries++;
-    if (operation.tries < operation.order.length) return this.#sendToMember(operation);
+    operation.attempt++;
+    if (operation.attempt < operation.order.length) return this.#sendToMember(operation);
     this.#endedCount++;
     this.#getCell(operation).fail('NobodyThere');
   }
@@ -181,10 +184,10 @@ export class Traffic extends Agent<Action> {
     if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
-      const behind = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
-      cell.behind[behind] = (cell.behind[behind] ?? 0) + 1;
+      const missedWrites = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
+      cell.stalenessHistogram[missedWrites] = (cell.stalenessHistogram[missedWrites] ?? 0) + 1;
     }
-    cell.answeredUs.push(nowUs - startedUs);
+    cell.latenciesUs.push(nowUs - startedUs);
     if (level === 'causal' && outcome.token !== null) session.token = outcome.token;
   }
 
@@ -195,11 +198,11 @@ export class Traffic extends Agent<Action> {
   }
 
   #getCell({ region, kind, level }: Operation) {
-    return this.measurements.cell(region, kind, level);
+    return this.measurements.getStats(region, kind, level);
   }
 
-  #currentMember({ order, tries }: Operation): number {
-    return defined(order[tries], 'the attempt has a target member');
+  #currentMember({ order, attempt }: Operation): number {
+    return defined(order[attempt], 'the attempt has a target member');
   }
 
   #getRegion(member: number): number {
@@ -233,7 +236,10 @@ export class Traffic extends Agent<Action> {
 
   /** Returns the members in the order in which a client tries them. Sessions are spread over their region's members. */
   #orderFor(region: number, session: number): number[] {
-    const { own, others } = defined(this.#membersByDistance[region], 'every region has a member list sorted by distance');
+    const { own, others } = defined(
+      this.#membersByDistance[region],
+      'every region has a member list sorted by distance',
+    );
     const start = own.length === 0 ? 0 : session % own.length;
     return [...own.slice(start), ...own.slice(0, start), ...others];
   }

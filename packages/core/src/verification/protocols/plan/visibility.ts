@@ -5,7 +5,7 @@ import type { Simulation } from '../../simulation/simulation.ts';
 import { Agent } from './agent.ts';
 import type { PlanTypes } from './member.ts';
 import { type PlanRandom, WeightedChoice } from './random.ts';
-import { type PlanSpec, placesOf } from './spec.ts';
+import { getMemberRegions, type PlanSpec } from './spec.ts';
 
 /**
  * The delays between a write's acknowledgement and the reads that probe for it, in microseconds: zero, then from half a
@@ -24,7 +24,9 @@ function computeProbeDelays(): number[] {
 /**
  * The delays at which strong reads probe. This subset of `PROBED_US` is small, so that each delay gets enough samples.
  */
-export const LANDMARKS_US: readonly number[] = [0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000];
+export const STRONG_PROBE_DELAYS_US: readonly number[] = [
+  0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000,
+];
 
 interface Probe {
   readonly key: string;
@@ -33,17 +35,17 @@ interface Probe {
   readonly pair: LevelPair;
   readonly writer: number;
   readonly reader: number;
-  readonly step: number;
+  readonly delayIndex: number;
 }
 
 /** The probe counts for one pair of a write level and a read level. */
 interface LevelPair {
   readonly written: Level;
   readonly read: Level;
-  begun: number;
+  probesStarted: number;
   /** Number of probing reads, and how many of them saw the write, indexed by writer region, reader region and delay. */
-  readonly asked: Uint32Array;
-  readonly seen: Uint32Array;
+  readonly attempts: Uint32Array;
+  readonly hits: Uint32Array;
 }
 
 /** How soon reads of one level see writes of one level. */
@@ -79,16 +81,16 @@ export class Visibility extends Agent<Probe> {
     this.#random = random;
     const { regions, writeLevels, readLevels } = spec;
     this.#readerRegionChoice = new WeightedChoice(regions.map(({ load }) => load));
-    const memberRegions = placesOf(spec);
+    const memberRegions = getMemberRegions(spec);
     this.#membersByRegion = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
     const size = regions.length * regions.length * PROBED_US.length;
     this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((written) =>
       LEVELS.filter((level) => readLevels[level] > 0).map((read) => ({
         written,
         read,
-        begun: 0,
-        asked: new Uint32Array(size),
-        seen: new Uint32Array(size),
+        probesStarted: 0,
+        attempts: new Uint32Array(size),
+        hits: new Uint32Array(size),
       })),
     );
   }
@@ -98,19 +100,21 @@ export class Visibility extends Agent<Probe> {
   }
 
   onWritten(key: string, tag: Tag, level: Level, writer: number): void {
-    const unfinishedPairs = this.#pairs.filter(({ written, begun }) => written === level && begun < this.#spec.probes);
+    const unfinishedPairs = this.#pairs.filter(
+      ({ written, probesStarted }) => written === level && probesStarted < this.#spec.probes,
+    );
     const [first] = unfinishedPairs;
     if (first === undefined) return;
-    const pair = unfinishedPairs.reduce((min, each) => (each.begun < min.begun ? each : min), first);
+    const pair = unfinishedPairs.reduce((min, each) => (each.probesStarted < min.probesStarted ? each : min), first);
     const reader = this.#readerRegionChoice.draw(this.#random);
     const aliveMembers = (this.#membersByRegion[reader] ?? []).filter((id) => this.simulation.member(id).alive);
     if (aliveMembers.length === 0) return;
     const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'a running member is chosen');
-    pair.begun++;
-    const landmarks = pair.read === 'strong' ? LANDMARKS_US.length : 1;
-    const atUs = defined(LANDMARKS_US[this.#random.below(landmarks)], 'the delay index is in range');
-    const step = PROBED_US.indexOf(atUs);
-    this.after(atUs, { key, tag, member, pair, writer, reader, step });
+    pair.probesStarted++;
+    const delayCount = pair.read === 'strong' ? STRONG_PROBE_DELAYS_US.length : 1;
+    const atUs = defined(STRONG_PROBE_DELAYS_US[this.#random.below(delayCount)], 'the delay index is in range');
+    const delayIndex = PROBED_US.indexOf(atUs);
+    this.schedule(atUs, { key, tag, member, pair, writer, reader, delayIndex });
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
@@ -120,15 +124,15 @@ export class Visibility extends Agent<Probe> {
     // Failed reads say nothing about staleness.
     if (outcome.type !== 'read') return;
     const sawWrite = compareTags(outcome.tag, probe.tag) >= 0;
-    if (probe.pair.read === 'strong') return this.#count(probe, probe.step, sawWrite);
+    if (probe.pair.read === 'strong') return this.#count(probe, probe.delayIndex, sawWrite);
     if (sawWrite) {
-      for (let step = probe.step; step < PROBED_US.length; step++) this.#count(probe, step, true);
+      for (let step = probe.delayIndex; step < PROBED_US.length; step++) this.#count(probe, step, true);
       return;
     }
-    this.#count(probe, probe.step, false);
-    const step = probe.step + 1;
-    const nextUs = PROBED_US[step];
-    if (nextUs !== undefined) this.after(nextUs - (PROBED_US[probe.step] ?? 0), { ...probe, step });
+    this.#count(probe, probe.delayIndex, false);
+    const delayIndex = probe.delayIndex + 1;
+    const nextUs = PROBED_US[delayIndex];
+    if (nextUs !== undefined) this.schedule(nextUs - (PROBED_US[probe.delayIndex] ?? 0), { ...probe, delayIndex });
   }
 
   report(): PlannedVisibility[] {
@@ -161,7 +165,7 @@ export class Visibility extends Agent<Probe> {
   }
 
   #summarize(
-    { written, read, asked, seen }: LevelPair,
+    { written, read, attempts, hits }: LevelPair,
     writers: readonly number[],
     readers: readonly number[],
     writer: string | null,
@@ -169,21 +173,21 @@ export class Visibility extends Agent<Probe> {
   ): PlannedVisibility {
     const sum = (counts: Uint32Array, step: number): number =>
       writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#index(w, r, step)] ?? 0), 0), 0);
-    const readCounts = PROBED_US.map((_, step) => sum(asked, step));
+    const readCounts = PROBED_US.map((_, step) => sum(attempts, step));
     return {
       written,
       read,
       writer,
       reader,
       probes: read === 'strong' ? readCounts.reduce((a, b) => a + b, 0) : (readCounts[0] ?? 0),
-      seen: readCounts.map((count, step) => (count === 0 ? null : sum(seen, step) / count)),
+      seen: readCounts.map((count, step) => (count === 0 ? null : sum(hits, step) / count)),
     };
   }
 
   #count({ pair, writer, reader }: Probe, step: number, sawWrite: boolean): void {
     const index = this.#index(writer, reader, step);
-    pair.asked[index] = (pair.asked[index] ?? 0) + 1;
-    if (sawWrite) pair.seen[index] = (pair.seen[index] ?? 0) + 1;
+    pair.attempts[index] = (pair.attempts[index] ?? 0) + 1;
+    if (sawWrite) pair.hits[index] = (pair.hits[index] ?? 0) + 1;
   }
 
   #index(writer: number, reader: number, step: number): number {

@@ -8,14 +8,14 @@ const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value
 
 function readValue(cluster: SimulatedCluster): string {
   let id = 0;
-  const answered = (): boolean => {
+  const hasResponse = (): boolean => {
     if (id !== 0 && cluster.outcome(id).type === 'answer') return true;
     if ((id === 0 || cluster.outcome(id).type === 'rejected') && cluster.leader() !== 0) {
       id = cluster.read(cluster.leader(), { type: 'range', key: utf8('k') });
     }
     return false;
   };
-  if (!cluster.runUntil(answered, 5_000_000)) return 'no answer';
+  if (!cluster.runUntil(hasResponse, 5_000_000)) return 'no answer';
   const outcome = cluster.outcome(id);
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return '?';
   const [found] = outcome.answer.response.kvs;
@@ -72,17 +72,17 @@ describe('Raft on a slow disk', () => {
   it('no member applies what a crash could still remove from its own log (R28)', () => {
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
-      const leads = cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
-      expect(leads, `seed ${seed}`).toBe(true);
+      const hasLeader = cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
+      expect(hasLeader, `seed ${seed}`).toBe(true);
       const leader = cluster.leader();
-      const before = cluster.member(leader).status()?.appliedIndex ?? 0;
+      const initialIndex = cluster.member(leader).status()?.appliedIndex ?? 0;
       for (let i = 0; i < 20; i++) cluster.propose(leader, put(`${i}`));
-      const applied = (): number => cluster.member(leader).status()?.appliedIndex ?? 0;
+      const getAppliedIndex = (): number => cluster.member(leader).status()?.appliedIndex ?? 0;
       expect(
-        cluster.runUntil(() => applied() > before, 2_000_000),
+        cluster.runUntil(() => getAppliedIndex() > initialIndex, 2_000_000),
         `seed ${seed}`,
       ).toBe(true);
-      const index = applied();
+      const index = getAppliedIndex();
       cluster.crash(leader);
       cluster.restart(leader);
       cluster.filter = () => 'drop';
@@ -102,13 +102,13 @@ describe('Raft after a disk failure or a lost leader', () => {
       expect(write(cluster, 'kept'), `seed ${seed}`).toBe(true);
       const leader = cluster.leader();
       cluster.member(leader).world.files.failNext(type, code);
-      const lost = cluster.propose(leader, put('in doubt'));
+      const inDoubtWriteId = cluster.propose(leader, put('in doubt'));
       expect(
         cluster.runUntil(() => cluster.stopped.has(leader), 1_000_000),
         `seed ${seed}`,
       ).toBe(true);
       expect(cluster.stopped.get(leader)?.message).toContain(code);
-      expect(cluster.outcome(lost)).toEqual({ type: 'rejected', reason: 'Unknown' });
+      expect(cluster.outcome(inDoubtWriteId)).toEqual({ type: 'rejected', reason: 'Unknown' });
       expect(['kept', 'in doubt']).toContain(readValue(cluster));
       expect(write(cluster, 'later'), `seed ${seed}`).toBe(true);
       cluster.restart(leader);
@@ -160,10 +160,10 @@ describe('Raft after a disk failure or a lost leader', () => {
         `seed ${seed}`,
       ).toBe(true);
       const outcome = cluster.outcome(id);
-      const found = readValue(cluster);
-      if (found === 'in doubt') appliedLater++;
-      if (outcome.type === 'applied') expect(found, `seed ${seed}`).toBe('in doubt');
-      else if (found === 'in doubt') expect(outcome, `seed ${seed}`).toEqual({ type: 'rejected', reason: 'Unknown' });
+      const value = readValue(cluster);
+      if (value === 'in doubt') appliedLater++;
+      if (outcome.type === 'applied') expect(value, `seed ${seed}`).toBe('in doubt');
+      else if (value === 'in doubt') expect(outcome, `seed ${seed}`).toEqual({ type: 'rejected', reason: 'Unknown' });
     }
     expect(appliedLater).toBeGreaterThan(0);
   });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
-import { unseen } from '../../simulation/search/search.ts';
+import { unreachedConditions } from '../../simulation/search/search.ts';
 import { SimulatedCluster } from './protocol.ts';
 import { generalRaft } from './searches.ts';
 
@@ -9,14 +9,14 @@ const DURABLE = { durable: true, checkpoints: { checkpointUs: 50_000 }, snapshot
 
 function write(cluster: SimulatedCluster, value: string): boolean {
   let id = 0;
-  const applied = (): boolean => {
+  const isApplied = (): boolean => {
     if (id !== 0 && cluster.outcome(id).type === 'applied') return true;
     if (cluster.leader() !== 0 && (id === 0 || cluster.outcome(id).type === 'rejected')) {
       id = cluster.propose(cluster.leader(), put(value));
     }
     return false;
   };
-  return cluster.runUntil(applied, 5_000_000);
+  return cluster.runUntil(isApplied, 5_000_000);
 }
 
 function listStoreFiles(cluster: SimulatedCluster, id: number): string[] {
@@ -36,24 +36,24 @@ describe('members with a durable store', () => {
   it('all invariants hold under random faults, and members make progress afterwards (R29)', () => {
     const report = generalRaft({ durable: true }).run({ seeds: 15, from: 5_000 });
     expect(report.violations).toEqual([]);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
     expect(report.counts['snapshotsInstalled']).toBeGreaterThan(10);
   });
 
   it.each([1, 3])('no acknowledged write is lost if all %i members lose power at any moment (R29)', (members) => {
     for (let seed = 1; seed <= 8; seed++) {
       const cluster = new SimulatedCluster({ seed, members, ...DURABLE });
-      let last = 'nothing';
+      let lastValue = 'nothing';
       for (let round = 1; round <= 12; round++) {
         for (let i = 0; i < 5; i++) {
-          last = `${round}.${i}`;
-          expect(write(cluster, last)).toBe(true);
+          lastValue = `${round}.${i}`;
+          expect(write(cluster, lastValue)).toBe(true);
         }
         cluster.run((seed * 7_919 * round) % 60_000);
         for (const id of cluster.ids) cluster.crash(id);
         for (const id of cluster.ids) cluster.restart(id);
         expect(cluster.runUntil(() => cluster.leader() !== 0, 5_000_000)).toBe(true);
-        expect(readValue(cluster)).toBe(last);
+        expect(readValue(cluster)).toBe(lastValue);
       }
     }
   });
@@ -83,9 +83,9 @@ describe('members with a durable store', () => {
       cluster.run(20_000);
     };
     cluster.run(200_000);
-    const last = sizeOfStore();
+    const transactionOffset = sizeOfStore();
     checkpoint('a');
-    files.misdirectNext('store-0-0', last);
+    files.misdirectNext('store-0-0', transactionOffset);
     checkpoint('b');
     cluster.crash(victim);
     cluster.restart(victim);
@@ -102,14 +102,14 @@ describe('members with a durable store', () => {
     cluster.run(500_000);
     cluster.restart(laggingMember);
     expect(write(cluster, 'last')).toBe(true);
-    const applied = (): number => cluster.member(laggingMember).status()?.appliedIndex ?? 0;
-    expect(cluster.runUntil(() => applied() >= 60, 5_000_000)).toBe(true);
+    const getAppliedIndex = (): number => cluster.member(laggingMember).status()?.appliedIndex ?? 0;
+    expect(cluster.runUntil(() => getAppliedIndex() >= 60, 5_000_000)).toBe(true);
     cluster.run(500_000);
     expect(listStoreFiles(cluster, laggingMember)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
     cluster.crash(laggingMember);
     cluster.restart(laggingMember);
     cluster.run(500_000);
-    expect(applied()).toBeGreaterThanOrEqual(60);
+    expect(getAppliedIndex()).toBeGreaterThanOrEqual(60);
   });
 
   it('writes that were waiting for disk space when a snapshot was installed end as Unknown (R23, R29)', () => {

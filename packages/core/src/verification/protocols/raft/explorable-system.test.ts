@@ -17,7 +17,7 @@ const ZERO_BOUNDS: SystemBounds = {
 
 interface ExplorationResult extends Exploration<SystemState, SystemAction> {
   /** The number of distinct single-member states that the exploration reached. */
-  readonly locals: number;
+  readonly localStateCount: number;
 }
 
 function exploreSystem(
@@ -26,7 +26,7 @@ function exploreSystem(
   options: ExploreOptions = {},
 ): ExplorationResult {
   const model = new SystemModel(system, { ...ZERO_BOUNDS, ...bounds });
-  return { ...explore(model, options), locals: model.computed.locals };
+  return { ...explore(model, options), localStateCount: model.computed.locals };
 }
 
 /** Bounds with the expected size of the state space. SPEC.md lists these and larger ones. */
@@ -63,17 +63,19 @@ describe('state-space reductions are sound', () => {
       [{ timeouts: 1 }, 253],
       [{ timeouts: 2 }, 13_633],
     ] as const) {
-      const all = exploreSystem(raftSystem({ symmetry: false }), bounds);
-      expect(all).toMatchObject({ complete: true, violation: null, states });
-      expect(all.depth).toBe(exploreSystem(raftSystem(), bounds).depth);
+      const unreduced = exploreSystem(raftSystem({ symmetry: false }), bounds);
+      expect(unreduced).toMatchObject({ complete: true, violation: null, states });
+      expect(unreduced.depth).toBe(exploreSystem(raftSystem(), bounds).depth);
     }
   });
 
   it('without symmetry a broken rule is found at the same depth (E12)', () => {
     for (const [, rules, bounds] of BUGS.slice(0, 3)) {
-      const [all, some] = [false, true].map((symmetry) => exploreSystem(raftSystem({ rules, symmetry }), bounds));
-      expect(all?.violation?.actions.length).toBe(some?.violation?.actions.length);
-      expect(all?.violation?.property).toBe(some?.violation?.property);
+      const [unreduced, reduced] = [false, true].map((symmetry) =>
+        exploreSystem(raftSystem({ rules, symmetry }), bounds),
+      );
+      expect(unreduced?.violation?.actions.length).toBe(reduced?.violation?.actions.length);
+      expect(unreduced?.violation?.property).toBe(reduced?.violation?.property);
     }
   });
 
@@ -88,7 +90,7 @@ describe('state-space reductions are sound', () => {
       const system = raftSystem({ notices });
       const pruned = exploreSystem(system, bounds, { maxDepth });
       const unpruned = exploreSystem({ ...system, ignores: () => false }, bounds, { maxDepth });
-      expect(pruned.locals).toBe(unpruned.locals);
+      expect(pruned.localStateCount).toBe(unpruned.localStateCount);
       expect(pruned.states).toBeLessThan(unpruned.states);
       expect(unpruned.violation).toBeNull();
     }
@@ -96,9 +98,12 @@ describe('state-space reductions are sound', () => {
 
   it('dropping messages reaches the same member states as delaying them (E14)', () => {
     const bounds = { timeouts: 1, proposals: 1 };
-    const [lossy, late] = [exploreSystem(raftSystem(), { ...bounds, drops: 1 }), exploreSystem(raftSystem(), bounds)];
-    expect(lossy.locals).toBe(late.locals);
-    expect(lossy.states).toBeGreaterThan(late.states);
+    const [lossy, delayOnly] = [
+      exploreSystem(raftSystem(), { ...bounds, drops: 1 }),
+      exploreSystem(raftSystem(), bounds),
+    ];
+    expect(lossy.localStateCount).toBe(delayOnly.localStateCount);
+    expect(lossy.states).toBeGreaterThan(delayOnly.states);
   });
 });
 
@@ -161,14 +166,14 @@ describe('the explorer finds a broken rule', () => {
       { term: 2, log: [] },
     ];
     const bounds = { timeouts: 2, crashes: 1, persists: 'delayed' } as const;
-    const { violation } = exploreSystem(onlyCampaigning([1, 2], raftSystem({ start, rules })), bounds);
+    const { violation } = exploreSystem(restrictCandidates([1, 2], raftSystem({ start, rules })), bounds);
     expect(violation?.property).toBe('Leader Completeness');
     expect(violation?.actions).toHaveLength(22);
   });
 });
 
 /** Drops the vote requests of all other members. This prunes the search, but any counterexample is still valid. */
-function onlyCampaigning(
+function restrictCandidates(
   members: readonly number[],
   system: ExplorableSystem<RaftMessage>,
 ): ExplorableSystem<RaftMessage> {

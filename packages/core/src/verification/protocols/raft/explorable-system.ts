@@ -8,7 +8,7 @@ import type { Entry } from '../../../consensus/replica.ts';
 import type { Goal, Property } from '../../explore/model.ts';
 import type { ExplorableSystem, Fact, MemberView, SystemView } from '../../explore/system.ts';
 
-const DIRECTORY = 100;
+const DIRECTORY_ID_BASE = 100;
 
 /** What a member's disk holds at its first start. Every entry is a no-op. */
 export interface RaftStart {
@@ -42,9 +42,9 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
   const members = Array.from({ length: options.members ?? 3 }, (_, i) => i + 1);
   const rules = { ...RAFT_RULES, ...options.rules };
   const timing = { electionTimeoutUs: 0, heartbeatUs: 0, proposalTimeoutUs: 1 };
-  const notices = options.notices ?? false;
+  const carriesNotices = options.notices ?? false;
   const random = { below: () => 0 };
-  const directoryOf = (member: number) => DIRECTORY + member;
+  const directoryOf = (member: number) => DIRECTORY_ID_BASE + member;
   const directories = new Map(members.map((member) => [member, directoryOf(member)]));
   const shared = { boot: 1, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', directories, registered: true };
   const getStartState = (member: number) => options.start?.[member - 1] ?? { term: 0, log: [] };
@@ -58,8 +58,9 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
       const { term, votedFor = 0, log } = getStartState(member);
       return { ...shared, term, votedFor, entries: log.map((entryTerm, i) => noOp(entryTerm, i + 1)) };
     },
-    carries: (message) => message.type !== 'register' && message.type !== 'forward' && (notices || !isNotice(message)),
-    ignores: (member, message) => ignores(member, message, notices),
+    carries: (message) =>
+      message.type !== 'register' && message.type !== 'forward' && (carriesNotices || !isNotice(message)),
+    ignores: (member, message) => ignores(member, message, carriesNotices),
     takesProposals: ({ role }) => role === 'leader',
     symmetric: options.symmetry ?? options.start === undefined,
     describe: describeMessage,
@@ -86,14 +87,14 @@ function isNotice(message: RaftMessage): boolean {
  * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so dropping
  * these messages hides no injected bug.
  */
-function ignores({ status, disk }: MemberView, message: RaftMessage, notices: boolean): boolean {
+function ignores({ status, disk }: MemberView, message: RaftMessage, carriesNotices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;
   const isOutdated = disk.term > message.term;
   const isFollowing = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
   switch (message.type) {
     case 'requestVote':
       // The member would answer an outdated request with a notice.
-      return !notices && (isOutdated || message.preVote);
+      return !carriesNotices && (isOutdated || message.preVote);
     case 'voteReply':
       if (message.preVote) return isOutdated || message.granted;
       return isOutdated || isFollowing || status.role === 'leader';
@@ -103,7 +104,7 @@ function ignores({ status, disk }: MemberView, message: RaftMessage, notices: bo
     case 'timeoutNow':
       return isOutdated;
     case 'append':
-      return isOutdated && !notices;
+      return isOutdated && !carriesNotices;
     case 'snapshotChunk':
     case 'snapshotReply':
       return false;
@@ -162,9 +163,9 @@ function property(name: string, findViolation: (view: SystemView) => string | nu
 }
 
 const ELECTION_SAFETY = property('Election Safety', ({ facts }) => {
-  const led = factsOfType(facts, 'led');
-  for (const a of led) {
-    const b = led.find((fact) => fact.term === a.term && fact.member !== a.member);
+  const leaderFacts = factsOfType(facts, 'led');
+  for (const a of leaderFacts) {
+    const b = leaderFacts.find((fact) => fact.term === a.term && fact.member !== a.member);
     if (b !== undefined) return `members ${a.member} and ${b.member} both led term ${a.term}`;
   }
   return null;
@@ -187,9 +188,10 @@ const LOG_MATCHING = property('Log Matching', ({ members }) => {
  * none. Equal entries are the same object.
  */
 function findMismatch(a: readonly Entry[], b: readonly Entry[]): number {
-  let agreed = Math.min(a.length, b.length);
-  while (agreed > 0 && a[agreed - 1]?.term !== b[agreed - 1]?.term) agreed--;
-  for (let i = 0; i < agreed; i++) if (a[i] !== b[i]) return i + 1;
+  let lastMatchingIndex = Math.min(a.length, b.length);
+  while (lastMatchingIndex > 0 && a[lastMatchingIndex - 1]?.term !== b[lastMatchingIndex - 1]?.term)
+    lastMatchingIndex--;
+  for (let i = 0; i < lastMatchingIndex; i++) if (a[i] !== b[i]) return i + 1;
   return 0;
 }
 
@@ -217,9 +219,9 @@ const STATE_MACHINE_SAFETY = property('State Machine Safety', ({ facts }) => {
 /** Members must not apply entries that they could lose in a crash (zoo rule R28). */
 const DURABLE_FIRST = property('Durable Before Applied', ({ members }) => {
   for (const { member, applied, disk } of members) {
-    const lost = applied.find(({ index, term }) => disk.entries[index - 1]?.term !== term);
-    if (lost !== undefined)
-      return `member ${member} applied index ${lost.index}, which it would not have after a crash`;
+    const volatileEntry = applied.find(({ index, term }) => disk.entries[index - 1]?.term !== term);
+    if (volatileEntry !== undefined)
+      return `member ${member} applied index ${volatileEntry.index}, which it would not have after a crash`;
   }
   return null;
 });

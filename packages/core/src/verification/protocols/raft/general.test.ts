@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type CampaignReport, unseen } from '../../simulation/search/search.ts';
+import { type CampaignReport, unreachedConditions } from '../../simulation/search/search.ts';
 import { generalRaft } from './searches.ts';
 
 const SEEDS = 40;
@@ -33,7 +33,7 @@ describe('Raft under random faults', () => {
  */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);
-  expect(unseen(report)).toEqual([]);
+  expect(unreachedConditions(report)).toEqual([]);
   expect(report.counts['elections']).toBeGreaterThan(2 * SEEDS);
   expect(report.counts['acknowledged']).toBeGreaterThan(100 * SEEDS);
   expect(report.counts['snapshotsInstalled']).toBeGreaterThan(SEEDS / 4);

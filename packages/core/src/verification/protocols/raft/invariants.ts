@@ -178,17 +178,17 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   #onConfiguration({ index, command }: Entry): void {
     if (index <= this.#configurationIndex) return;
     const next = decodeConfiguration(command);
-    const before = this.newest;
+    const previousConfiguration = this.newest;
     this.newest = next;
     this.#configurationIndex = index;
     for (const voters of votingSets(next)) {
       this.noteVoters(voters);
     }
-    if (before === null) return;
+    if (previousConfiguration === null) return;
     const [incoming, outgoing] = votingSets(next).map(String);
-    const [previous] = votingSets(before).map(String);
-    const isValid = next.joint ? !before.joint && outgoing === previous : incoming === previous;
-    if (isValid && next.nextMember >= before.nextMember) return;
+    const [previous] = votingSets(previousConfiguration).map(String);
+    const isValid = next.joint ? !previousConfiguration.joint && outgoing === previous : incoming === previous;
+    if (isValid && next.nextMember >= previousConfiguration.nextMember) return;
     const sentence = `the configuration at index ${index} does not follow from the one before it`;
     this.violated('Joint consensus', `${sentence}: voters [${previous}], then [${incoming}]`);
   }
@@ -262,7 +262,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       for (let i = base; i < commitIndex && i - base < terms.length; i++) {
         const applied = this.applied[i];
         if (applied !== undefined && applied.term !== terms[i - base]) {
-          this.violated('Log Matching', `member ${member} holds a different committed entry at ${i + 1} than was applied`);
+          this.violated(
+            'Log Matching',
+            `member ${member} holds a different committed entry at ${i + 1} than was applied`,
+          );
         }
       }
     }
@@ -326,21 +329,21 @@ export class Invariants extends StoreInvariants<RaftMessage> {
    * an outdated term, and that leader may lack entries that were committed in later terms.
    */
   #checkLeaderCompleteness(member: number, { term, lastIndex }: ReplicaStatus): void {
-    let through = 0;
-    for (const [committedIn, index] of this.#committed) {
-      if (committedIn >= term) continue;
+    let maxCommittedIndex = 0;
+    for (const [commitTerm, index] of this.#committed) {
+      if (commitTerm >= term) continue;
       if (index > lastIndex) {
         const sentence = `member ${member} leads term ${term} with a log that ends at ${lastIndex}`;
-        this.violated('Leader Completeness', `${sentence}, but ${index} was committed by term ${committedIn}`, {
+        this.violated('Leader Completeness', `${sentence}, but ${index} was committed by term ${commitTerm}`, {
           members: [member],
           term,
           index,
         });
       }
-      through = Math.max(through, index);
+      maxCommittedIndex = Math.max(maxCommittedIndex, index);
     }
     const { base, terms } = this.#getMember(member);
-    for (let i = base; i < through && i - base < terms.length; i++) {
+    for (let i = base; i < maxCommittedIndex && i - base < terms.length; i++) {
       const applied = this.applied[i];
       if (applied !== undefined && terms[i - base] !== applied.term) {
         const sentence = `member ${member} leads term ${term} with another entry at ${i + 1}`;

@@ -8,8 +8,8 @@ import { counted, type ScenarioOptions, seconds } from '../../simulation/search/
 import {
   badDisks,
   generalSearch,
-  membershipReplaced,
   membershipStorm,
+  membershipWalkScenario,
   type ProtocolFactory,
   restarts,
 } from '../store/searches.ts';
@@ -70,7 +70,7 @@ export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenar
  * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return membershipReplaced('raft-membership', protocolFactory(options));
+  return membershipWalkScenario('raft-membership', protocolFactory(options));
 }
 
 /** Returns a scenario in which all members restart at the same moment, and others join. */

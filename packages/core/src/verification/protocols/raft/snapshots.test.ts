@@ -43,14 +43,14 @@ function isSnapshotOperation(operation: DiskOperation): boolean {
 function write(cluster: SimulatedCluster, from: number, to: number, valueBytes = 300): void {
   for (let i = from; i < to; i++) {
     let id = 0;
-    const applied = (): boolean => {
+    const isApplied = (): boolean => {
       if (id !== 0 && cluster.outcome(id).type === 'applied') return true;
-      const isOver = id === 0 || cluster.outcome(id).type === 'rejected';
-      if (isOver && cluster.leader() !== 0)
+      const needsProposal = id === 0 || cluster.outcome(id).type === 'rejected';
+      if (needsProposal && cluster.leader() !== 0)
         id = cluster.propose(cluster.leader(), put(`${i % 20}`, `${i}`.padEnd(valueBytes)));
       return false;
     };
-    expect(cluster.runUntil(applied, 5_000_000), `write ${i}`).toBe(true);
+    expect(cluster.runUntil(isApplied, 5_000_000), `write ${i}`).toBe(true);
   }
 }
 
@@ -83,28 +83,29 @@ function createLaggingCluster(options: Omit<ClusterOptions, 'members'>, entries 
 it('no acknowledged write is lost if power fails at any step of writing a snapshot (R17, DS1)', () => {
   let crashPoints = 0;
   for (let point = 1; ; point++) {
-    let seen = 0;
+    let operationCount = 0;
     const sabotage = observeDisk((_, operation) => {
-      if (isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list') seen++;
+      if (isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list')
+        operationCount++;
     });
     const cluster = new SimulatedCluster({ seed: point, members: 1, ...SMALL, sabotage });
     write(cluster, 0, 15);
-    seen = 0;
-    let last = 14;
-    for (let i = 15; i < 50 && seen < point; i++) {
+    operationCount = 0;
+    let lastWrite = 14;
+    for (let i = 15; i < 50 && operationCount < point; i++) {
       write(cluster, i, i + 1);
-      last = i;
+      lastWrite = i;
     }
-    if (seen < point) break;
+    if (operationCount < point) break;
     crashPoints++;
     cluster.crash(1);
     cluster.restart(1);
-    write(cluster, last + 1, last + 3);
-    const id = cluster.read(1, { type: 'range', key: utf8(`${last % 20}`) });
+    write(cluster, lastWrite + 1, lastWrite + 3);
+    const id = cluster.read(1, { type: 'range', key: utf8(`${lastWrite % 20}`) });
     cluster.runUntil(() => cluster.outcome(id).type === 'answer', 2_000_000);
     const outcome = cluster.outcome(id);
-    const found = outcome.type === 'answer' && outcome.answer.type === 'ok' ? outcome.answer.response : null;
-    expect(found?.type === 'range' && text(found.kvs[0]?.value ?? utf8('')).trim()).toBe(`${last}`);
+    const response = outcome.type === 'answer' && outcome.answer.type === 'ok' ? outcome.answer.response : null;
+    expect(response?.type === 'range' && text(response.kvs[0]?.value ?? utf8('')).trim()).toBe(`${lastWrite}`);
   }
   expect(crashPoints).toBeGreaterThan(20);
 });
@@ -113,19 +114,22 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   it('catches up after a power loss at each operation of receiving and installing a snapshot (R17, DS2)', () => {
     let crashPoints = 0;
     for (let point = 1; ; point++) {
-      let seen = 0;
-      let behind: World | null = null;
+      let operationCount = 0;
+      let laggingWorld: World | null = null;
       const sabotage = observeDisk((world, operation) => {
-        const counts =
+        const isCrashPoint =
           isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
-        if (world === behind && counts) seen++;
+        if (world === laggingWorld && isCrashPoint) operationCount++;
       });
       const cluster = createLaggingCluster({ seed: point, durable, sabotage });
-      behind = cluster.member(3).world;
+      laggingWorld = cluster.member(3).world;
       cluster.restart(3);
-      const reached = cluster.runUntil(() => seen >= point || cluster.invariants.snapshotsInstalled > 0, 5_000_000);
+      const reached = cluster.runUntil(
+        () => operationCount >= point || cluster.invariants.snapshotsInstalled > 0,
+        5_000_000,
+      );
       expect(reached).toBe(true);
-      if (seen < point) break;
+      if (operationCount < point) break;
       crashPoints++;
       cluster.crash(3);
       cluster.restart(3);
@@ -167,13 +171,13 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     expect(cluster.runUntil(() => offsets.length >= 10, 5_000_000)).toBe(true);
     cluster.partition([3], [1, 2]);
     cluster.run(50_000);
-    const before = offsets.splice(0);
+    const earlierOffsets = offsets.splice(0);
     // Meanwhile the others make newer snapshots.
     write(cluster, 45, 90);
     cluster.heal();
     expectEqualStates(cluster, 'after healing');
     expect(Math.min(...offsets)).toBeGreaterThan(1_000);
-    expect(Math.min(...offsets)).toBeLessThanOrEqual(Math.max(...before));
+    expect(Math.min(...offsets)).toBeLessThanOrEqual(Math.max(...earlierOffsets));
     expect(indexes.size).toBe(1);
     expect(cluster.invariants.snapshotsInstalled).toBe(1);
   });
@@ -197,8 +201,8 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     write(cluster, 160, 161);
     cluster.run(500_000);
     for (const id of cluster.ids) {
-      const listed = cluster.member(id).world.files.execute({ type: 'list' });
-      const files = listed.type === 'names' ? listed.names.filter((name) => name.startsWith('snapshot')) : [];
+      const listing = cluster.member(id).world.files.execute({ type: 'list' });
+      const files = listing.type === 'names' ? listing.names.filter((name) => name.startsWith('snapshot')) : [];
       expect(files.length).toBe(durable ? 0 : 1);
     }
   });
@@ -234,8 +238,8 @@ it('a leader does not send a corrupt snapshot: it stops and explains how to reco
   const cluster = createLaggingCluster({ seed: 1, mayStop: true });
   const leader = cluster.leader();
   const { files } = cluster.member(leader).world;
-  const listed = files.execute({ type: 'list' });
-  const file = listed.type === 'names' ? listed.names.find((name) => name.startsWith('snapshot-')) : undefined;
+  const listing = files.execute({ type: 'list' });
+  const file = listing.type === 'names' ? listing.names.find((name) => name.startsWith('snapshot-')) : undefined;
   files.corrupt(file ?? '', 1_000);
   cluster.restart(3);
   expect(cluster.runUntil(() => cluster.stopped.has(leader), 5_000_000)).toBe(true);
@@ -255,13 +259,13 @@ it("a member's own unfinished snapshot does not replace a newer one that has arr
   const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL, sabotage });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 8);
-  const behind = cluster.ids.find((id) => id !== cluster.leader()) as number;
-  target = cluster.member(behind).world;
+  const laggingMember = cluster.ids.find((id) => id !== cluster.leader()) as number;
+  target = cluster.member(laggingMember).world;
   for (let i = 8; ownSnapshotAppends < 3; i++) write(cluster, i, i + 1, 10_000);
-  cluster.member(behind).world.setDiskSlowness(50);
+  cluster.member(laggingMember).world.setDiskSlowness(50);
   cluster.partition(
-    [behind],
-    cluster.ids.filter((id) => id !== behind),
+    [laggingMember],
+    cluster.ids.filter((id) => id !== laggingMember),
   );
   // Makes the newer snapshot much smaller.
   for (let i = 0; i < 20; i++) write(cluster, i, i + 1, 1);
@@ -272,11 +276,11 @@ it("a member's own unfinished snapshot does not replace a newer one that has arr
   expect(cluster.runUntil(() => leaderFirstIndex() > 60, 2_000_000)).toBe(true);
   cluster.heal();
   expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 60_000_000)).toBe(true);
-  const installed = cluster.member(behind).status()?.appliedIndex ?? 0;
+  const installedIndex = cluster.member(laggingMember).status()?.appliedIndex ?? 0;
   cluster.run(20_000_000);
-  cluster.crash(behind);
-  cluster.restart(behind);
+  cluster.crash(laggingMember);
+  cluster.restart(laggingMember);
   cluster.filter = () => 'drop';
-  expect(cluster.runUntil(() => cluster.member(behind).status()?.phase === 'running', 3_000_000)).toBe(true);
-  expect(cluster.member(behind).status()?.appliedIndex).toBeGreaterThanOrEqual(installed);
+  expect(cluster.runUntil(() => cluster.member(laggingMember).status()?.phase === 'running', 3_000_000)).toBe(true);
+  expect(cluster.member(laggingMember).status()?.appliedIndex).toBeGreaterThanOrEqual(installedIndex);
 });

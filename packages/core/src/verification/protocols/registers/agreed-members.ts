@@ -18,7 +18,7 @@ export interface MemberChanges {
 /** Options of `AgreedMembers`. */
 export interface AgreedMembersOptions extends MemberChanges {
   /** Number of initial members. */
-  readonly first: number;
+  readonly initialCount: number;
   readonly nowUs: () => number;
 }
 
@@ -47,7 +47,7 @@ export class AgreedMembers extends Archived {
   constructor(options: AgreedMembersOptions) {
     super();
     this.#options = options;
-    this.#decisions = [{ atUs: 0, membership: initialMembership(firstIds(options.first)) }];
+    this.#decisions = [{ atUs: 0, membership: initialMembership(firstIds(options.initialCount)) }];
   }
 
   get latest(): Membership {
@@ -102,7 +102,7 @@ export class AgreedMembers extends Archived {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));
     const usedIds = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
-    const spare = firstIds(this.#options.first + this.#options.spares).find((id) => !usedIds.has(id));
+    const spare = firstIds(this.#options.initialCount + this.#options.spares).find((id) => !usedIds.has(id));
     const [voter, learner] = [this.#pick('voter', voters), this.#pick('learner', learners)];
     const others = voters.filter((id) => id !== voter);
     const candidateChanges: (readonly [readonly number[], readonly number[]])[] = [];
@@ -113,13 +113,13 @@ export class AgreedMembers extends Archived {
     }
     if (others.length >= VOTERS_MIN)
       candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
-    const allowedChanges = candidateChanges.filter(([votes, follows]) =>
-      mayAdvanceEpoch(this.latest, voting, { members: [...votes, ...follows], voters: votes }),
+    const allowedChanges = candidateChanges.filter(([newVoters, newLearners]) =>
+      mayAdvanceEpoch(this.latest, voting, { members: [...newVoters, ...newLearners], voters: newVoters }),
     );
     const chosen = this.#pick('change', allowedChanges);
     if (chosen === undefined) return;
-    const [votes, follows] = [sorted(chosen[0]), sorted([...chosen[0], ...chosen[1]])];
-    const membership = { epoch: epoch + 1, first, members: follows, voters: votes, before: voters };
+    const [newVoters, newMembers] = [sorted(chosen[0]), sorted([...chosen[0], ...chosen[1]])];
+    const membership = { epoch: epoch + 1, first, members: newMembers, voters: newVoters, before: voters };
     this.#decisions.push({ atUs: this.#options.nowUs(), membership });
   }
 

@@ -2,12 +2,12 @@ import { describe, expect, it } from 'vitest';
 import type { Level } from '../../../registers/index.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Check } from '../../simulation/search/check.ts';
-import { causalSessions, honestAnswers } from './checks.ts';
+import { causalSessions, validResponses } from './checks.ts';
 
 interface Step {
   readonly f: 'read' | 'write';
   readonly key?: string;
-  readonly asked: Level;
+  readonly requestedLevel: Level;
   readonly degradeTo?: Level;
   readonly level: Level;
   readonly v: number | null;
@@ -16,12 +16,12 @@ interface Step {
   readonly client?: number;
 }
 
-function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map([['begun', -1]]))): string {
+function checkSteps(steps: readonly Step[], check: Check = validResponses(new Map([['begun', -1]]))): string {
   const history = steps.flatMap(
-    ({ f, key = 'k', asked, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
+    ({ f, key = 'k', requestedLevel, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
       const commonFields = { process: client ?? 100 + i, f, key, time: 0 };
       const request = {
-        level: asked,
+        level: requestedLevel,
         v: f === 'write' ? v : null,
         token: '',
         session: client !== undefined,
@@ -43,45 +43,45 @@ function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map
   return checker.judge().sentence;
 }
 
-const WRITE = { f: 'write', asked: 'eventual', level: 'eventual', v: 1 } as const;
+const WRITE = { f: 'write', requestedLevel: 'eventual', level: 'eventual', v: 1 } as const;
 
 describe('the validResponses check', () => {
   it('accepts responses that have an acceptable level and return written values', () => {
     const reads = [
-      { f: 'read', asked: 'weak', level: 'weak', v: 1 },
-      { f: 'read', asked: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
-      { f: 'read', key: 'begun', asked: 'causal', level: 'causal', v: -1 },
+      { f: 'read', requestedLevel: 'weak', level: 'weak', v: 1 },
+      { f: 'read', requestedLevel: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
+      { f: 'read', key: 'begun', requestedLevel: 'causal', level: 'causal', v: -1 },
     ] as const;
     expect(checkSteps([WRITE, ...reads])).toBe('');
   });
 
   it('rejects a response with a lower level than the client accepts', () => {
-    expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain(
+    expect(checkSteps([{ ...WRITE, requestedLevel: 'strong' }])).toContain(
       'served at eventual, but its client requires strong',
     );
-    expect(checkSteps([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('requires causal');
+    expect(checkSteps([{ ...WRITE, requestedLevel: 'strong', degradeTo: 'causal' }])).toContain('requires causal');
   });
 
   it.each([
-    ['belongs to another key', [WRITE, { f: 'read', key: 'other', asked: 'weak', level: 'weak', v: 1 }]],
+    ['belongs to another key', [WRITE, { f: 'read', key: 'other', requestedLevel: 'weak', level: 'weak', v: 1 }]],
     [
       'was certainly not written',
       [
         { ...WRITE, fails: true },
-        { f: 'read', asked: 'weak', level: 'weak', v: 1 },
+        { f: 'read', requestedLevel: 'weak', level: 'weak', v: 1 },
       ],
     ],
-    ['was written only later', [{ f: 'read', asked: 'weak', level: 'weak', v: 1 }, WRITE]],
+    ['was written only later', [{ f: 'read', requestedLevel: 'weak', level: 'weak', v: 1 }, WRITE]],
   ] as const)('rejects a read of a value that %s', (_, steps) => {
     expect(checkSteps(steps)).toContain('which nobody had written there');
   });
 });
 
 describe('sessions', () => {
-  const causalWrite = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
+  const causalWrite = { f: 'write', requestedLevel: 'causal', level: 'causal', v: 1, client: 1 } as const;
 
   it.each(['causal', 'strong'] as const)('a %s read must see its session’s causal writes', (level) => {
-    const matchingRead = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
+    const matchingRead = { f: 'read', requestedLevel: level, level, v: 1, client: 1 } as const;
     expect(checkSteps([causalWrite, matchingRead], causalSessions())).toBe('');
     expect(checkSteps([causalWrite, { ...matchingRead, v: null }], causalSessions())).not.toBe('');
     expect(checkSteps([causalWrite, { ...matchingRead, v: null, client: 2 }], causalSessions())).toBe('');

@@ -9,10 +9,10 @@ import {
   type Operation,
   pairOperations,
 } from '../../checkers/index.ts';
-import { type Check, checkAtEnd, type Judgement } from '../../simulation/search/check.ts';
-import { DELETED_PREFIX, type InvocationValue, SIBLINGS } from './workload.ts';
+import { type Check, type CheckResult, checkAtEnd } from '../../simulation/search/check.ts';
+import { DELETED_PREFIX, type InvocationValue, SIBLINGS_PREFIX } from './workload.ts';
 
-const VALID: Judgement = { result: 'valid', sentence: '' };
+const VALID: CheckResult = { result: 'valid', sentence: '' };
 
 /**
  * First process number of the synthetic clients that write the initial values. It is higher than that of any real
@@ -26,7 +26,7 @@ type InitialValues = ReadonlyMap<string, number>;
 interface ServedOperation {
   readonly operation: Operation;
   /** The request as the client sent it, including the requested level. */
-  readonly asked: InvocationValue;
+  readonly request: InvocationValue;
   /** The level at which the operation was served, or null if it was not. */
   readonly level: Level | null;
   /** The value that was written or read. */
@@ -34,34 +34,34 @@ interface ServedOperation {
 }
 
 function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] {
-  const asked = new Map(history.map((event) => [event.index, event]));
+  const eventsByIndex = new Map(history.map((event) => [event.index, event]));
   // Keys with siblings are checked by `SiblingInvariants` instead.
-  const registerOperations = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS));
+  const registerOperations = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS_PREFIX));
   const keys = [...new Set(registerOperations.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
   return registerOperations.flatMap((operation) => {
-    const request = asked.get(operation.invokeIndex)?.value as InvocationValue;
-    const answer = operation.outcome === 'ok' ? (operation.value as { level: Level; v: unknown }) : null;
-    const level = answer?.level ?? null;
+    const request = eventsByIndex.get(operation.invokeIndex)?.value as InvocationValue;
+    const response = operation.outcome === 'ok' ? (operation.value as { level: Level; v: unknown }) : null;
+    const level = response?.level ?? null;
     if (operation.f === 'range') {
-      const reads = answer === null ? [] : expandRange(operation.key, keys, operation.value as RangeAnswer);
-      return reads.map(([key, v]) => ({ operation: { ...operation, f: 'read', key }, asked: request, level, v }));
+      const reads = response === null ? [] : expandRange(operation.key, keys, operation.value as RangeResponse);
+      return reads.map(([key, v]) => ({ operation: { ...operation, f: 'read', key }, request, level, v }));
     }
-    const v = operation.f === 'write' ? request.v : (answer?.v ?? null);
-    return [{ operation, asked: request, level, v }];
+    const v = operation.f === 'write' ? request.v : (response?.v ?? null);
+    return [{ operation, request, level, v }];
   });
 }
 
-interface RangeAnswer {
+interface RangeResponse {
   readonly v: readonly (readonly [key: string, v: number])[];
   readonly more: boolean;
 }
 
 /** Treats a range as a read of each of its keys, including those that it did not find. */
-function expandRange(prefix: string, keys: readonly string[], { v, more }: RangeAnswer): [string, unknown][] {
+function expandRange(prefix: string, keys: readonly string[], { v, more }: RangeResponse): [string, unknown][] {
   const found = new Map(v);
   const last = v.at(-1)?.[0] ?? '';
-  const within = keys.filter((key) => key.startsWith(prefix) && (!more || key <= last));
-  return [...new Set([...within, ...found.keys()])].map((key) => [key, found.get(key) ?? null]);
+  const keysInRange = keys.filter((key) => key.startsWith(prefix) && (!more || key <= last));
+  return [...new Set([...keysInRange, ...found.keys()])].map((key) => [key, found.get(key) ?? null]);
 }
 
 /**
@@ -71,7 +71,7 @@ function expandRange(prefix: string, keys: readonly string[], { v, more }: Range
 export function strongLinearizable(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Linearizability of strong operations', (history) => {
     const operations = extractOperations(history);
-    const seen = new Set(
+    const stronglyReadValues = new Set(
       operations
         .filter(({ operation, level }) => operation.f === 'read' && level === 'strong')
         .map(({ operation, v }) => keyValueId(operation.key, v)),
@@ -88,7 +88,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
       if (outcome === 'fail' || (f === 'read' && level !== 'strong')) continue;
       const isStrong = level === 'strong';
       // Omit a write of unknown outcome that was never read, because it may not have happened.
-      if (!isStrong && !seen.has(keyValueId(key, v))) continue;
+      if (!isStrong && !stronglyReadValues.has(keyValueId(key, v))) continue;
       const event = { index: 0, process, f, key, value: f === 'read' ? null : v, time: 0 } as const;
       events.push({ ...event, type: 'invoke', at: invokedAt });
       if (isStrong) events.push({ ...event, type: 'ok', value: v, at: completedAt });
@@ -117,17 +117,27 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Causal consistency', (history) => {
     const recorded = extractOperations(history)
       .filter(({ operation }) => !operation.key.startsWith(DELETED_PREFIX))
-      .flatMap(({ operation, asked, level, v }, i) => {
+      .flatMap(({ operation, request, level, v }, i) => {
         const { f, key, outcome, invokedAt, completedAt, process } = operation;
         if (outcome === 'fail') return [];
-        const inSession = asked.session && (level === 'causal' || level === 'strong') && asked.limit === undefined;
+        const inSession = request.session && (level === 'causal' || level === 'strong') && request.limit === undefined;
         if (inSession) return [{ process, f, key, value: v, outcome, invokedAt, completedAt }];
         if (f === 'read') return [];
-        const late = Number.POSITIVE_INFINITY;
-        return [{ process: 1_000_000 + i, f, key, value: v, outcome: 'info' as const, invokedAt, completedAt: late }];
+        const neverCompletes = Number.POSITIVE_INFINITY;
+        return [
+          {
+            process: 1_000_000 + i,
+            f,
+            key,
+            value: v,
+            outcome: 'info' as const,
+            invokedAt,
+            completedAt: neverCompletes,
+          },
+        ];
       });
     for (const [i, [key, value]] of [...initial].entries()) {
-      if (key.startsWith(DELETED_PREFIX) || key.startsWith(SIBLINGS)) continue;
+      if (key.startsWith(DELETED_PREFIX) || key.startsWith(SIBLINGS_PREFIX)) continue;
       const write = {
         process: INITIAL_WRITER + i,
         f: 'write',
@@ -152,18 +162,18 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
 export function keepsInitialData(initial: InitialValues): Check {
   return checkAtEnd('Initial data', (history) => {
     const isPermanent = (key: string) => initial.has(key) && !key.startsWith(DELETED_PREFIX);
-    const missed = extractOperations(history).find(
+    const emptyRead = extractOperations(history).find(
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
     );
-    if (missed === undefined) return VALID;
-    return invalid(`a ${missed.level} read found nothing at ${missed.operation.key}, which has an initial value`);
+    if (emptyRead === undefined) return VALID;
+    return invalid(`a ${emptyRead.level} read found nothing at ${emptyRead.operation.key}, which has an initial value`);
   });
 }
 
 /**
  * Checks that every response has at least the level that its client accepts, and that reads return only written values.
  */
-export function honestAnswers(initial: InitialValues = new Map()): Check {
+export function validResponses(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Honest answers', (history) => {
     const operations = extractOperations(history);
     const writeStarts = new Map([...initial].map(([key, value]) => [keyValueId(key, value), Number.NEGATIVE_INFINITY]));
@@ -171,10 +181,10 @@ export function honestAnswers(initial: InitialValues = new Map()): Check {
       const { f, key, outcome, invokedAt } = operation;
       if (f === 'write' && outcome !== 'fail') writeStarts.set(keyValueId(key, v), invokedAt);
     }
-    for (const { operation, asked, level, v } of operations) {
+    for (const { operation, request, level, v } of operations) {
       const { f, key, completedAt } = operation;
       if (level === null) continue;
-      const minLevel = asked.degradeTo ?? asked.level;
+      const minLevel = request.degradeTo ?? request.level;
       if (LEVELS.indexOf(level) < LEVELS.indexOf(minLevel)) {
         return invalid(`a ${f} of ${key} was served at ${level}, but its client requires ${minLevel}`);
       }
@@ -186,7 +196,7 @@ export function honestAnswers(initial: InitialValues = new Map()): Check {
   });
 }
 
-function invalid(sentence: string): Judgement {
+function invalid(sentence: string): CheckResult {
   return { result: 'invalid', sentence };
 }
 

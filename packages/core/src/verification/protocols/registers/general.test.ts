@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { runOnce } from '../../simulation/search/run.ts';
-import { type CampaignReport, unseen } from '../../simulation/search/search.ts';
+import { type CampaignReport, unreachedConditions } from '../../simulation/search/search.ts';
 import { generalRegisters } from './searches.ts';
 
 const SEEDS = 24;
@@ -50,7 +50,7 @@ describe('the registers under random faults', () => {
  */
 function expectExercised(report: CampaignReport): void {
   expect(report.undecided).toBe(0);
-  expect(unseen(report)).toEqual([]);
+  expect(unreachedConditions(report)).toEqual([]);
   for (const level of ['strong', 'causal', 'eventual', 'weak']) {
     expect(report.counts[level], level).toBeGreaterThan(20 * SEEDS);
   }

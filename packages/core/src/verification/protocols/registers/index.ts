@@ -1,10 +1,10 @@
 export { REGISTER_BUGS } from './bugs/bugs.ts';
 export { causalSessions, strongLinearizable } from './checks.ts';
-export { lostWith, registers } from './protocol.ts';
+export { registerOutcomeAfterCrash, registers } from './protocol.ts';
 export { generalRegisters, registersRaces } from './searches.ts';
 export {
-  type AskedOfRegisters,
   QUICK_REGISTERS,
+  type RegistersClientRequest,
   type RegistersSimulationOptions,
   type RegistersTypes,
 } from './types.ts';

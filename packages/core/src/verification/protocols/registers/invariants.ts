@@ -3,8 +3,8 @@ import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
 import { type Archive, Archived, bool, map, record, varint } from '../../../consensus/codecs.ts';
 import {
   compareTags,
+  type DurableSummary,
   type HostStatus,
-  type Memory,
   type RegisterOutcome,
   type RegisterRequest,
   type Tag,
@@ -47,7 +47,7 @@ interface AcknowledgedTag {
   readonly member: number | null;
 }
 
-const MEMORY = record<Memory>({
+const MEMORY = record<DurableSummary>({
   vector: { encode: writeVectorClock, decode: readVectorClock },
   joined: bool,
   collectedThrough: json(),
@@ -55,7 +55,7 @@ const MEMORY = record<Memory>({
 });
 
 export class RegistersInvariants extends Archived {
-  readonly #violated: (rule: string, sentence: string) => void;
+  readonly #reportViolation: (rule: string, sentence: string) => void;
   readonly #siblings: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The highest acknowledged tag (version timestamp) of each key, separately for each member and for majorities. */
@@ -64,12 +64,12 @@ export class RegistersInvariants extends Archived {
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
   /** Each member's state when it crashed. It must still have that state after the restart. */
-  #statesAtCrash = new Map<number, Memory>();
+  #statesAtCrash = new Map<number, DurableSummary>();
 
-  constructor(violated: (rule: string, sentence: string) => void) {
+  constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
-    this.#violated = violated;
-    this.#siblings = new SiblingInvariants(violated);
+    this.#reportViolation = reportViolation;
+    this.#siblings = new SiblingInvariants(reportViolation);
   }
 
   counts(): Record<CounterName, number> {
@@ -111,14 +111,14 @@ export class RegistersInvariants extends Archived {
   ): void {
     const holder = level === 'strong' ? null : member;
     const name = `${holder ?? 0} ${key}`;
-    const before = this.#acknowledgedTags.get(name);
-    if (before === undefined || compareTags(before.tag, tag) < 0)
+    const previous = this.#acknowledgedTags.get(name);
+    if (previous === undefined || compareTags(previous.tag, tag) < 0)
       this.#acknowledgedTags.set(name, { key, tag, member: holder });
   }
 
   onStatus(member: number, { counters, collected, superseded, checkpoints }: HostStatus): void {
     const { hintsDelivered, degraded, driftRefusals, waits, auditRepairs, readRepairs } = counters;
-    const counted = {
+    const currentCounts = {
       hintsDelivered,
       degraded,
       driftRefusals,
@@ -129,30 +129,31 @@ export class RegistersInvariants extends Archived {
       superseded,
       checkpoints,
     };
-    const before = this.#incarnationCounts.get(member) ?? {};
-    for (const name of Object.keys(counted) as (keyof typeof counted)[])
-      if (counted[name] !== before[name]) this.#count(name, counted[name] - (before[name] ?? 0));
-    this.#incarnationCounts.set(member, counted);
+    const previousCounts = this.#incarnationCounts.get(member) ?? {};
+    for (const name of Object.keys(currentCounts) as (keyof typeof currentCounts)[])
+      if (currentCounts[name] !== previousCounts[name])
+        this.#count(name, currentCounts[name] - (previousCounts[name] ?? 0));
+    this.#incarnationCounts.set(member, currentCounts);
   }
 
   /** Called when a member crashes. `memory` is its state at that moment, or null if it was still reading its log. */
-  onDied(member: number, memory: Memory | null): void {
+  onDied(member: number, memory: DurableSummary | null): void {
     this.#incarnationCounts.delete(member);
     if (memory !== null) this.#statesAtCrash.set(member, memory);
   }
 
   /** Called when a member has read its log after a start. */
-  onStarted(member: number, after: Memory): void {
+  onStarted(member: number, afterRestart: DurableSummary): void {
     const beforeCrash = this.#statesAtCrash.get(member);
     this.#statesAtCrash.delete(member);
     if (beforeCrash === undefined) return;
     const reportForgotten = (what: string) =>
-      this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
-    if (!dominatesOrEquals(after.vector, beforeCrash.vector))
-      reportForgotten(`that it had seen ${beforeCrash.vector}: it now reports ${after.vector}`);
-    if (beforeCrash.joined && !after.joined) reportForgotten('that it takes part in majorities');
+      this.#reportViolation('Memory', `member ${member} starts again, and has forgotten ${what}`);
+    if (!dominatesOrEquals(afterRestart.vector, beforeCrash.vector))
+      reportForgotten(`that it had seen ${beforeCrash.vector}: it now reports ${afterRestart.vector}`);
+    if (beforeCrash.joined && !afterRestart.joined) reportForgotten('that it takes part in majorities');
     for (const [key, tag] of beforeCrash.tags) {
-      if (compareTags(laterTag(after.tags.get(key) ?? null, after.collectedThrough), tag) < 0)
+      if (compareTags(laterTag(afterRestart.tags.get(key) ?? null, afterRestart.collectedThrough), tag) < 0)
         reportForgotten(`its version of ${key}`);
     }
   }
@@ -172,7 +173,10 @@ export class RegistersInvariants extends Archived {
       for (const { member, tagOf } of members) {
         if (compareTags(tagOf(key), tag) >= 0) continue;
         const who = holder === null ? 'a majority' : `member ${holder}`;
-        this.#violated('Acknowledged', `a write of ${key} that ${who} acknowledged is missing at member ${member}`);
+        this.#reportViolation(
+          'Acknowledged',
+          `a write of ${key} that ${who} acknowledged is missing at member ${member}`,
+        );
       }
     }
   }
@@ -211,7 +215,7 @@ export interface SiblingHolder {
 }
 
 export class SiblingInvariants extends Archived {
-  readonly #violated: (rule: string, sentence: string) => void;
+  readonly #reportViolation: (rule: string, sentence: string) => void;
   /** Maps each causal context that a response returned to the sibling values returned with it. */
   #valuesByContext = new Map<string, string[]>();
   /** Values that some write tried to replace, even if that write was not acknowledged. */
@@ -223,16 +227,16 @@ export class SiblingInvariants extends Archived {
    */
   #uncheckedKeys = new Set<string>();
 
-  constructor(violated: (rule: string, sentence: string) => void) {
+  constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
-    this.#violated = violated;
+    this.#reportViolation = reportViolation;
   }
 
   onRequest(request: RegisterRequest): void {
     if (request.type !== 'writeSibling') return;
-    const wasGiven = request.context.length === 0 || this.#valuesByContext.has(toHex(request.context));
-    if (!wasGiven) this.#uncheckedKeys.add(request.key);
-    for (const value of this.#seenBy(request.context)) this.#maybeReplaced.add(value);
+    const isKnownContext = request.context.length === 0 || this.#valuesByContext.has(toHex(request.context));
+    if (!isKnownContext) this.#uncheckedKeys.add(request.key);
+    for (const value of this.#getValuesInContext(request.context)) this.#maybeReplaced.add(value);
   }
 
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
@@ -245,7 +249,7 @@ export class SiblingInvariants extends Archived {
       this.#valuesByContext.set(name, [...values]);
     } else if (outcome.type === 'written' && request.type === 'writeSibling') {
       const value = request.value === null ? null : tagToString(outcome.tag);
-      this.#acknowledged.push({ key: request.key, value, replaced: this.#seenBy(request.context), member });
+      this.#acknowledged.push({ key: request.key, value, replaced: this.#getValuesInContext(request.context), member });
     }
   }
 
@@ -257,19 +261,19 @@ export class SiblingInvariants extends Archived {
   /** Checks all siblings. Called when every running member is idle. */
   check(members: readonly SiblingHolder[]): void {
     for (const { member, siblingsOf } of members) {
-      const names = new Map<string, ReadonlySet<string>>();
+      const siblingsByKey = new Map<string, ReadonlySet<string>>();
       for (const { key, value, replaced, member: holder } of this.#acknowledged) {
         if (this.#uncheckedKeys.has(key)) continue;
-        const currentSiblings = names.get(key) ?? new Set(siblingsOf(key).map(tagToString));
-        names.set(key, currentSiblings);
+        const currentSiblings = siblingsByKey.get(key) ?? new Set(siblingsOf(key).map(tagToString));
+        siblingsByKey.set(key, currentSiblings);
         if (value !== null && !currentSiblings.has(value) && !this.#maybeReplaced.has(value)) {
-          this.#violated(
+          this.#reportViolation(
             'Siblings',
             `a value of ${key} that member ${holder} acknowledged, and nobody had seen, is lost`,
           );
         }
         if (replaced.some((each) => currentSiblings.has(each))) {
-          this.#violated(
+          this.#reportViolation(
             'Siblings',
             `a value of ${key} that was replaced at member ${holder} appears at member ${member} again`,
           );
@@ -278,7 +282,7 @@ export class SiblingInvariants extends Archived {
     }
   }
 
-  #seenBy(context: Uint8Array): readonly string[] {
+  #getValuesInContext(context: Uint8Array): readonly string[] {
     return this.#valuesByContext.get(toHex(context)) ?? [];
   }
 

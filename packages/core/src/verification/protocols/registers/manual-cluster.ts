@@ -54,7 +54,7 @@ class Member {
   }
 }
 
-interface MoveOptions {
+interface MembershipChangeOptions {
   readonly learners?: readonly number[];
   readonly notify?: readonly number[];
 }
@@ -73,15 +73,15 @@ export interface ClusterSettings extends Partial<Omit<RegistersOptions, 'rules'>
 
 /** A cluster of registers that a test controls step by step. */
 export class RegistersCluster {
-  readonly answers = new Map<number, RegisterOutcome>();
+  readonly outcomes = new Map<number, RegisterOutcome>();
   readonly members = new Map<number, Member>();
   /** Return true to drop a message. */
-  cut: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
+  shouldDrop: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
   /** Return true to hold a message in `heldMessages` until the test releases it. */
-  holdFilter: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
+  shouldHold: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
   heldMessages: InFlightMessage[] = [];
   /** Members whose disks do not complete any write. */
-  readonly slowDisks = new Set<number>();
+  readonly stalledDisks = new Set<number>();
   nowUs = 0;
   tracer: RegistersTracer | null = null;
   /** Settings for members that are started from now on. */
@@ -105,14 +105,14 @@ export class RegistersCluster {
   }
 
   /** Changes the membership and starts new members. Notifies all members, or only those in `notify`. */
-  move(voters: readonly number[], { learners = [], notify }: MoveOptions = {}): void {
+  changeMembership(voters: readonly number[], { learners = [], notify }: MembershipChangeOptions = {}): void {
     const { epoch, first, voters: before } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);
     this.#membership = { epoch: epoch + 1, first, members, voters, before };
-    const wall = this.member(1).wallMs;
+    const wallMs = this.member(1).wallMs;
     for (const id of members) {
       if (this.members.has(id)) continue;
-      this.members.set(id, new Member(id * 100 + 1, wall));
+      this.members.set(id, new Member(id * 100 + 1, wallMs));
       this.start(id);
     }
     for (const id of notify ?? members) this.sendMembership(id);
@@ -169,7 +169,7 @@ export class RegistersCluster {
   }
 
   /** Sends a request to member `id`, and returns the request's ID. */
-  ask(id: number, request: RegisterRequest): number {
+  submit(id: number, request: RegisterRequest): number {
     const requestId = ++this.#lastId;
     this.step(id, { type: 'request', id: requestId, request });
     return requestId;
@@ -179,43 +179,50 @@ export class RegistersCluster {
     this.step(id, { type: 'cancel', id: request });
   }
 
-  write(id: number, key: string, value: string | null, level: Level, more: Partial<RegisterRequest> = {}): number {
+  write(id: number, key: string, value: string | null, level: Level, overrides: Partial<RegisterRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
-    return this.ask(id, {
+    return this.submit(id, {
       type: 'write',
       key,
       value: bytes,
       tag: null,
       ...requestDefaults(level),
-      ...more,
+      ...overrides,
     } as RegisterRequest);
   }
 
-  read(id: number, key: string, level: Level, more: Partial<RegisterRequest> = {}): number {
-    return this.ask(id, { type: 'read', key, ...requestDefaults(level), ...more } as RegisterRequest);
+  read(id: number, key: string, level: Level, overrides: Partial<RegisterRequest> = {}): number {
+    return this.submit(id, { type: 'read', key, ...requestDefaults(level), ...overrides } as RegisterRequest);
   }
 
   /**
    * Writes to a key that keeps siblings (concurrent values). `overrides.context` identifies the values that the client
    * has seen.
    */
-  writeSibling(id: number, key: string, value: string | null, more: Partial<SiblingWriteRequest> = {}): number {
+  writeSibling(id: number, key: string, value: string | null, overrides: Partial<SiblingWriteRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
-    const rest = { level: 'eventual', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
-    return this.ask(id, { type: 'writeSibling', key, value: bytes, context: new Uint8Array(0), ...rest, ...more });
+    const defaults = { level: 'eventual', degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
+    return this.submit(id, {
+      type: 'writeSibling',
+      key,
+      value: bytes,
+      context: new Uint8Array(0),
+      ...defaults,
+      ...overrides,
+    });
   }
 
   /** Returns the concurrent values of a key, with the context that a write needs to replace them. */
   siblings(id: number, key: string, level: 'eventual' | 'causal' = 'eventual'): SiblingsRead {
     const request = { type: 'readSiblings', key, level, degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
-    const outcome = this.answers.get(this.ask(id, request));
+    const outcome = this.outcomes.get(this.submit(id, request));
     if (outcome?.type !== 'siblings') throw new Error(`the read of siblings failed: ${JSON.stringify(outcome)}`);
     return { values: outcome.siblings.map(({ value }) => text(value)), context: outcome.context };
   }
 
   /** Returns the response to a request as a string, or null if there is none yet. */
-  told(request: number): string | null {
-    const outcome = this.answers.get(request);
+  describeOutcome(request: number): string | null {
+    const outcome = this.outcomes.get(request);
     if (outcome === undefined) return null;
     if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return `${outcome.type}: ${outcome.code}`;
     if (outcome.type === 'written') return `written at ${outcome.level}`;
@@ -227,7 +234,7 @@ export class RegistersCluster {
   /** Advances time, then returns the response to a request as a string. */
   runAndGetOutcome(request: number, us = 400 * MS): string | null {
     this.run(us);
-    return this.told(request);
+    return this.describeOutcome(request);
   }
 
   run(us: number): void {
@@ -254,18 +261,18 @@ export class RegistersCluster {
   }
 
   release(): void {
-    const kept = this.heldMessages;
+    const envelopes = this.heldMessages;
     this.heldMessages = [];
-    for (const envelope of kept) this.#arrive(envelope, true);
+    for (const envelope of envelopes) this.#arrive(envelope, true);
     this.deliver();
   }
 
   partition(a: readonly number[], b: readonly number[]): void {
-    this.cut = (from, to) => (a.includes(from) && b.includes(to)) || (b.includes(from) && a.includes(to));
+    this.shouldDrop = (from, to) => (a.includes(from) && b.includes(to)) || (b.includes(from) && a.includes(to));
   }
 
   heal(): void {
-    this.cut = () => false;
+    this.shouldDrop = () => false;
   }
 
   /** Saves a replica and continues with a new one that loads its bytes. */
@@ -306,7 +313,7 @@ export class RegistersCluster {
         member.unsynced.push({ mark: effect.mark, record: effect.record });
         return;
       case 'answer':
-        this.answers.set(effect.id, effect.outcome);
+        this.outcomes.set(effect.id, effect.outcome);
         return;
       default:
         effect satisfies never;
@@ -318,7 +325,7 @@ export class RegistersCluster {
     for (const id of this.#alive()) {
       const member = this.member(id);
       const last = member.unsynced.at(-1);
-      if (last === undefined || this.slowDisks.has(id)) continue;
+      if (last === undefined || this.stalledDisks.has(id)) continue;
       didSync = true;
       member.log.push(...member.unsynced.map(({ record }) => record));
       member.unsynced = [];
@@ -337,8 +344,8 @@ export class RegistersCluster {
     const writer = new ByteWriter();
     writeRegisterMessage(writer, send.message);
     const message = readRegisterMessage(new ByteReader(writer.finish()));
-    if (!released && this.holdFilter(from, to, message)) this.heldMessages.push(envelope);
-    else if (this.member(to).alive && !this.cut(from, to, message)) {
+    if (!released && this.shouldHold(from, to, message)) this.heldMessages.push(envelope);
+    else if (this.member(to).alive && !this.shouldDrop(from, to, message)) {
       this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, envelope.sentUs);
     } else this.tracer?.onLost(from, to, message);
   }
@@ -353,12 +360,12 @@ function requestDefaults(level: Level) {
  * that has seen the write.
  */
 export function writeHiddenCause(cluster: RegistersCluster): Uint8Array | null {
-  cluster.cut = (from, to, message) => {
+  cluster.shouldDrop = (from, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (from === 1 || key === 'cause' || message.type === 'delta' || message.type === 'repair');
   };
   const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
   cluster.run(MS);
-  const outcome = cluster.answers.get(cause);
+  const outcome = cluster.outcomes.get(cause);
   return outcome?.type === 'written' ? outcome.token : null;
 }

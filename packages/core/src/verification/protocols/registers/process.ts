@@ -1,4 +1,4 @@
-import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import { type Archive, bool, map, record, varint } from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
 import {
@@ -6,7 +6,7 @@ import {
   type RegisterRequest,
   RegistersHost,
   readRegisterRequest,
-  refused,
+  rejectionOutcome,
   writeRegisterRequest,
 } from '../../../registers/index.ts';
 import { REGISTER_RULES } from '../../../registers/rules.ts';
@@ -16,8 +16,8 @@ import type { AgreedMembers } from './agreed-members.ts';
 import { HostedProcess } from './hosted.ts';
 import type { RegistersInvariants } from './invariants.ts';
 import {
-  type AskedOfRegisters,
   QUICK_REGISTERS,
+  type RegistersClientRequest,
   type RegistersMemberStatus,
   type RegistersSimulationOptions,
   SMALL_CHECKPOINTS,
@@ -110,7 +110,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
 
   onRequest(id: number, bytes: Uint8Array): void {
     const { request, repeats } = decodeClientRequest(bytes);
-    if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, refused(request, 'Failed'));
+    if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, rejectionOutcome(request, 'Failed'));
     this.#submit({ id, request, repeats });
   }
 
@@ -169,14 +169,14 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   }
 }
 
-export function encodeClientRequest({ request, repeats }: AskedOfRegisters): Uint8Array {
-  return encoded((writer) => {
+export function encodeClientRequest({ request, repeats }: RegistersClientRequest): Uint8Array {
+  return encodeToBytes((writer) => {
     writer.bool(repeats);
     writeRegisterRequest(writer, request);
   });
 }
 
-export function decodeClientRequest(bytes: Uint8Array): AskedOfRegisters {
+export function decodeClientRequest(bytes: Uint8Array): RegistersClientRequest {
   const reader = new ByteReader(bytes);
   const repeats = reader.bool();
   return { repeats, request: readRegisterRequest(reader) };

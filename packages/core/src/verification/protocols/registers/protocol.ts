@@ -45,7 +45,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
 }
 
 /** Returns the outcome for a client whose member died while the client waited. */
-export function lostWith(request: RegisterRequest): RegisterOutcome {
+export function registerOutcomeAfterCrash(request: RegisterRequest): RegisterOutcome {
   if (isWrite(request)) return { type: 'Unknown', code: 'TimedOut', reached: [], tag: null };
   return { type: 'NotApplied', code: 'TimedOut', reached: [] };
 }
@@ -60,7 +60,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
 
   constructor(members: number, options: RegistersSimulationOptions, context: RunContext) {
     const { changes = { spares: 0, seed: 0 } } = options;
-    this.#agreedMembers = new AgreedMembers({ ...changes, first: members, nowUs: context.nowUs });
+    this.#agreedMembers = new AgreedMembers({ ...changes, initialCount: members, nowUs: context.nowUs });
     this.#options = options;
     this.#invariants = new RegistersInvariants(context.violated);
   }
@@ -89,7 +89,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   }
 
   lost(request: Uint8Array): RegisterOutcome {
-    return lostWith(decodeClientRequest(request).request);
+    return registerOutcomeAfterCrash(decodeClientRequest(request).request);
   }
 
   onAnswered(): void {}
@@ -122,8 +122,8 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   /** Returns null if a majority of the voters is running, or else the reason why not. */
   suffices(running: readonly RegistersMemberStatus[]): string | null {
     const { voters } = this.#agreedMembers.latest;
-    const votes = running.filter(({ member }) => voters.includes(member)).length;
-    return votes * 2 > voters.length ? null : `only ${votes} of ${voters.length} voters run`;
+    const runningVoters = running.filter(({ member }) => voters.includes(member)).length;
+    return runningVoters * 2 > voters.length ? null : `only ${runningVoters} of ${voters.length} voters run`;
   }
 
   /** Returns null if all members are idle and have converged, or else the reason why not. */
@@ -224,10 +224,10 @@ function encodeToken(token: Uint8Array | null): string | null {
 
 export const readableRegisters: Readable<RegistersMemberStatus> = {
   message: (frame) => summarizeContent(readRegisterMessage(skipFrameHeader(frame))),
-  state: stateOf,
+  state: summarizeState,
 };
 
-export function stateOf({
+export function summarizeState({
   joined,
   records,
   vector,

@@ -5,16 +5,16 @@ import { blackout, clock, crash, disk, freeze, network, partition, pause } from 
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { type Scenario, scenario, swarm } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
-import { causalSessions, honestAnswers, keepsInitialData, strongLinearizable } from './checks.ts';
+import { causalSessions, keepsInitialData, strongLinearizable, validResponses } from './checks.ts';
 import { registers } from './protocol.ts';
 import { QUICK_REGISTERS, type RegistersSimulationOptions, type RegistersTypes } from './types.ts';
-import { INITIAL, levels, SIBLINGS } from './workload.ts';
+import { INITIAL_DATA, levels, SIBLINGS_PREFIX } from './workload.ts';
 
 /** Small pages and few attempts for each read, so that limits are reached within seconds. */
 const SMALL_LIMITS: RegistersSimulationOptions = {
   limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1 },
-  buckets: [{ prefix: SIBLINGS, admits: 'siblings' }],
-  initial: new Map([...INITIAL].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
+  buckets: [{ prefix: SIBLINGS_PREFIX, admits: 'siblings' }],
+  initial: new Map([...INITIAL_DATA].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
 };
 
 /** Number of spare members in seeds with membership changes. */
@@ -79,7 +79,12 @@ export function generalRegisters(
       .afterwards(disk.truncated())
       // All replicas quiesce and converge.
       .eventually('all members come to rest and are equal', { withinUs: seconds(10) })
-      .check(strongLinearizable(INITIAL), causalSessions(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL))
+      .check(
+        strongLinearizable(INITIAL_DATA),
+        causalSessions(INITIAL_DATA),
+        keepsInitialData(INITIAL_DATA),
+        validResponses(INITIAL_DATA),
+      )
   );
 }
 
@@ -106,7 +111,7 @@ export function registersRaces(
       .faults(partition(), network.lossy(), network.slow(), clock.jump(400))
       // All replicas quiesce and converge.
       .eventually('all members come to rest and are equal', { withinUs: seconds(20) })
-      .check(strongLinearizable(INITIAL), keepsInitialData(INITIAL), honestAnswers(INITIAL))
+      .check(strongLinearizable(INITIAL_DATA), keepsInitialData(INITIAL_DATA), validResponses(INITIAL_DATA))
   );
 }
 

@@ -25,7 +25,7 @@ export interface RegistersSimulationOptions {
  * A client's request. If `repeats` is set, a strong write with unknown outcome is retried once, with the same version
  * tag.
  */
-export interface AskedOfRegisters {
+export interface RegistersClientRequest {
   readonly request: RegisterRequest;
   readonly repeats: boolean;
 }
@@ -34,7 +34,7 @@ export type RegistersMemberStatus = HostStatus & { readonly member: number; read
 
 /** The types of requests, outcomes and status in simulated registers. */
 export interface RegistersTypes {
-  readonly request: AskedOfRegisters;
+  readonly request: RegistersClientRequest;
   readonly outcome: RegisterOutcome;
   readonly status: RegistersMemberStatus;
 }

@@ -6,7 +6,7 @@ import type { Level, RegisterRequest } from '../../../registers/index.ts';
 import type { Json } from '../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
 import { fromHex } from './hexadecimal.ts';
-import type { AskedOfRegisters } from './types.ts';
+import type { RegistersClientRequest } from './types.ts';
 
 /** A client's request, as recorded in the value of the invocation. `v` is the value to write, or null. */
 export interface InvocationValue {
@@ -41,14 +41,14 @@ const DEFAULT_WEIGHTS: Readonly<Record<Level, number>> = { strong: 45, causal: 3
 /** Prefix of keys that clients also delete. */
 export const DELETED_PREFIX = 'deleted/';
 /** Prefix of keys that keep concurrent values. */
-export const SIBLINGS = 'siblings/';
+export const SIBLINGS_PREFIX = 'siblings/';
 /** A key that clients only delete and read. Its only value is an initial one. */
 const DELETE_ONLY_KEY = `${DELETED_PREFIX}once`;
 /** The initial data: a key that is never deleted, a key that clients delete, and a key with siblings. */
-export const INITIAL: ReadonlyMap<string, number> = new Map([
+export const INITIAL_DATA: ReadonlyMap<string, number> = new Map([
   ['k0', -1],
   [DELETE_ONLY_KEY, -2],
-  [`${SIBLINGS}0`, -3],
+  [`${SIBLINGS_PREFIX}0`, -3],
 ]);
 /** One in this many operations uses a key with siblings. */
 const SIBLINGS_ONE_IN = 4;
@@ -62,14 +62,14 @@ export function levels({
   siblings = false,
   ranges = false,
   timeoutUs = 240_000,
-}: LevelsOptions = {}): Workload<AskedOfRegisters> {
+}: LevelsOptions = {}): Workload<RegistersClientRequest> {
   return {
     name: 'levels',
     model: 'levels',
     begin: (choice) => {
       if (siblings && choice.draw(SIBLINGS_ONE_IN) === 0) return chooseSiblingOperation(choice);
       if (ranges && choice.draw(RANGES_ONE_IN) === 0) return chooseRangeOperation(choice);
-      return begin(choice, weights, keys);
+      return chooseRegisterOperation(choice, weights, keys);
     },
     next: (intent, answers) => {
       if (answers.length > 0) return done(withSessionToken(intent, answers[0] ?? null));
@@ -78,7 +78,11 @@ export function levels({
   };
 }
 
-function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, number>>, keys: number): Intent {
+function chooseRegisterOperation(
+  { draw, fresh, last }: Choice,
+  weights: Readonly<Record<Level, number>>,
+  keys: number,
+): Intent {
   const keyIndex = draw(keys + 1);
   const key = keyIndex < keys ? `k${keyIndex}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
   const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
@@ -105,7 +109,7 @@ function chooseRangeOperation({ draw, last }: Choice): Intent {
  * values that it saw, but sometimes writes blindly.
  */
 function chooseSiblingOperation({ draw, fresh, last, known }: Choice): Intent {
-  const key = `${SIBLINGS}${draw(2)}`;
+  const key = `${SIBLINGS_PREFIX}${draw(2)}`;
   const isWrite = draw(5) < 3;
   const v = isWrite && draw(4) > 0 ? fresh() : null;
   const level = draw(2) === 0 ? 'causal' : 'eventual';
@@ -124,8 +128,8 @@ function pickLevel(randomWeight: number, weights: Readonly<Record<Level, number>
 }
 
 /** Returns the session token in a response. An empty token starts a new session. */
-function getToken(answer: Json): string {
-  const token = (answer as { token?: string | null } | null)?.token;
+function getToken(response: Json): string {
+  const token = (response as { token?: string | null } | null)?.token;
   return token ?? '';
 }
 
@@ -135,7 +139,7 @@ function withSessionToken({ value }: Intent, answer: Json): Json {
   return { ...response, token: response.token ?? token };
 }
 
-function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {
+function buildRequest({ f, key, value }: Intent, timeoutUs: number): RegistersClientRequest {
   const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as InvocationValue;
   const common = {
     level,
@@ -144,7 +148,7 @@ function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegi
     token: session ? fromHex(token) : null,
   };
   const bytes = v === null ? null : utf8(JSON.stringify(v));
-  if (key.startsWith(SIBLINGS)) {
+  if (key.startsWith(SIBLINGS_PREFIX)) {
     const sibling = { ...common, degradeTo: null, level: level === 'causal' ? 'causal' : 'eventual', key } as const;
     const request: RegisterRequest =
       f === 'read'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { disk } from '../../simulation/faults/index.ts';
 import { Run } from '../../simulation/search/run.ts';
-import { unseen } from '../../simulation/search/search.ts';
+import { unreachedConditions } from '../../simulation/search/search.ts';
 import { formatTrace, parseTrace } from '../../simulation/search/trace.ts';
 import { BUGS } from '../catalog.ts';
 import { paxosBadDisks } from '../paxos/searches.ts';
@@ -16,7 +16,7 @@ describe.each([
   it('keeps every guarantee, and restores all its members without an operator', () => {
     const report = search().run({ seeds: 8 });
     expect(report.violations).toEqual([]);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
   });
 
   it('resumes a run identically from any saved state', () => {

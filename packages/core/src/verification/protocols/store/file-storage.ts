@@ -78,7 +78,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   engine(name: string): Engine {
-    return this.#openFile(name).engine;
+    return this.#getOpenFile(name).engine;
   }
 
   open(token: number, name: string): void {
@@ -86,7 +86,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   create(token: number, name: string): void {
-    this.#staleFiles = this.#staleFiles.filter((stray) => stray !== name);
+    this.#staleFiles = this.#staleFiles.filter((staleName) => staleName !== name);
     this.#add(name, true);
     // An append creates the file if it does not exist. The truncation empties it if it does.
     const bytes = EMPTY_BYTES;
@@ -133,7 +133,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
-    if (this.#task === 'commit') this.#openFile(this.#name).dirty = true;
+    if (this.#task === 'commit') this.#getOpenFile(this.#name).dirty = true;
     this.#end(this.#task === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
   }
 
@@ -152,10 +152,10 @@ export class FileStorage extends Archived implements Storage {
         assert(result.type === 'bytes', 'a read operation returns bytes');
         return this.#onRead(result.bytes);
       case 'commit': {
-        const opened = this.#openFile(this.#name);
-        opened.sizeBytes += this.#addedBytes;
-        opened.isNew = false;
-        opened.dirty = false;
+        const openFile = this.#getOpenFile(this.#name);
+        openFile.sizeBytes += this.#addedBytes;
+        openFile.isNew = false;
+        openFile.dirty = false;
         return this.#end({ type: 'done' });
       }
       case 'repair':
@@ -179,22 +179,22 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #onRead(bytes: Uint8Array): void {
-    const opened = this.#add(this.#name, true);
+    const openFile = this.#add(this.#name, true);
     for (;;) {
-      const length = transactionLengthAt(bytes, opened.sizeBytes);
+      const length = transactionLengthAt(bytes, openFile.sizeBytes);
       if (length === 0) break;
-      const payload = bytes.subarray(opened.sizeBytes + HEADER_BYTES, opened.sizeBytes + length);
-      opened.engine.restore(readTransaction(new ByteReader(payload)));
-      opened.sizeBytes += length;
+      const payload = bytes.subarray(openFile.sizeBytes + HEADER_BYTES, openFile.sizeBytes + length);
+      openFile.engine.restore(readTransaction(new ByteReader(payload)));
+      openFile.sizeBytes += length;
     }
-    for (let at = opened.sizeBytes; at < bytes.length; at++) {
-      if (transactionLengthAt(bytes, at) === 0) continue;
-      const message = `${this.#name} is damaged at byte ${opened.sizeBytes}, before what was written at ${at}`;
+    for (let offset = openFile.sizeBytes; offset < bytes.length; offset++) {
+      if (transactionLengthAt(bytes, offset) === 0) continue;
+      const message = `${this.#name} is damaged at byte ${openFile.sizeBytes}, before what was written at ${offset}`;
       return this.#end({ type: 'error', code: 'CorruptStore', message });
     }
     // Sync the file, because bytes that were written but not synced before the crash are visible without being durable.
     this.#begin('repair', this.#token, this.#name, [
-      { type: 'truncate', file: this.#name, length: opened.sizeBytes },
+      { type: 'truncate', file: this.#name, length: openFile.sizeBytes },
       { type: 'sync', file: this.#name },
       { type: 'syncDirectory' },
     ]);
@@ -202,13 +202,13 @@ export class FileStorage extends Archived implements Storage {
 
   #add(name: string, isNew: boolean): OpenFile {
     const engine = new RottingEngine(this.rot, (token, transaction) => this.#commit(name, token, transaction));
-    const opened: OpenFile = { engine, sizeBytes: 0, isNew, dirty: false };
-    this.#openFiles.set(name, opened);
-    return opened;
+    const openFile: OpenFile = { engine, sizeBytes: 0, isNew, dirty: false };
+    this.#openFiles.set(name, openFile);
+    return openFile;
   }
 
   #commit(name: string, token: number, transaction: Transaction): void {
-    const { sizeBytes, isNew, dirty } = this.#openFile(name);
+    const { sizeBytes, isNew, dirty } = this.#getOpenFile(name);
     const { transactionsOf = (whole: Transaction) => [whole] } = this.#options;
     const parts: Uint8Array[] = [];
     this.#addedBytes = 0;
@@ -243,11 +243,11 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #removeStaleFiles(): void {
-    const name = this.#removalQueue.busy ? undefined : this.#staleFiles.shift();
+    const name = this.#removalQueue.isBusy ? undefined : this.#staleFiles.shift();
     if (name !== undefined) this.#removalQueue.start([{ type: 'remove', file: name }]);
   }
 
-  #openFile(name: string): OpenFile {
+  #getOpenFile(name: string): OpenFile {
     return defined(this.#openFiles.get(name), 'the engine is open');
   }
 
@@ -262,9 +262,9 @@ export class FileStorage extends Archived implements Storage {
     this.#nextToken = field(varint, this.#nextToken);
     this.#staleFiles = field(list(string), this.#staleFiles);
     for (const name of field(list(string), [...this.#openFiles.keys()])) {
-      const opened = this.#openFiles.get(name) ?? this.#add(name, true);
-      Object.assign(opened, field(SIZES, opened));
-      archivePart(field, opened.engine);
+      const openFile = this.#openFiles.get(name) ?? this.#add(name, true);
+      Object.assign(openFile, field(SIZES, openFile));
+      archivePart(field, openFile.engine);
     }
   }
 }
@@ -288,12 +288,12 @@ function transactionLengthAt(bytes: Uint8Array, offset: number): number {
   if (bytes.length - offset < HEADER_BYTES) return 0;
   const reader = new ByteReader(bytes.subarray(offset, offset + HEADER_BYTES));
   if (reader.u32() !== MAGIC) return 0;
-  const sum = reader.u32();
+  const checksum = reader.u32();
   if (reader.u32() !== offset) return 0;
   const length = reader.u32();
   // A torn write may leave zeros after the magic number. Their checksum would match that of an empty transaction.
   if (length === 0) return 0;
   const end = offset + HEADER_BYTES + length;
-  if (end > bytes.length || crc32c(bytes.subarray(offset + HEADER_BYTES, end)) !== sum) return 0;
+  if (end > bytes.length || crc32c(bytes.subarray(offset + HEADER_BYTES, end)) !== checksum) return 0;
   return end - offset;
 }

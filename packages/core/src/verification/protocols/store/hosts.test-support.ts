@@ -13,7 +13,7 @@ import { exactChanges } from './membership.ts';
 import type { Observer } from './observed.ts';
 import { StoreProcess } from './process.ts';
 import { type StoreProtocolDefinition, storeProtocol } from './protocol.ts';
-import { lost } from './requests.ts';
+import { outcomeAfterCrash } from './requests.ts';
 import type { StoreOptions, StoreStatus, StoreTypes } from './types.ts';
 import { WatchHistory } from './watched.ts';
 
@@ -65,12 +65,12 @@ export class Hosts {
         directories.set(member, directory);
         const checkers = {
           invariants: this.#createObserver<Message>(),
-          promises: new LeaseSafety(context),
+          leaseSafety: new LeaseSafety(context),
           onResult: () => {},
         };
         return new StoreProcess(environment, definition.protocol, options, checkers, (id) => directories.get(id) ?? 0);
       },
-      lost,
+      lost: outcomeAfterCrash,
       onAnswered: () => {},
       onCrashed: () => {},
       onWiped: () => {},
@@ -149,22 +149,24 @@ export class Hosts {
   }
 
   /** Whether the member waits to be added to a cluster. */
-  waits(member: number): boolean {
+  isAwaitingJoin(member: number): boolean {
     return this.status(member).configuration.members.length === 0;
   }
 
   /** Adds a waiting member as a voter to the cluster that `existingMember` belongs to. */
-  add(cluster: number, member: number): void {
+  add(existingMember: number, member: number): void {
     for (let i = 0; i < 20 && !this.simulation.voters(member).includes(member); i++) {
       const change =
-        this.simulation.voters(cluster).includes(member) || this.#isMember(cluster, member) ? 'promote' : 'add';
-      this.simulation.control(this.status(cluster).leader, exactChanges(`${change} ${member}`));
+        this.simulation.voters(existingMember).includes(member) || this.#isMember(existingMember, member)
+          ? 'promote'
+          : 'add';
+      this.simulation.control(this.status(existingMember).leader, exactChanges(`${change} ${member}`));
       this.run(1);
     }
     expect(this.simulation.voters(member)).toContain(member);
   }
 
-  #isMember(cluster: number, member: number): boolean {
-    return this.status(cluster).configuration.members.some(({ id }) => id === member);
+  #isMember(existingMember: number, member: number): boolean {
+    return this.status(existingMember).configuration.members.some(({ id }) => id === member);
   }
 }

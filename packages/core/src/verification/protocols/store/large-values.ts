@@ -3,7 +3,7 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
 import { done, type Workload } from '../../simulation/workloads/index.ts';
 import type { StoreRequest } from './types.ts';
-import { ask, askRead, findValue, get } from './workloads/kv-requests.ts';
+import { findValue, get, proposeStep, readStep } from './workloads/kv-requests.ts';
 
 /** One in this many values is large. With more, a run would consist mostly of snapshot transfers. */
 const LARGE_ONE_IN = 8;
@@ -33,9 +33,9 @@ export function withCompactions(workload: Workload<StoreRequest>): Workload<Stor
       choice.draw(COMPACT_ONE_IN) === 0 ? { f: 'compact', key: 'history', value: null } : workload.begin(choice),
     next(intent, answers) {
       if (intent.f !== 'compact') return workload.next(intent, answers);
-      if (answers.length === 0) return askRead(get('key-0'));
+      if (answers.length === 0) return readStep(get('key-0'));
       const revision = findValue(answers[0], 'key-0').mod - KEPT_REVISIONS;
-      return answers.length === 1 && revision > 0 ? ask({ type: 'compact', revision }) : done(null);
+      return answers.length === 1 && revision > 0 ? proposeStep({ type: 'compact', revision }) : done(null);
     },
   };
 }

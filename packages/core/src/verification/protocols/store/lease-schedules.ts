@@ -22,7 +22,7 @@ export interface LeaseScheduleOptions<Message extends { readonly type: string },
   /** Whether this message is the first one of an election. Default: every request. */
   readonly startsCampaign?: (message: Message) => boolean;
   /** The message type with which a follower responds to its leader. */
-  readonly answer: Message['type'];
+  readonly responseType: Message['type'];
 }
 
 type Schedule<Sabotage> = (sabotage: Sabotage, seed: number, recording?: Recording) => void;
@@ -31,7 +31,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   newCluster,
   voteRequestType,
   startsCampaign = ({ type }) => type === voteRequestType,
-  answer,
+  responseType,
 }: LeaseScheduleOptions<Message, Sabotage>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
   const startWithLease = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
@@ -79,11 +79,11 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   };
 
   /** Member 3's last response to leader 1 is delayed until about member 3's election timeout. */
-  const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
+  const lateResponse: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);
     cluster.run(10_000);
-    cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === answer ? 'hold' : 'deliver');
+    cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === responseType ? 'hold' : 'deliver');
     cluster.run(15_000);
     cluster.blockOneWay(1, 3);
     cluster.run(ELECTION_TIMEOUT_US - 10_000);
@@ -95,7 +95,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  return { restart, handOver, lateAnswer };
+  return { restart, handOver, lateAnswer: lateResponse };
 }
 
 /** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */

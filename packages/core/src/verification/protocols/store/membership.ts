@@ -7,7 +7,7 @@ import { AssertionError, assert, unreachable } from '../../../base/assert.ts';
 import { isUnclaimed, memberOf, RESERVED_FOR_VOTER } from '../../../consensus/configuration.ts';
 import type { Configuration, MembershipChange } from '../../../consensus/replica.ts';
 import type { FaultSource } from '../../simulation/faults/source.ts';
-import { planImmediately, source } from '../../simulation/faults/source.ts';
+import { createFaultSource, planImmediately } from '../../simulation/faults/source.ts';
 import type { Control } from '../../simulation/protocol.ts';
 
 const STEPS = ['grow', 'learn', 'learn', 'exchange', 'exchange', 'shrink', 'demote'] as const;
@@ -31,7 +31,7 @@ export interface Spares {
 
 /** Asks the leader for a random membership change. The details depend on the members at that time. */
 export function membershipChange(): FaultSource {
-  return source('membership change', 8, (scene, draw) => {
+  return createFaultSource('membership change', 8, (scene, draw) => {
     const leader = scene.leader();
     const step = STEPS[draw(STEPS.length)] ?? 'grow';
     const pick = draw(1 << 16);
@@ -44,7 +44,7 @@ export function membershipChange(): FaultSource {
  * to one.
  */
 export function membershipWalk(): FaultSource {
-  return source('membership walk', 12, (scene) => {
+  return createFaultSource('membership walk', 12, (scene) => {
     const leader = scene.leader();
     return leader === 0 ? [] : planImmediately({ type: 'control', member: leader, command: control('walk', 0) });
   });
@@ -91,8 +91,8 @@ export function exactChanges(...changes: readonly string[]): Control {
 }
 
 function parseChange(change: string, { directoryOf }: Spares): MembershipChange {
-  const [verb, number] = change.split(' ');
-  const id = Number(number);
+  const [verb, idText] = change.split(' ');
+  const id = Number(idText);
   switch (verb) {
     case 'add':
       return { type: 'addLearner', id, directory: directoryOf(id), context: Uint8Array.of(id) };
@@ -149,8 +149,8 @@ function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares)
 function planExchange(configuration: Configuration, pick: number, spares: Spares): MembershipChange[] {
   const [incoming, ids] = [learners(configuration), voters(configuration)];
   if (incoming.length === 0) return planAdd(configuration, spares);
-  const first = pick % ids.length;
-  const outgoing = [...ids.slice(first), ...ids.slice(0, first)].slice(0, incoming.length);
+  const startIndex = pick % ids.length;
+  const outgoing = [...ids.slice(startIndex), ...ids.slice(0, startIndex)].slice(0, incoming.length);
   return [
     ...incoming.map((id) => ({ type: 'promote', id }) as const),
     ...outgoing.map((id) => ({ type: 'remove', id }) as const),
@@ -175,13 +175,14 @@ function planRemove(ids: readonly number[], pick: number): MembershipChange[] {
 
 function planWalk(configuration: Configuration, spares: Spares): MembershipChange[] {
   const ids = voters(configuration);
-  const first = ids.filter((id) => id <= WALK_VOTERS);
-  const isGrowing = first.length > 0 && configuration.nextMember <= WALK_VOTERS;
+  const originalVoters = ids.filter((id) => id <= WALK_VOTERS);
+  const isGrowing = originalVoters.length > 0 && configuration.nextMember <= WALK_VOTERS;
   const [learner] = learners(configuration);
-  if (isGrowing || (first.length === ids.length && ids.length < WALK_VOTERS)) return planGrow(configuration, spares);
-  if (first.length > 0) {
+  if (isGrowing || (originalVoters.length === ids.length && ids.length < WALK_VOTERS))
+    return planGrow(configuration, spares);
+  if (originalVoters.length > 0) {
     if (learner === undefined) return planAdd(configuration, spares);
-    return [{ type: 'promote', id: learner }, ...planRemove(first, 0)];
+    return [{ type: 'promote', id: learner }, ...planRemove(originalVoters, 0)];
   }
   return planShrink(configuration, 0);
 }

@@ -1,4 +1,4 @@
-import { ByteReader, encoded } from '../../../base/bytes.ts';
+import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import { type Archive, Archived, archivePart, bytes, orNull, varint } from '../../../consensus/codecs.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
@@ -34,13 +34,13 @@ import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from '.
 import { WatchReaders } from './watched.ts';
 
 const MAINTAIN_EVERY_US = 50_000;
-const MAINTAINED_BYTES = 4 * 1024;
+const MAINTENANCE_BATCH_BYTES = 4 * 1024;
 
 /** The invariant checkers of a run. */
 export interface Checkers<Message> {
   readonly invariants: Observer<Message>;
   /** Checks the lease guarantees given to clients. */
-  readonly promises: LeaseSafety;
+  readonly leaseSafety: LeaseSafety;
   /** Called with the result of every entry that a member applies. */
   onResult(result: KvResult): void;
 }
@@ -78,7 +78,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     directoryOf: (member: number) => number,
   ) {
     super();
-    const { invariants, promises } = checkers;
+    const { invariants, leaseSafety } = checkers;
     this.#protocol = protocol;
     this.#directoryOf = directoryOf;
     this.#environment = environment;
@@ -89,7 +89,12 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     this.#lessor = this.#sabotage.lessor(environment.world.clock);
     this.#leaseHolder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
     const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
-    this.#requests = new StoreRequests({ environment, promises, lessor, outcome: (each) => sabotage.outcome(each) });
+    this.#requests = new StoreRequests({
+      environment,
+      leaseSafety,
+      lessor,
+      mutateOutcome: (each) => sabotage.outcome(each),
+    });
     this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
     this.#storage = options.durable === true ? this.#newStorage() : null;
     this.#durable = this.#storage === null ? null : this.#newDurable(this.#storage);
@@ -110,8 +115,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   onDisk(token: number, result: DiskResult): void {
-    const seen = this.#disk.onResult(token, result);
-    if (this.#storage?.onDisk(token, seen) !== true) this.#driver.onDisk(token, seen);
+    const interceptedResult = this.#disk.onResult(token, result);
+    if (this.#storage?.onDisk(token, interceptedResult) !== true) this.#driver.onDisk(token, interceptedResult);
   }
 
   onWake(): void {
@@ -123,7 +128,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const isRead = reader.bool();
     const bytes = reader.bytes();
     const decoded = decodeKvRequest(bytes);
-    this.#requests.ask(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+    this.#requests.submit(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
     if (!isRead) this.#proposeAgain(bytes);
   }
 
@@ -194,8 +199,8 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const store = this.#options.repairs === true ? (this.#durable?.openStore ?? null) : null;
     if (store === null || nowUs < this.#nextMaintenanceUs) return;
     this.#nextMaintenanceUs = nowUs + MAINTAIN_EVERY_US;
-    store.checksums.scrub(MAINTAINED_BYTES);
-    store.addChecksums(MAINTAINED_BYTES);
+    store.checksums.scrub(MAINTENANCE_BATCH_BYTES);
+    store.addChecksums(MAINTENANCE_BATCH_BYTES);
   }
 
   status(): StoreStatus {
@@ -206,7 +211,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   stateBytes(): Uint8Array | null {
-    return this.#readState(() => encoded((writer) => this.#machine.save(writer)));
+    return this.#readState(() => encodeToBytes((writer) => this.#machine.save(writer)));
   }
 
   archive(field: Archive): void {
@@ -234,15 +239,19 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   #newDurable(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
     const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
-    const more = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
-    return new ObservedDurableKv(this.#environment.member, this.#invariants, { storage, integrityRules, ...more });
+    const optionalSettings = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
+    return new ObservedDurableKv(this.#environment.member, this.#invariants, {
+      storage,
+      integrityRules,
+      ...optionalSettings,
+    });
   }
 
   get #supportedRules(): number | undefined {
     return this.#options.supportedRules?.(this.#environment.member);
   }
 
-  #timekeeper(): Timekeeper<KvResult, KvRequest, KvResult> {
+  #createTimekeeper(): Timekeeper<KvResult, KvRequest, KvResult> {
     const { supportedRules: supportOf } = this.#options;
     if (supportOf === undefined) return this.#lessor;
     return new RulesUpgrade({ stateMachine: this.#machine, peers: { supportOf }, timekeeper: this.#lessor });
@@ -254,10 +263,10 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const { segmentBytes, observer, snapshotBytes, trailingBytes } = this.#options;
     const { clock } = this.#environment.world;
     const clients: ClientPort<KvResult, KvResult> = {
-      onProposed: (driverId, outcome) => this.#requests.answer(driverId, outcome),
+      onProposed: (driverId, outcome) => this.#requests.respond(driverId, outcome),
       onRead: (driverId, outcome) => {
         this.#leaseHolder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
-        this.#requests.answer(driverId, outcome);
+        this.#requests.respond(driverId, outcome);
       },
       onChanged: (_, outcome) => {
         if (outcome.type === 'changed') this.#invariants.onMembershipChanged();
@@ -276,7 +285,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       stateMachine: new ObservedStateMachine(member, this.#invariants, this.#machine, (result) =>
         this.#checkers.onResult(result),
       ),
-      timekeeper: this.#timekeeper(),
+      timekeeper: this.#createTimekeeper(),
       ...(this.#durable === null ? {} : { durable: this.#durable }),
       checkpoints: this.#options.checkpoints ?? {},
       repairs: this.#options.repairs ?? false,
@@ -305,7 +314,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     const { outbox: wrapOutbox, replica: wrapReplica } = this.#sabotage;
     const replacementRules = { ...REPLACEMENT_RULES, ...this.#sabotage.replacementRules };
     const invariants = this.#invariants;
-    const seen = wrapOutbox({
+    const observedOutbox = wrapOutbox({
       put: (effect) => {
         invariants.onEffect(member, effect);
         outbox.put(effect);
@@ -325,9 +334,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
         leaseReads,
         rules: { ...this.#protocol.rules, ...rules, ...this.#sabotage.rules },
       },
-      seen,
+      observedOutbox,
     );
-    const wrapped = wrapReplica(observeReplica(member, invariants, replica), seen, { member, members });
+    const wrapped = wrapReplica(observeReplica(member, invariants, replica), observedOutbox, { member, members });
     // This is the outermost wrapper, so that it also sees events which an injected bug hides from the replica.
     return intercept(wrapped, (event, pass) => {
       if (event.type === 'persisted') invariants.onPersisted(member, event.mark);

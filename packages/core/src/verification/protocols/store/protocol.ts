@@ -33,7 +33,7 @@ import { LeaseSafety } from './lease-invariants.ts';
 import { hasClaimedSlot, isWalkComplete, voters } from './membership.ts';
 import { StoreProcess } from './process.ts';
 import { chooseRecovery, MAX_MEMBER, ReplacingProcess } from './replacing-process.ts';
-import { answerOf, encodeStoreRequest, lost } from './requests.ts';
+import { answerOf, encodeStoreRequest, outcomeAfterCrash } from './requests.ts';
 import type { StoreOptions, StoreOutcome, StoreStatus, StoreTypes } from './types.ts';
 
 /** What the simulator needs to know about a log protocol. */
@@ -76,11 +76,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 {
   readonly invariants: Invariants;
   /** Checks the lease guarantees given to clients. */
-  readonly promises: LeaseSafety;
+  readonly leaseSafety: LeaseSafety;
   readonly #leaseLiveness: LeaseLiveness;
   readonly #protocol: LogProtocol<Message, Rules>;
   readonly #options: StoreOptions<Message, Rules>;
-  readonly #violated: RunContext['violated'];
+  readonly #reportViolation: RunContext['violated'];
   /** The configuration with which the cluster starts. */
   readonly #initialConfiguration: Configuration;
   /** ID of each member's current data directory. */
@@ -96,11 +96,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     super();
     const { initial = members } = options;
     this.invariants = newInvariants(options.autoReplace === true ? MAX_MEMBER : members, context.violated, initial);
-    this.promises = new LeaseSafety(context);
+    this.leaseSafety = new LeaseSafety(context);
     this.#leaseLiveness = new LeaseLiveness(context);
     this.#protocol = protocol;
     this.#options = options;
-    this.#violated = context.violated;
+    this.#reportViolation = context.violated;
     this.#initialConfiguration = initialConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
   }
 
@@ -122,11 +122,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       environment,
       identities: this.#identities,
       rules: options.sabotage?.replacementRules ?? {},
-      create: (own, joins) =>
+      create: (memberEnvironment, isJoining) =>
         new StoreProcess(
-          own,
+          memberEnvironment,
           this.#protocol,
-          joins ? { ...options, startedWith: () => [] } : options,
+          isJoining ? { ...options, startedWith: () => [] } : options,
           this,
           directoryOf,
         ),
@@ -134,7 +134,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   lost(request: Uint8Array): StoreOutcome {
-    return lost(request);
+    return outcomeAfterCrash(request);
   }
 
   onAnswered(outcome: StoreOutcome): void {
@@ -143,7 +143,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   onResult(result: KvResult): void {
-    this.promises.onApplied(result);
+    this.leaseSafety.onApplied(result);
     if (this.#options.holdsLease === true) this.#leaseLiveness.onApplied(result, this.#configuration);
   }
 
@@ -168,7 +168,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   counts(): Readonly<Record<string, number>> {
     const { elections, appliedIndex, acknowledgedIndex, snapshotsInstalled, membershipChanges } = this.invariants;
-    const { keepAliveCount: leasesKeptAlive, expiredCount: leasesRanOut } = this.promises;
+    const { keepAliveCount: leasesKeptAlive, expiredCount: leasesRanOut } = this.leaseSafety;
     // 1 if the `membershipWalk` fault has finished growing, replacing and shrinking the cluster.
     const walked = isWalkComplete(this.#configuration) ? 1 : 0;
     return {
@@ -195,8 +195,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   suffices(running: readonly StoreStatus[]): string | null {
     const ids = new Set(running.map(({ member }) => member));
     for (const set of votingSets(this.#configuration)) {
-      const up = set.filter((id) => ids.has(id)).length;
-      if (up * 2 <= set.length) return `only ${up} of ${set.length} voters run`;
+      const runningCount = set.filter((id) => ids.has(id)).length;
+      if (runningCount * 2 <= set.length) return `only ${runningCount} of ${set.length} voters run`;
     }
     return null;
   }
@@ -213,31 +213,36 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   /** Returns null if all members are idle and have converged, or else the reason why not. */
   settled(running: readonly StoreStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
-    const { invariants, promises } = this;
-    const last = invariants.appliedIndex;
+    const { invariants, leaseSafety } = this;
+    const lastAppliedIndex = invariants.appliedIndex;
     const configuration = this.#configuration;
     if (configuration.joint) return 'the membership is still changing';
     const missingVoters = this.#options.autoReplace === true ? this.#describeMissingVoters(running) : null;
     if (missingVoters !== null) return missingVoters;
     const members = running.filter(({ member }) => hasClaimedSlot(configuration, member));
-    const behind = members.find((status) => status.appliedIndex !== last || !invariants.restsAt(last, status));
-    if (behind !== undefined) {
-      const { member, appliedIndex, lastIndex } = behind;
-      return `member ${member} has applied ${appliedIndex} of ${last} and its log ends at ${lastIndex}`;
+    const laggingMember = members.find(
+      (status) => status.appliedIndex !== lastAppliedIndex || !invariants.restsAt(lastAppliedIndex, status),
+    );
+    if (laggingMember !== undefined) {
+      const { member, appliedIndex, lastIndex } = laggingMember;
+      return `member ${member} has applied ${appliedIndex} of ${lastAppliedIndex} and its log ends at ${lastIndex}`;
     }
     // Clients have stopped renewing their leases, so wait until all have expired.
-    if (promises.liveCount > 0) return `${promises.liveCount} leases have not run out`;
+    if (leaseSafety.liveCount > 0) return `${leaseSafety.liveCount} leases have not run out`;
     const first = defined(members[0], 'at least one member is running').member;
     const hostOf = (member: number): number => this.#identities.findHost(member) || member;
     const states = members.map(({ member }) => stateOf(hostOf(member)));
     if (states.includes(null)) return `member ${members[states.indexOf(null)]?.member} has a damaged store`;
     for (const [i, { member }] of members.entries()) {
       if (areEqual(states[0] ?? null, states[i] ?? null)) continue;
-      this.#violated('Convergence', `members ${first} and ${member} applied the same entries, yet their states differ`);
+      this.#reportViolation(
+        'Convergence',
+        `members ${first} and ${member} applied the same entries, yet their states differ`,
+      );
     }
     for (const { member } of members) invariants.watches.onSettled(member);
     if (invariants.acknowledgedIndex > invariants.appliedIndex) {
-      this.#violated('Acknowledged', 'an acknowledged write is beyond what was applied');
+      this.#reportViolation('Acknowledged', 'an acknowledged write is beyond what was applied');
     }
     return null;
   }
@@ -245,10 +250,12 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   /** Describes how many voters are missing compared to the initial configuration, or returns null if none are. */
   #describeMissingVoters(running: readonly StoreStatus[]): string | null {
     const wanted = this.#initialConfiguration.members.length;
-    const up = voters(this.#configuration).filter((id) => running.some(({ member, ready }) => member === id && ready));
-    return up.length === wanted
+    const runningVoters = voters(this.#configuration).filter((id) =>
+      running.some(({ member, ready }) => member === id && ready),
+    );
+    return runningVoters.length === wanted
       ? null
-      : `the cluster is not back at full strength: ${up.length} of ${wanted} voters run`;
+      : `the cluster is not back at full strength: ${runningVoters.length} of ${wanted} voters run`;
   }
 
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
@@ -257,7 +264,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       return process.stateBytes();
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      this.#violated('Integrity', `a member has damaged data and does not know it: ${error.message}`);
+      this.#reportViolation('Integrity', `a member has damaged data and does not know it: ${error.message}`);
       return null;
     }
   }
@@ -268,7 +275,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   archive(field: Archive): void {
     this.invariants.archive(field);
-    this.promises.archive(field);
+    this.leaseSafety.archive(field);
     this.#leaseLiveness.archive(field);
     this.#identities.archive(field);
     this.#directories = field(jsonMap(), this.#directories);
@@ -300,9 +307,9 @@ function readableStore<Message extends object>(
   return {
     message: (frame) => {
       const { message } = decodeFrame(codec, frame);
-      const short = summarizeMessage(message, fields);
+      const summary = summarizeMessage(message, fields);
       const entries = 'entries' in message ? (message.entries as readonly Entry[]) : [];
-      return entries.length === 0 ? short : { entries: describeEntries(entries), ...(short as object) };
+      return entries.length === 0 ? summary : { entries: describeEntries(entries), ...(summary as object) };
     },
     state: ({ role, term, lastIndex, commitIndex }) => ({
       role,

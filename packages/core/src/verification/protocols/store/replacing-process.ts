@@ -48,7 +48,7 @@ export interface ReplacingOptions {
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
   /** Creates the member. Its environment uses member IDs where the simulation uses hosts. */
-  readonly create: (environment: Environment<StoreOutcome>, joins: boolean) => ReplaceableMember;
+  readonly create: (environment: Environment<StoreOutcome>, isJoining: boolean) => ReplaceableMember;
 }
 
 export class ReplacingProcess implements Process<StoreStatus> {
@@ -190,7 +190,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
       cluster,
       isFounding,
     });
-    if (verdict === 'superseded') stop(new PolderError('DirectoryReplaced', `member ${notice.member} has replaced this member`));
+    if (verdict === 'superseded')
+      stop(new PolderError('DirectoryReplaced', `member ${notice.member} has replaced this member`));
     if (verdict !== 'admitted') return;
     this.#identities.onAdmitted(host, notice.member);
     stop(new PolderError('Admitted', `this host is now member ${notice.member}`));

@@ -46,7 +46,7 @@ export function encodeStoreRequest({ kind, request }: StoreRequest): Uint8Array 
 }
 
 /** Returns the outcome for a client whose member died while the client waited. */
-export function lost(request: Uint8Array): StoreOutcome {
+export function outcomeAfterCrash(request: Uint8Array): StoreOutcome {
   const isRead = request[0] === 1;
   return { type: 'rejected', reason: isRead ? 'NotApplied' : 'Unknown' };
 }
@@ -61,10 +61,10 @@ const PENDING_REQUEST = record<PendingRequest>({ id: varint, atUs: varint });
 
 export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
-  readonly promises: LeaseSafety;
+  readonly leaseSafety: LeaseSafety;
   readonly lessor: Lessor;
   /** For injected bugs: changes the outcomes that clients receive. */
-  readonly outcome?: (outcome: StoreOutcome) => StoreOutcome;
+  readonly mutateOutcome?: (outcome: StoreOutcome) => StoreOutcome;
 }
 
 export class StoreRequests extends Archived {
@@ -78,22 +78,22 @@ export class StoreRequests extends Archived {
   }
 
   /** Registers a request. `send` passes it to the driver and returns the driver's ID for it. */
-  ask(id: number, request: KvRequest, send: () => number): void {
-    const { promises } = this.#options;
-    promises.onRequest(request);
-    this.#pending.set(send(), { id, atUs: promises.nowUs });
+  submit(id: number, request: KvRequest, send: () => number): void {
+    const { leaseSafety } = this.#options;
+    leaseSafety.onRequest(request);
+    this.#pending.set(send(), { id, atUs: leaseSafety.nowUs });
   }
 
-  answer(driverId: number, outcome: StoreOutcome): void {
-    const { environment, promises, outcome: changed = (same) => same } = this.#options;
+  respond(driverId: number, outcome: StoreOutcome): void {
+    const { environment, leaseSafety, mutateOutcome = (original) => original } = this.#options;
     const pending = this.#pending.get(driverId);
     // The client may already have been told that the outcome is unknown.
     if (pending === undefined) return;
     this.#pending.delete(driverId);
-    const answer = changed(this.#renewIfKeepAlive(outcome));
-    if (answer.type === 'applied') promises.onAnswered(answer.result, pending.atUs);
-    if (answer.type === 'answer') promises.onAnswered(answer.answer, pending.atUs);
-    environment.answer(pending.id, answer);
+    const clientOutcome = mutateOutcome(this.#renewIfKeepAlive(outcome));
+    if (clientOutcome.type === 'applied') leaseSafety.onAnswered(clientOutcome.result, pending.atUs);
+    if (clientOutcome.type === 'answer') leaseSafety.onAnswered(clientOutcome.answer, pending.atUs);
+    environment.answer(pending.id, clientOutcome);
   }
 
   /**

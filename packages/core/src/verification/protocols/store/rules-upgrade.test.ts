@@ -26,7 +26,7 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
   const write = (count: number): void => {
     for (let i = 0; i < count; i++) {
       let id = 0;
-      const applied = (): boolean => {
+      const isApplied = (): boolean => {
         const { type } = cluster.outcome(id);
         const leader = cluster.leader();
         if ((id === 0 || type === 'rejected') && leader !== 0) {
@@ -34,11 +34,11 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
         }
         return type === 'applied';
       };
-      expect(cluster.runUntil(applied, 10_000_000), `seed ${seed}, write ${writeCount}`).toBe(true);
+      expect(cluster.runUntil(isApplied, 10_000_000), `seed ${seed}, write ${writeCount}`).toBe(true);
       writeCount++;
     }
   };
-  const replace = (member: number, version: number, writesWhileDown = 10): void => {
+  const restartWithVersion = (member: number, version: number, writesWhileDown = 10): void => {
     cluster.crash(member);
     write(members === 1 ? 0 : writesWhileDown);
     supportedVersions.set(member, version);
@@ -47,12 +47,14 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
   const agreedVersions = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
   /** Waits until all members have applied the same entries, and asserts that their states are equal. */
   const settle = (): void => {
-    const applied = () => cluster.status().map((status) => status?.appliedIndex);
-    expect(cluster.runUntil(() => new Set(applied()).size === 1 && cluster.leader() !== 0, 10_000_000)).toBe(true);
+    const getAppliedIndexes = () => cluster.status().map((status) => status?.appliedIndex);
+    expect(cluster.runUntil(() => new Set(getAppliedIndexes()).size === 1 && cluster.leader() !== 0, 10_000_000)).toBe(
+      true,
+    );
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, replace, agreedVersions, settle };
+  return { cluster, write, replace: restartWithVersion, agreedVersions, settle };
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {

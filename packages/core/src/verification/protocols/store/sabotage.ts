@@ -51,7 +51,7 @@ export interface Sabotage<Message, Rules> {
   readonly watchRules: Partial<WatchRules>;
   /** Whether the member serves clients before it has caught up with what was committed when it started. */
   readonly servesAtOnce: boolean;
-  readonly disk: (path: DiskInterceptor) => DiskInterceptor;
+  readonly disk: (interceptor: DiskInterceptor) => DiskInterceptor;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
   /** Whether each proposal is repeated under a new ID: immediately, or together with the next proposal. */
   readonly proposesAgain: 'never' | 'at once' | 'later';
@@ -77,7 +77,7 @@ export function noSabotage<Message, Rules>(): Sabotage<Message, Rules> {
     transactionsOf: (transaction) => [transaction],
     watchRules: {},
     servesAtOnce: false,
-    disk: (path) => path,
+    disk: (interceptor) => interceptor,
     outcome: (outcome) => outcome,
     proposesAgain: 'never',
     readsDamagedFrames: false,

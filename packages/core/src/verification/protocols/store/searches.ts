@@ -10,16 +10,16 @@ import {
   crash,
   disk,
   type FaultSource,
+  falseSuspicion,
   freeze,
   leaderChurn,
   leaderReturns,
+  memberJoin,
   network,
-  newcomer,
   operator,
   partition,
   pause,
   restartAll,
-  rumour,
 } from '../../simulation/faults/index.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import { consistent } from '../../simulation/search/check.ts';
@@ -127,7 +127,7 @@ export function membershipStorm(name: string, create: ProtocolFactory): Scenario
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
  * network and processes fail. The leader decides each step by the current membership.
  */
-export function membershipReplaced(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
+export function membershipWalkScenario(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
@@ -147,7 +147,7 @@ export function restarts(name: string, create: ProtocolFactory): Scenario<StoreT
     create(members, { initial: 3, durable: seed % 2 === 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 4 })
     .workload(kv.registers({ keys: 3 }))
-    .faults(restartAll(), newcomer(), partition(), network.any(), crash(), disk.slow())
+    .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow())
     .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
     .sometimes('a member joins', counted('membershipChanges'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })
@@ -196,7 +196,7 @@ function allFaults(edition: number): Swarm {
     disk.misdirect(),
     membershipChange(),
     leadershipTransfer(),
-    rumour(),
+    falseSuspicion(),
     ...(edition === 1 ? [] : [disk.stall(), disk.storeRot()]),
   );
 }

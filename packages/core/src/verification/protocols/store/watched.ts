@@ -13,13 +13,13 @@ import {
   KvStateMachine,
   type Watch,
   type Watchable,
+  type WatchBatch,
   Watches,
-  type WatchNews,
 } from '../../../kv/index.ts';
 import type { Version } from '../../../kv/version.ts';
 import type { VersionedStore } from '../../../kv/versioned-store.ts';
 import type { WatchLimits, WatchRules } from '../../../kv/watch/index.ts';
-import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/index.ts';
+import { type ReportedChange, type RevisionCheckerState, ToldRevisions } from '../../checkers/index.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
@@ -29,7 +29,7 @@ import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 const READERS = ['keen', 'slow'] as const;
 /** The `new` client watches from the current revision; the others resume after the last revision that they received. */
 type Reader = (typeof READERS)[number] | 'new';
-const SLOW_REVISIONS = 40;
+const SLOW_READER_LAG = 40;
 /** Interval, in revisions, at which the `new` client reopens its watch. */
 const NEW_WATCH_REVISIONS = 16;
 /** Every `PAST_EVERY` revisions, a client reads a revision that is up to `PAST_REVISIONS` old. */
@@ -52,13 +52,13 @@ const LOG = 'log';
  * independent of the watch code.
  */
 export class WatchHistory extends Archived {
-  readonly #violated: (rule: string, sentence: string) => void;
+  readonly #reportViolation: (rule: string, sentence: string) => void;
   #machine = new KvStateMachine();
   /**
    * The newest version of each existing key. Versions are immutable, so a different object means that the key changed.
    */
   #versions: readonly Version[] = [];
-  #reported: ToldRevisions;
+  #checker: ToldRevisions;
   /** For each member, the newest revision known anywhere when it started. */
   #revisionAtStart = new Map<number, number>();
   #events = 0;
@@ -70,9 +70,9 @@ export class WatchHistory extends Archived {
 
   constructor(violated: (rule: string, sentence: string) => void) {
     super();
-    this.#violated = violated;
-    this.#reported = new ToldRevisions(violated);
-    this.#reported.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
+    this.#reportViolation = violated;
+    this.#checker = new ToldRevisions(violated);
+    this.#checker.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
   }
 
   /** Number of changes that watches have received. */
@@ -82,23 +82,23 @@ export class WatchHistory extends Archived {
 
   /** The checker for everything that was reported to clients. */
   get told(): ToldRevisions {
-    return this.#reported;
+    return this.#checker;
   }
 
   /** Called once for each index, in order. */
   onApplied(entry: Entry): void {
-    const before = this.#machine.revision();
+    const previousRevision = this.#machine.revision();
     this.#machine.apply(entry);
     const revision = this.#machine.revision();
-    if (revision === before) return;
-    const versions = this.#read();
+    if (revision === previousRevision) return;
+    const versions = this.#readAllVersions();
     const changes = changesBetween(this.#versions, versions, revision);
-    this.#reported.add({ type: 'changes', watch: LOG, changes, through: revision });
+    this.#checker.add({ type: 'changes', watch: LOG, changes, through: revision });
     this.#versions = versions;
   }
 
   onStart(member: number): void {
-    this.#revisionAtStart.set(member, this.#reported.known);
+    this.#revisionAtStart.set(member, this.#checker.known);
   }
 
   /**
@@ -111,36 +111,37 @@ export class WatchHistory extends Archived {
 
   /** Returns the last revision that the watch has received. */
   notifiedThrough(watch: string): number {
-    return this.#reported.next(watch) - 1;
+    return this.#checker.next(watch) - 1;
   }
 
   /** Checks and records a notification that a watch has received. */
-  onTold(member: number, watch: string, news: WatchNews): void {
-    if (news.type === 'compacted') return this.#reported.add({ type: 'compacted', watch, from: news.from });
-    const changes = news.events.map((event) => {
+  onTold(member: number, watch: string, notification: WatchBatch): void {
+    if (notification.type === 'compacted')
+      return this.#checker.add({ type: 'compacted', watch, from: notification.from });
+    const changes = notification.events.map((event) => {
       const { revision, key } = event;
       return { revision, key: keyToString(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
     });
-    const nonexistent = changes.find(({ revision }) => revision > this.#reported.known);
+    const nonexistent = changes.find(({ revision }) => revision > this.#checker.known);
     if (nonexistent !== undefined)
-      this.#violated(
+      this.#reportViolation(
         'Watch',
         `member ${member} notifies a watch of revision ${nonexistent.revision}, which does not exist`,
       );
     // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
     if (watch !== getNames(member).new) this.#events += changes.length;
-    this.#reported.add({ type: 'changes', watch, changes, through: news.through });
+    this.#checker.add({ type: 'changes', watch, changes, through: notification.through });
   }
 
   /** Checks that no client sees corrupt data: each key-value pair in a response must have been written by the log. */
-  onShown(answer: KvResult): void {
-    if (answer.type === 'error' || answer.response.type !== 'range') return;
+  onShown(result: KvResult): void {
+    if (result.type === 'error' || result.response.type !== 'range') return;
     const { versions } = this.#machine;
-    for (const { key, value, modRevision } of answer.response.kvs) {
+    for (const { key, value, modRevision } of result.response.kvs) {
       if (modRevision < versions.compacted) continue;
       const found = versions.range(key, successor(key), Math.min(modRevision, versions.revision), 0).versions[0];
       if (found?.modRevision === modRevision && equalBytes(found.value ?? EMPTY_BYTES, value)) continue;
-      this.#violated(
+      this.#reportViolation(
         'Integrity',
         `a client got a value of "${keyToString(key)}" that was not written at revision ${modRevision}`,
       );
@@ -150,8 +151,8 @@ export class WatchHistory extends Archived {
   /** Called when all members are idle. */
   onSettled(member: number): void {
     const notified = this.notifiedThrough(getNames(member).keen);
-    if (notified >= this.#reported.known || this.rotten.has(member)) return;
-    this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#reported.known}`);
+    if (notified >= this.#checker.known || this.rotten.has(member)) return;
+    this.#reportViolation('Watch', `member ${member} is silent after revision ${notified} of ${this.#checker.known}`);
   }
 
   archive(field: Archive): void {
@@ -161,34 +162,35 @@ export class WatchHistory extends Archived {
     );
     if (machine !== this.#machine) {
       this.#machine = machine;
-      this.#versions = this.#read();
+      this.#versions = this.#readAllVersions();
     }
-    const { state } = this.#reported;
-    const told = field(json<ToldState>(), state);
-    if (told !== state) this.#reported = new ToldRevisions(this.#violated, told);
+    const { state } = this.#checker;
+    const archivedState = field(json<RevisionCheckerState>(), state);
+    if (archivedState !== state) this.#checker = new ToldRevisions(this.#reportViolation, archivedState);
     this.#revisionAtStart = field(jsonMap(), this.#revisionAtStart);
     this.rotten = field(jsonSet(), this.rotten);
     this.#events = field(varint, this.#events);
   }
 
-  #read(): readonly Version[] {
+  #readAllVersions(): readonly Version[] {
     const { versions } = this.#machine;
     return versions.range(ALL_KEYS.from, ALL_KEYS.to, versions.revision, 0).versions;
   }
 }
 
 /** Compares the versions of all keys before and at a revision. Both lists are in the order of their keys. */
-function changesBetween(before: readonly Version[], after: readonly Version[], revision: number): ToldChange[] {
-  const changes: ToldChange[] = [];
+function changesBetween(before: readonly Version[], after: readonly Version[], revision: number): ReportedChange[] {
+  const changes: ReportedChange[] = [];
   for (let i = 0, j = 0; i < before.length || j < after.length; ) {
     const old = before[i];
-    const now = after[j];
-    const order = old === now ? 0 : old === undefined ? 1 : now === undefined ? -1 : compareBytes(old.key, now.key);
+    const current = after[j];
+    const order =
+      old === current ? 0 : old === undefined ? 1 : current === undefined ? -1 : compareBytes(old.key, current.key);
     if (order <= 0) i++;
     if (order >= 0) j++;
     if (order < 0) changes.push({ revision, key: keyToString((old as Version).key), value: null });
-    else if (now !== old && now?.modRevision === revision)
-      changes.push({ revision, key: keyToString(now.key), value: hashValue(now.value) });
+    else if (current !== old && current?.modRevision === revision)
+      changes.push({ revision, key: keyToString(current.key), value: hashValue(current.value) });
   }
   return changes;
 }
@@ -199,10 +201,10 @@ export class WatchReaders {
   readonly #machine: Watchable;
   readonly #history: WatchHistory;
   readonly #watches: Watches;
-  readonly #open = new Map<Reader, Watch>();
+  readonly #openWatches = new Map<Reader, Watch>();
   readonly #notified = new Set<Reader>();
   /** The store and revision up to which the readers are caught up, or null if one of them must connect. */
-  #seen: { readonly store: VersionedStore; readonly revision: number } | null = null;
+  #caughtUpTo: { readonly store: VersionedStore; readonly revision: number } | null = null;
 
   constructor(member: number, machine: Watchable, history: WatchHistory, rules: WatchRules) {
     this.#member = member;
@@ -215,21 +217,21 @@ export class WatchReaders {
   poll(): void {
     this.#readOnce();
     // A reader whose revision was compacted reconnects now, because the run may end before the member's next tick.
-    if (this.#seen === null) this.#readOnce();
+    if (this.#caughtUpTo === null) this.#readOnce();
   }
 
   #readOnce(): void {
     const store = this.#machine.versions;
     const { revision } = store;
-    const isUnchanged = this.#seen?.revision === revision && this.#seen.store === store;
+    const isUnchanged = this.#caughtUpTo?.revision === revision && this.#caughtUpTo.store === store;
     // A store that is not open yet is empty.
     if (revision === 1 || isUnchanged || this.#history.rotten.has(this.#member)) return;
-    this.#seen = { store, revision };
+    this.#caughtUpTo = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {
       const next = this.#history.told.next(getNames(this.#member)[reader]);
-      const watch = this.#open.get(reader) ?? this.#connect(reader, next);
-      const shouldRead = reader === 'keen' || next + SLOW_REVISIONS <= revision;
+      const watch = this.#openWatches.get(reader) ?? this.#connect(reader, next);
+      const shouldRead = reader === 'keen' || next + SLOW_READER_LAG <= revision;
       if (shouldRead && this.#notified.delete(reader)) this.#read(reader, watch);
     }
     if (this.#history.serves(this.#member, revision)) this.#issueReads(store);
@@ -237,10 +239,10 @@ export class WatchReaders {
 
   /** Closes all watches, as if the clients had connected again. */
   reconnect(): void {
-    for (const watch of this.#open.values()) watch.close();
-    this.#open.clear();
+    for (const watch of this.#openWatches.values()) watch.close();
+    this.#openWatches.clear();
     this.#notified.clear();
-    this.#seen = null;
+    this.#caughtUpTo = null;
   }
 
   #connect(reader: Reader, from: number | null): Watch {
@@ -250,19 +252,19 @@ export class WatchReaders {
     const atLeast = told.newest(member);
     told.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
     const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#notified.add(reader));
-    this.#open.set(reader, watch);
+    this.#openWatches.set(reader, watch);
     this.#notified.add(reader);
     return watch;
   }
 
   #read(reader: Reader, watch: Watch): void {
     for (let more = true; more; ) {
-      const news = watch.read();
-      this.#history.onTold(this.#member, getNames(this.#member)[reader], news);
-      more = news.type === 'events' && news.more;
-      if (news.type !== 'compacted') continue;
-      this.#open.delete(reader);
-      if (reader !== 'new') this.#seen = null;
+      const notification = watch.read();
+      this.#history.onTold(this.#member, getNames(this.#member)[reader], notification);
+      more = notification.type === 'events' && notification.more;
+      if (notification.type !== 'compacted') continue;
+      this.#openWatches.delete(reader);
+      if (reader !== 'new') this.#caughtUpTo = null;
     }
   }
 
@@ -270,10 +272,10 @@ export class WatchReaders {
   #issueReads(store: VersionedStore): void {
     const { revision } = store;
     if (revision % NEW_WATCH_REVISIONS === 0) {
-      this.#open.get('new')?.close();
-      this.#open.delete('new');
+      this.#openWatches.get('new')?.close();
+      this.#openWatches.delete('new');
     }
-    const watch = this.#open.get('new') ?? this.#connect('new', null);
+    const watch = this.#openWatches.get('new') ?? this.#connect('new', null);
     if (this.#notified.delete('new')) this.#read('new', watch);
     this.#readKey(store, revision);
     if (revision % PAST_EVERY === 0) this.#readKey(store, revision - ((revision * 7) % PAST_REVISIONS));

@@ -10,7 +10,7 @@ import { intercept, WrappedStateMachine } from '../store/observed.ts';
 import type { DiskInterceptor, SabotagedMember, Sabotage as StoreSabotage } from '../store/sabotage.ts';
 
 /** Returns rules under which half of the members count as a majority for the given purpose. */
-export function halfIsEnough<Purpose>(
+export function withHalfQuorum<Purpose>(
   { majority }: { readonly majority: (members: number, purpose: Purpose) => number },
   purpose: NoInfer<Purpose>,
 ) {
@@ -26,14 +26,14 @@ export function createWrappers<Message extends { readonly type: string }>() {
   type Parts = StoreSabotage<Message, never>;
   type OneOf<T extends Message['type']> = Extract<Message, { type: T }>;
   type Send = Extract<Effect<Message>, { type: 'send' }>;
-  type Rewriting = (
+  type EventRewriter = (
     event: ReplicaEvent<Message>,
     status: ReplicaStatus,
     self: SabotagedMember,
   ) => readonly ReplicaEvent<Message>[];
 
   /** Transforms each effect of the replica. `change` returns null to drop the effect. */
-  const effects =
+  const mapEffects =
     (change: (effect: Effect<Message>) => Effect<Message> | null): Parts['outbox'] =>
     (outbox) => ({
       put: (effect) => {
@@ -43,39 +43,52 @@ export function createWrappers<Message extends { readonly type: string }>() {
     });
 
   /** Transforms outgoing messages of one type. `change` returns null to drop a message. */
-  const sent = <T extends Message['type']>(
+  const mapOutgoing = <T extends Message['type']>(
     type: T,
     change: (message: OneOf<T>, effect: Send) => Effect<Message> | null,
   ): Parts['outbox'] =>
-    effects((effect) =>
+    mapEffects((effect) =>
       effect.type === 'send' && effect.message.type === type ? change(effect.message as OneOf<T>, effect) : effect,
     );
 
   /** Sends messages of one type immediately, instead of waiting until the preceding writes are durable. */
-  const withoutMark = (type: Message['type']): Parts['outbox'] => sent(type, (_, effect) => ({ ...effect, after: 0 }));
+  const sendBeforeDurable = (type: Message['type']): Parts['outbox'] =>
+    mapOutgoing(type, (_, effect) => ({ ...effect, after: 0 }));
 
-  const events =
-    (createRewrite: () => Rewriting): Parts['replica'] =>
+  const rewriteEvents =
+    (createRewrite: () => EventRewriter): Parts['replica'] =>
     (replica, _, self) => {
       const rewrite = createRewrite();
       return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
     };
 
   /** Transforms incoming messages of one type. `change` returns null to drop a message. */
-  const received = <T extends Message['type']>(
+  const mapIncoming = <T extends Message['type']>(
     type: T,
     change: (message: OneOf<T>, status: ReplicaStatus) => Message | null,
   ): Parts['replica'] =>
-    events(() => (event, status) => {
+    rewriteEvents(() => (event, status) => {
       if (event.type !== 'receive' || event.message.type !== type) return [event];
       const message = change(event.message as OneOf<T>, status);
       return message === null ? [] : [{ ...event, message }];
     });
 
-  return { effects, sent, withoutMark, events, received };
+  return {
+    effects: mapEffects,
+    sent: mapOutgoing,
+    withoutMark: sendBeforeDurable,
+    events: rewriteEvents,
+    received: mapIncoming,
+  };
 }
 
-export const { effects, sent, withoutMark, events, received } = createWrappers<RaftMessage>();
+export const {
+  effects: mapEffects,
+  sent: mapOutgoing,
+  withoutMark: sendBeforeDurable,
+  events: rewriteEvents,
+  received: mapIncoming,
+} = createWrappers<RaftMessage>();
 
 export type Rewrite = (
   event: ReplicaEvent<RaftMessage>,

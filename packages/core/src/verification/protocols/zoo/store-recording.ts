@@ -33,7 +33,7 @@ export function withRecording<C extends Cluster>(cluster: C, recording: Recordin
   const ask = cluster.ask.bind(cluster);
   cluster.ask = (member, request) => {
     const id = ask(member, request);
-    clients.onAsked(id, member, request);
+    clients.onRequest(id, member, request);
     flush();
     return id;
   };
@@ -99,7 +99,7 @@ class ScheduleClients {
   }
 
   /** Records the invocation of a request. `id` is 0 if the member is down. */
-  onAsked(id: number, member: number, request: StoreRequest): void {
+  onRequest(id: number, member: number, request: StoreRequest): void {
     const busyClients = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;
     while (busyClients.has(process)) process++;

@@ -19,16 +19,20 @@ export function budgetFor(members: number, damagedMembers = Math.floor((members 
 
 /** The damage that a run has done so far. */
 export interface DamageSoFar {
-  readonly damaged: ReadonlySet<number>;
+  readonly damagedMembers: ReadonlySet<number>;
   /**
    * Whether every member has been ready at least once. Until then, no disk may be damaged (see `MemberStatus.ready`).
    */
-  readonly complete: boolean;
+  readonly haveAllBeenReady: boolean;
 }
 
 /** Whether a fault stays within the budget. */
-export function isWithinBudget(budget: FaultBudget, { damaged, complete }: DamageSoFar, fault: Fault): boolean {
+export function isWithinBudget(
+  budget: FaultBudget,
+  { damagedMembers, haveAllBeenReady }: DamageSoFar,
+  fault: Fault,
+): boolean {
   if (fault.type === 'clock') return Math.abs(fault.driftPpm) <= budget.driftPpm;
   if (FAULTS[fault.type].costs === 'nothing' || !('member' in fault)) return true;
-  return complete && (damaged.has(fault.member) || damaged.size < budget.damagedMembers);
+  return haveAllBeenReady && (damagedMembers.has(fault.member) || damagedMembers.size < budget.damagedMembers);
 }

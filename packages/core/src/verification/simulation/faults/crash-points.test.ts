@@ -6,7 +6,7 @@ import { type Scenario, scenario } from '../search/scenario.ts';
 import { direct } from '../workloads/index.ts';
 import type { Fault } from './fault.ts';
 import { blackout, crash } from './processes.ts';
-import { type CrashPoint, type FaultSource, planImmediately, source } from './source.ts';
+import { type CrashPoint, createFaultSource, type FaultSource, planImmediately } from './source.ts';
 
 const MS = 1_000;
 
@@ -48,7 +48,7 @@ function crashAtEach(moment: CrashPoint): FaultSource {
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },
     { afterUs: 2 * MS, act: { type: 'restart', member: 0 } },
   ] as const;
-  return source(moment, 1, () => planImmediately({ type: 'await', moment, steps }));
+  return createFaultSource(moment, 1, () => planImmediately({ type: 'await', moment, steps }));
 }
 
 /** Returns the state of each crashed member just before its crash. */

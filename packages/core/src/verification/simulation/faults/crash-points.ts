@@ -50,10 +50,11 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
    * rare kinds are hit as often as frequent ones. At least half of the picks wait for a sent message, because a message
    * may acknowledge data that is not durable yet.
    */
-  await(requested: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
-    const kinds = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
-    const others = requested === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
-    const available = [...kinds, ...others].filter(
+  scheduleAt(requested: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
+    const sendPoints = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
+    const nonSendPoints =
+      requested === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
+    const available = [...sendPoints, ...nonSendPoints].filter(
       ({ moment, kind }) =>
         (requested === 'any' || requested === moment) &&
         !this.#pending.some((each) => each.moment === moment && each.kind === kind),

@@ -1,7 +1,14 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import { type Draw, type FaultSource, pickRandom, planImmediately, type Scene, source } from './source.ts';
+import {
+  createFaultSource,
+  type Draw,
+  type FaultContext,
+  type FaultSource,
+  pickRandom,
+  planImmediately,
+} from './source.ts';
 
 /**
  * Bit rot affects only files of at least this size, and only their first quarter, because a member can distinguish bit
@@ -23,7 +30,7 @@ export const disk = {
       ['syncDirectory', 'EIO'],
       ['read', 'EIO'],
     ];
-    return source('disk error', 1, (scene, draw) => {
+    return createFaultSource('disk error', 1, (scene, draw) => {
       const [operation, code] = kinds[draw(kinds.length)] as [DiskOperation['type'], string];
       return planImmediately({ type: 'diskError', member: pickRandom(scene.ids, draw), operation, code });
     });
@@ -31,7 +38,7 @@ export const disk = {
 
   /** The disk is full for a while. */
   full(): FaultSource {
-    return source('disk full', 1, (scene, draw) => {
+    return createFaultSource('disk full', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
       return [
         { afterUs: 0, act: { type: 'diskFull', member, full: true } },
@@ -42,7 +49,7 @@ export const disk = {
 
   /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
-    return source('disk slow', 1, (scene, draw) => {
+    return createFaultSource('disk slow', 1, (scene, draw) => {
       const slowMembers = draw(2) === 0 ? [pickRandom(scene.ids, draw)] : scene.ids;
       const times = 2 + draw(200);
       const untilUs = scene.paceUs + draw(scene.paceUs * 15);
@@ -58,7 +65,7 @@ export const disk = {
    * disk. A third affect only the file of Polder's store, if the member has that file.
    */
   stall(): FaultSource {
-    return source('disk stall', 1, (scene, draw) => {
+    return createFaultSource('disk stall', 1, (scene, draw) => {
       // Stalls are long. If they usually overlapped, no healthy majority would be left and liveness could not be
       // checked.
       if (scene.ids.some((id) => scene.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
@@ -74,7 +81,7 @@ export const disk = {
 
   /** A bit flips in a record of Polder's store, where only the record's own checksum can detect it. */
   storeRot(): FaultSource {
-    return source('store rot', 1, (scene, draw) => {
+    return createFaultSource('store rot', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
       return hasStore(scene, member) ? planImmediately({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
     });
@@ -85,7 +92,7 @@ export const disk = {
    * only while all members are ready, because a cluster that is still forming tolerates fewer losses.
    */
   lost(): FaultSource {
-    return source('disk lost', 1, (scene, draw) => {
+    return createFaultSource('disk lost', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
       if (!scene.ids.every((id) => scene.isReady(id))) return [];
       return [
@@ -97,7 +104,7 @@ export const disk = {
 
   /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
-    return source('bit rot', 1, (scene, draw) => {
+    return createFaultSource('bit rot', 1, (scene, draw) => {
       const location = pickDurableByte(scene, draw);
       return location === null ? [] : planImmediately({ type: 'rot', ...location, bit: draw(8) });
     });
@@ -109,7 +116,7 @@ export const disk = {
    * members have all the data.
    */
   truncated(): FaultSource {
-    return source('lost end', 1, (scene, draw) => {
+    return createFaultSource('lost end', 1, (scene, draw) => {
       const leader = scene.leader();
       const member = scene.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
       const segments = [...scene.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
@@ -126,18 +133,18 @@ export const disk = {
 
   /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
-    return source('misdirected write', 1, (scene, draw) => {
+    return createFaultSource('misdirected write', 1, (scene, draw) => {
       const location = pickDurableByte(scene, draw);
       return location === null ? [] : planImmediately({ type: 'misdirect', ...location });
     });
   },
 };
 
-function hasStore(scene: Scene, member: number): boolean {
+function hasStore(scene: FaultContext, member: number): boolean {
   return [...scene.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
 }
 
-function pickDurableByte(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
+function pickDurableByte(scene: FaultContext, draw: Draw): { member: number; file: string; offset: number } | null {
   const member = pickRandom(scene.ids, draw);
   const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
   const chosenFile = files[draw(Math.max(1, files.length))];
@@ -149,7 +156,7 @@ export const clock = {
   /** A member's clocks drift by up to `ppm` parts per million, in either direction. */
   drift(ppm: number): FaultSource {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
-    return source('clock drift', 1, (scene, draw) => {
+    return createFaultSource('clock drift', 1, (scene, draw) => {
       const member = pickRandom(scene.ids, draw);
       return planImmediately({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
     });
@@ -158,7 +165,7 @@ export const clock = {
   /** A member's wall clock jumps by up to `ms` milliseconds, forward or back. */
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
-    return source('clock jump', 1, (scene, draw) =>
+    return createFaultSource('clock jump', 1, (scene, draw) =>
       planImmediately({
         type: 'clock',
         member: pickRandom(scene.ids, draw),

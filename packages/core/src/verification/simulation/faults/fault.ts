@@ -14,14 +14,14 @@ import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
  * How a process ends. With `stop`, everything that it wrote reaches the disk. For `kill` and `power`, see the `crash`
  * fault.
  */
-export type Ending = 'stop' | 'kill' | 'power';
+export type ShutdownMode = 'stop' | 'kill' | 'power';
 /** The shape of a partition; see `partition`. */
 export type Shape = 'split' | 'isolate' | 'one-way' | 'bridge' | 'ring';
 
 /** A field of a fault. */
 export interface FaultField<Value = unknown> {
   /** Parses the value from a script. Returns undefined if it is invalid. */
-  readonly read: (given: unknown) => Value | undefined;
+  readonly read: (input: unknown) => Value | undefined;
   /** Describes the expected value, for error messages and docs. */
   readonly text: string;
   /** Scripts may leave out a field that has a default. */
@@ -31,7 +31,7 @@ export interface FaultField<Value = unknown> {
 }
 
 type Fields = Readonly<Record<string, FaultField>>;
-type Value<Field> = Field extends FaultField<infer Given> ? Given : never;
+type Value<Field> = Field extends FaultField<infer Parsed> ? Parsed : never;
 type Optional = { readonly isOptional: true };
 type Values<F extends Fields> = {
   readonly [Name in keyof F as F[Name] extends Optional ? never : Name]: Value<F[Name]>;
@@ -64,24 +64,24 @@ function defineFault<const F extends Fields>(
   return { ...definition, fields };
 }
 
-function integer(from: number, to: number, defaultValue?: number): FaultField<number> {
+function integer(min: number, max: number, defaultValue?: number): FaultField<number> {
   return {
-    read: (given) =>
-      Number.isSafeInteger(given) && (given as number) >= from && (given as number) <= to
-        ? (given as number)
+    read: (input) =>
+      Number.isSafeInteger(input) && (input as number) >= min && (input as number) <= max
+        ? (input as number)
         : undefined,
-    text: `an integer from ${from} to ${to}`,
+    text: `an integer from ${min} to ${max}`,
     ...(defaultValue === undefined ? {} : { default: defaultValue }),
   };
 }
 
 const flag: FaultField<boolean> = {
-  read: (given) => (typeof given === 'boolean' ? given : undefined),
+  read: (input) => (typeof input === 'boolean' ? input : undefined),
   text: 'true or false',
 };
 
-function name<Name extends string>(text: string, defaultValue?: Name): FaultField<Name> {
-  const read = (given: unknown): Name | undefined => (typeof given === 'string' ? (given as Name) : undefined);
+function stringField<Name extends string>(text: string, defaultValue?: Name): FaultField<Name> {
+  const read = (input: unknown): Name | undefined => (typeof input === 'string' ? (input as Name) : undefined);
   return { read, text, ...(defaultValue === undefined ? {} : { default: defaultValue }) };
 }
 
@@ -89,42 +89,47 @@ const MEMBERS_MAX = 1_000;
 const MAX_DURATION_MS = 30 * 24 * 3_600_000;
 
 const member = integer(1, MEMBERS_MAX);
-const file = name<string>('the name of a file');
+const file = stringField<string>('the name of a file');
 const offset = integer(0, Number.MAX_SAFE_INTEGER);
-const endings: Readonly<Record<Ending, string>> = { stop: 'stop', kill: 'are killed', power: 'lose power' };
-const how: FaultField<Ending> = {
-  read: (given) => (typeof given === 'string' && Object.hasOwn(endings, given) ? (given as Ending) : undefined),
+const SHUTDOWN_PHRASES: Readonly<Record<ShutdownMode, string>> = {
+  stop: 'stop',
+  kill: 'are killed',
+  power: 'lose power',
+};
+const how: FaultField<ShutdownMode> = {
+  read: (input) =>
+    typeof input === 'string' && Object.hasOwn(SHUTDOWN_PHRASES, input) ? (input as ShutdownMode) : undefined,
   text: 'stop, kill or power',
   default: 'stop',
 };
 /** Each link is cut in one direction. */
 const links: FaultField<readonly (readonly [number, number])[]> = {
-  read: (given) => (isLinks(given) ? given : undefined),
+  read: (input) => (isLinks(input) ? input : undefined),
   text: 'the links to cut, each as [from, to], such as [[1, 2], [2, 1]]',
 };
 const weather: FaultField<NetworkConditions> = {
-  read: (given) => (typeof given === 'object' && given !== null ? { ...NORMAL_NETWORK, ...given } : undefined),
+  read: (input) => (typeof input === 'object' && input !== null ? { ...NORMAL_NETWORK, ...input } : undefined),
   text: 'an object such as {"lossPerMillion": 100000}',
 };
 const command: FaultField<Control> = {
-  read: (given) => (typeof given === 'object' && given !== null && 'type' in given ? (given as Control) : undefined),
+  read: (input) => (typeof input === 'object' && input !== null && 'type' in input ? (input as Control) : undefined),
   text: 'an object such as {"type": "transferLeadership", "to": 2}',
 };
 
-function isLinks(given: unknown): given is readonly (readonly [number, number])[] {
+function isLinks(input: unknown): input is readonly (readonly [number, number])[] {
   const isLink = (link: unknown): boolean =>
     Array.isArray(link) &&
     link.length === 2 &&
     link.every((end) => member.read(end) !== undefined) &&
     link[0] !== link[1];
-  return Array.isArray(given) && given.length > 0 && given.every(isLink);
+  return Array.isArray(input) && input.length > 0 && input.every(isLink);
 }
 
 /** The definition of each kind of fault. */
 export const FAULTS = {
   /** Cuts the given links. Links that are already cut stay cut. `shape` is only a label. */
   partition: defineFault(
-    { shape: name<Shape>('a label for the shape', 'one-way'), links },
+    { shape: stringField<Shape>('a label for the shape', 'one-way'), links },
     {
       strains: 'that members can reach one another',
       costs: 'nothing',
@@ -227,7 +232,7 @@ export const FAULTS = {
       kind: 'other',
       ends: ['restart', 'resume'],
       happens: (simulation, fault) => simulation.restartAll(fault.how),
-      sentence: (fault) => `all members ${endings[fault.how]} and start again`,
+      sentence: (fault) => `all members ${SHUTDOWN_PHRASES[fault.how]} and start again`,
     },
   ),
   /**
@@ -304,8 +309,8 @@ export const FAULTS = {
   diskError: defineFault(
     {
       member,
-      operation: name<DiskOperation['type']>('append, sync, read or another disk operation'),
-      code: name<string>('a code such as EIO'),
+      operation: stringField<DiskOperation['type']>('append, sync, read or another disk operation'),
+      code: stringField<string>('a code such as EIO'),
     },
     {
       strains: 'that disk operations succeed',
@@ -347,7 +352,7 @@ export const FAULTS = {
   ),
   /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
   diskStall: defineFault(
-    { member, stalled: { ...flag, default: true }, prefix: name<string>('a file name prefix', '') },
+    { member, stalled: { ...flag, default: true }, prefix: stringField<string>('a file name prefix', '') },
     {
       strains: 'that a disk responds at all',
       costs: 'nothing',
@@ -475,26 +480,26 @@ export function isRepair(fault: Fault): boolean {
 /** `{"type":"transferLeadership","to":2}` becomes `transfer leadership, to 2`. */
 function describeCommand({ type, ...fields }: Control): string {
   const words = type.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
-  const given = Object.entries(fields).map(([name, value]) => `${name} ${value}`);
-  return [words, ...given].join(', ');
+  const fieldPhrases = Object.entries(fields).map(([name, value]) => `${name} ${value}`);
+  return [words, ...fieldPhrases].join(', ');
 }
 
 function describeLinks(links: readonly (readonly [number, number])[]): string {
-  const from = new Map<number, number[]>();
-  for (const [source, target] of links) from.set(source, [...(from.get(source) ?? []), target]);
-  return [...from].map(([source, targets]) => `${source} ⊘ ${targets.join(',')}`).join('; ');
+  const targetsBySource = new Map<number, number[]>();
+  for (const [source, target] of links) targetsBySource.set(source, [...(targetsBySource.get(source) ?? []), target]);
+  return [...targetsBySource].map(([source, targets]) => `${source} ⊘ ${targets.join(',')}`).join('; ');
 }
 
-function describeConditions(weather: NetworkConditions): string {
+function describeConditions(conditions: NetworkConditions): string {
   const parts: string[] = [];
-  const percent = (perMillion: number, what: string) => {
-    if (perMillion > 0) parts.push(`${Math.round(perMillion / 1_000) / 10} % of frames ${what}`);
+  const addPercentage = (perMillion: number, effect: string) => {
+    if (perMillion > 0) parts.push(`${Math.round(perMillion / 1_000) / 10} % of frames ${effect}`);
   };
-  percent(weather.lossPerMillion, 'are lost');
-  percent(weather.duplicatePerMillion, 'arrive twice');
-  percent(weather.corruptPerMillion, 'are damaged');
-  percent(weather.spikePerMillion, `come ${Math.round(weather.spikeUs / 1_000)} ms late`);
-  if (JSON.stringify(weather.latency) !== JSON.stringify(NORMAL_NETWORK.latency)) parts.push('frames are slow');
-  if (weather.bytesPerSecond > 0) parts.push(`links carry ${weather.bytesPerSecond} bytes a second`);
+  addPercentage(conditions.lossPerMillion, 'are lost');
+  addPercentage(conditions.duplicatePerMillion, 'arrive twice');
+  addPercentage(conditions.corruptPerMillion, 'are damaged');
+  addPercentage(conditions.spikePerMillion, `come ${Math.round(conditions.spikeUs / 1_000)} ms late`);
+  if (JSON.stringify(conditions.latency) !== JSON.stringify(NORMAL_NETWORK.latency)) parts.push('frames are slow');
+  if (conditions.bytesPerSecond > 0) parts.push(`links carry ${conditions.bytesPerSecond} bytes a second`);
   return parts.length === 0 ? 'the network is back to normal' : parts.join(', ');
 }

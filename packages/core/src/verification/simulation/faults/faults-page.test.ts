@@ -1,4 +1,4 @@
-import { text } from '@polder/test-support/tree';
+import { readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { clock, disk, network } from './index.ts';
 import * as processes from './processes.ts';
@@ -7,7 +7,7 @@ test('docs/SCENARIOS.md lists every fault source', () => {
   const groups = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
     Object.keys(sources).map((name) => `${group}.${name}`),
   );
-  const page = text('docs/SCENARIOS.md');
+  const page = readRepoFile('docs/SCENARIOS.md');
   expect(['partition', ...Object.keys(processes), ...groups].filter((name) => !page.includes(`\`${name}(`))).toEqual(
     [],
   );

@@ -127,19 +127,19 @@ describe('faults', () => {
   it('any fault can be applied at any time, even twice, to running, paused and crashed members', () => {
     for (const [type, arbitrary] of Object.entries(ARBITRARY_BY_TYPE)) {
       fc.assert(
-        fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (each, how) => {
+        fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (sampledFault, memberState) => {
           const world = new RecorderWorld(MEMBERS, 1, { mayStop: true });
-          if (how !== 'starting') world.simulation.run(10 * MS);
+          if (memberState !== 'starting') world.simulation.run(10 * MS);
           submitWork(world, 1);
           for (const id of world.simulation.ids) {
-            if (how === 'paused') world.simulation.pause(id);
-            if (how === 'down') world.simulation.crash(id, false);
+            if (memberState === 'paused') world.simulation.pause(id);
+            if (memberState === 'down') world.simulation.crash(id, false);
           }
-          for (let i = 0; i < 2; i++) applyFault(world.simulation, each);
+          for (let i = 0; i < 2; i++) applyFault(world.simulation, sampledFault);
           world.simulation.run(5 * MS);
-          applyFault(world.simulation, each);
+          applyFault(world.simulation, sampledFault);
           world.simulation.run(20 * MS);
-          expect(describeFault(each), type).not.toBe('');
+          expect(describeFault(sampledFault), type).not.toBe('');
         }),
         { numRuns: 12 },
       );
@@ -147,7 +147,7 @@ describe('faults', () => {
   });
 
   it('any sequence of faults leaves every member recoverable and the run reproducible (S14)', () => {
-    const list = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
+    const faultSequence = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
       world.simulation.run(5 * MS);
@@ -167,7 +167,7 @@ describe('faults', () => {
       return { answers, hash: world.simulation.hash, states: world.simulation.status() };
     };
     fc.assert(
-      fc.property(list, fc.nat(1_000), (faults, seed) => {
+      fc.property(faultSequence, fc.nat(1_000), (faults, seed) => {
         const first = play(faults, seed);
         expect(first.answers).toEqual(['ok', 'ok', 'ok']);
         expect(play(faults, seed)).toEqual(first);
@@ -184,7 +184,7 @@ describe('faults', () => {
     world.ask(1, 'tell', 'cut');
     world.ask(1, 'store', ['a', 1]);
     simulation.run(10 * MS);
-    expect([world.heard(2), world.heard(3)]).toEqual([[], ['heard 1: "cut"']]);
+    expect([world.callbackLog(2), world.callbackLog(3)]).toEqual([[], ['heard 1: "cut"']]);
     applyFault(simulation, { type: 'heal' });
     applyFault(simulation, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 1_000_000 } });
     world.ask(1, 'tell', 'lost');
@@ -193,12 +193,12 @@ describe('faults', () => {
     applyFault(simulation, { type: 'pause', member: 2 });
     world.ask(1, 'tell', 'late');
     simulation.run(10 * MS);
-    expect(world.heard(2)).toEqual([]);
+    expect(world.callbackLog(2)).toEqual([]);
     applyFault(simulation, { type: 'resume', member: 2 });
     simulation.run(10 * MS);
-    expect(world.heard(2)).toEqual(['heard 1: "late"']);
-    const found = (): unknown => world.state(1).found;
-    for (const [type, kept] of [
+    expect(world.callbackLog(2)).toEqual(['heard 1: "late"']);
+    const getRecoveredValues = (): unknown => world.state(1).found;
+    for (const [type, expectedValues] of [
       ['crash', { a: 1 }],
       ['wipe', {}],
     ] as const) {
@@ -206,12 +206,12 @@ describe('faults', () => {
       expect(simulation.member(1).alive).toBe(false);
       applyFault(simulation, { type: 'restart', member: 1 });
       simulation.run(10 * MS);
-      expect(found()).toEqual(kept);
+      expect(getRecoveredValues()).toEqual(expectedValues);
     }
   });
 
   it('restartAll keeps in-flight writes after a graceful stop, but not after a power loss', () => {
-    const kept = (how: 'stop' | 'power', seed: number): boolean => {
+    const doWritesSurvive = (how: 'stop' | 'power', seed: number): boolean => {
       const world = new RecorderWorld(MEMBERS, seed);
       const { simulation } = world;
       simulation.run(10 * MS);
@@ -223,8 +223,8 @@ describe('faults', () => {
       return simulation.ids.every((id) => JSON.stringify(world.state(id).found) === '{"a":1}');
     };
     const seeds = Array.from({ length: 20 }, (_, seed) => seed);
-    expect(seeds.filter((seed) => !kept('stop', seed))).toEqual([]);
-    expect(seeds.filter((seed) => !kept('power', seed))).not.toEqual([]);
+    expect(seeds.filter((seed) => !doWritesSurvive('stop', seed))).toEqual([]);
+    expect(seeds.filter((seed) => !doWritesSurvive('power', seed))).not.toEqual([]);
   });
 
   it('terminate restarts the member immediately and keeps its writes', () => {
@@ -240,8 +240,8 @@ describe('faults', () => {
 
   it('every fault type is defined, and only those that damage a disk count against the budget', () => {
     expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(ARBITRARY_BY_TYPE).sort());
-    const costly = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
-    expect(costly.map(([type]) => type).sort()).toEqual([
+    const damagingFaults = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
+    expect(damagingFaults.map(([type]) => type).sort()).toEqual([
       'diskError',
       'diskFull',
       'misdirect',

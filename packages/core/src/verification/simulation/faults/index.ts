@@ -3,7 +3,6 @@ export { clock, disk } from './disks-and-clocks.ts';
 export {
   applyFault,
   describeFault,
-  type Ending,
   FAULTS,
   type Fault,
   type FaultField,
@@ -11,9 +10,10 @@ export {
   isRepair,
   membersOf,
   type Shape,
+  type ShutdownMode,
 } from './fault.ts';
 export { Nemesis, type NemesisOptions } from './nemesis.ts';
 export { network } from './networks.ts';
 export { partition } from './partitions.ts';
 export * from './processes.ts';
-export type { Act, Draw, FaultSource, PlannedStep, Scene } from './source.ts';
+export type { Draw, FaultAction, FaultContext, FaultSource, PlannedStep } from './source.ts';

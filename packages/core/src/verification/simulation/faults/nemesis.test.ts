@@ -100,7 +100,7 @@ describe('the fault budget', () => {
 
 describe('the fault budget, early in a run', () => {
   it('allows no disk damage until every member has been ready once, but allows other faults', () => {
-    const damageSoFar = (complete: boolean) => ({ damaged: new Set<number>(), complete });
+    const damageSoFar = (haveAllBeenReady: boolean) => ({ damagedMembers: new Set<number>(), haveAllBeenReady });
     const rot = { type: 'rot', member: 1, file: 'log-1.wal', offset: 0, bit: 0 } as const;
     expect(isWithinBudget(budgetFor(3), damageSoFar(false), rot)).toBe(false);
     expect(isWithinBudget(budgetFor(3), damageSoFar(true), rot)).toBe(true);

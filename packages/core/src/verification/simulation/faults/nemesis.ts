@@ -13,7 +13,7 @@ import { type FaultBudget, isWithinBudget } from './budget.ts';
 import { CrashPoints } from './crash-points.ts';
 import { applyFault, FAULTS, type Fault, isRepair } from './fault.ts';
 import { linksBetween } from './partitions.ts';
-import type { Act, Draw, FaultSource, PlannedStep, Scene } from './source.ts';
+import type { Draw, FaultAction, FaultContext, FaultSource, PlannedStep } from './source.ts';
 
 /** Options of a nemesis. */
 export interface NemesisOptions {
@@ -34,16 +34,16 @@ const ROUND_TOKEN = 0;
 export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
-  readonly #owner: number;
+  readonly #actorId: number;
   readonly #sources: readonly FaultSource[];
   /** The view of the simulation that fault sources plan from. */
-  readonly #scene: Scene;
+  readonly #scene: FaultContext;
   readonly #draw: Draw;
   /**
    * A per-seed factor for how quickly faults follow each other. Some seeds are quiet enough for long histories. In
    * others, the next fault comes before the previous one has taken effect.
    */
-  readonly #tempo: number;
+  readonly #faultRateFactor: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
   #pending = new Map<number, PlannedStep>();
   #usedSources = new Set<string>();
@@ -59,7 +59,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     super();
     this.#simulation = simulation;
     this.#options = options;
-    this.#owner = simulation.attach(this);
+    this.#actorId = simulation.attach(this);
     this.#draw = (bound) => {
       assert(bound >= 1, 'the bound of a random choice must be at least 1');
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
@@ -70,8 +70,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
     });
     this.#sources = this.#chooseSources();
-    this.#tempo = 1 + this.#draw(5);
-    simulation.timer(this.#owner, simulation.nowUs + this.#drawRoundDelayUs(), ROUND_TOKEN);
+    this.#faultRateFactor = 1 + this.#draw(5);
+    simulation.timer(this.#actorId, simulation.nowUs + this.#drawRoundDelayUs(), ROUND_TOKEN);
   }
 
   /** Names of the fault sources that this seed uses. */
@@ -93,10 +93,10 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
 
   onTimer(token: number): void {
     if (!this.#isActive) return;
-    if (token !== ROUND_TOKEN) return this.#perform(token);
+    if (token !== ROUND_TOKEN) return this.#runPendingStep(token);
     this.#startRound();
     const nextUs = this.#simulation.nowUs + this.#drawRoundDelayUs();
-    if (nextUs < this.#options.untilUs) this.#simulation.timer(this.#owner, nextUs, ROUND_TOKEN);
+    if (nextUs < this.#options.untilUs) this.#simulation.timer(this.#actorId, nextUs, ROUND_TOKEN);
   }
 
   onOutcome(_id: number, outcome: Types['outcome']): void {
@@ -122,7 +122,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
 
   #drawRoundDelayUs(): number {
     const { paceUs } = this.#options;
-    return Math.ceil((paceUs + this.#draw(paceUs * 4)) / this.#tempo);
+    return Math.ceil((paceUs + this.#draw(paceUs * 4)) / this.#faultRateFactor);
   }
 
   /**
@@ -130,37 +130,37 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
    * first, so that the cluster gets some work done.
    */
   #startRound(): void {
-    if (this.#draw(2) === 0) this.#act({ type: 'recoverAll' });
-    if (this.#draw(4) === 0) this.#act({ type: 'heal' });
+    if (this.#draw(2) === 0) this.#executeAction({ type: 'recoverAll' });
+    if (this.#draw(4) === 0) this.#executeAction({ type: 'heal' });
     if (this.#sources.length === 0) return;
     const total = this.#sources.reduce((sum, source) => sum + source.weight, 0);
-    let drawn = this.#draw(total);
+    let remainingWeight = this.#draw(total);
     const source = this.#sources.find((candidate) => {
-      drawn -= candidate.weight;
-      return drawn < 0;
+      remainingWeight -= candidate.weight;
+      return remainingWeight < 0;
     });
     const { name, plan } = defined(source, 'a source was drawn');
     for (const step of plan(this.#scene, this.#draw)) this.#schedule({ ...step, source: name });
   }
 
   #schedule(step: PlannedStep): void {
-    if (step.afterUs < 1) return this.#act(step.act, step.source);
+    if (step.afterUs < 1) return this.#executeAction(step.act, step.source);
     this.#lastToken++;
     this.#pending.set(this.#lastToken, step);
-    this.#simulation.timer(this.#owner, this.#simulation.nowUs + Math.floor(step.afterUs), this.#lastToken);
+    this.#simulation.timer(this.#actorId, this.#simulation.nowUs + Math.floor(step.afterUs), this.#lastToken);
   }
 
-  #perform(token: number): void {
+  #runPendingStep(token: number): void {
     const step = this.#pending.get(token);
     this.#pending.delete(token);
-    if (step !== undefined) this.#act(step.act, step.source);
+    if (step !== undefined) this.#executeAction(step.act, step.source);
   }
 
-  #act(act: Act, source = ''): void {
+  #executeAction(act: FaultAction, source = ''): void {
     for (const fault of this.#resolve(act, source)) this.#inject(fault, source);
   }
 
-  #resolve(act: Act, source: string): readonly Fault[] {
+  #resolve(act: FaultAction, source: string): readonly Fault[] {
     const leader = this.#pickLeader();
     switch (act.type) {
       case 'crashLeader':
@@ -173,7 +173,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       case 'recoverAll':
         return recoverAll(this.#simulation).filter((fault) => !this.#shouldStayDown(fault));
       case 'await':
-        this.#crashPoints.await(
+        this.#crashPoints.scheduleAt(
           act.moment,
           act.steps.map((step) => ({ ...step, source })),
           this.#draw,
@@ -202,8 +202,8 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   #inject(fault: Fault, source: string): void {
     if ('member' in fault && this.#simulation.protocol.reliable?.includes(fault.member)) return;
     for (const id of this.#scene.ids) if (!this.#everReady.has(id) && this.#scene.isReady(id)) this.#everReady.add(id);
-    const complete = this.#everReady.size === this.#scene.ids.length;
-    if (!isWithinBudget(this.#options.budget, { damaged: this.#damaged, complete }, fault)) return;
+    const haveAllBeenReady = this.#everReady.size === this.#scene.ids.length;
+    if (!isWithinBudget(this.#options.budget, { damagedMembers: this.#damaged, haveAllBeenReady }, fault)) return;
     if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damaged.add(fault.member);
     if (source !== '' && !isRepair(fault)) this.#usedSources.add(source);
     this.#options.onFault(fault);
@@ -222,7 +222,7 @@ export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<T
 }
 
 /** Returns the fault sources' read-only view of this simulation. */
-export function createScene<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): Scene {
+export function createScene<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): FaultContext {
   return {
     ids: simulation.ids,
     paceUs,

@@ -1,6 +1,6 @@
 import type { Latency } from '../world/latency.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
-import { type Draw, type FaultSource, type Scene, source } from './source.ts';
+import { createFaultSource, type Draw, type FaultContext, type FaultSource } from './source.ts';
 
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
@@ -31,15 +31,15 @@ export const network = {
 function networkFault(
   name: string,
   weight: number,
-  draw: (scene: Scene, draw: Draw) => Partial<NetworkConditions>,
+  pickConditions: (scene: FaultContext, draw: Draw) => Partial<NetworkConditions>,
 ): FaultSource {
-  return source(name, weight, (scene, randomInt) => [
-    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...draw(scene, randomInt) } } },
+  return createFaultSource(name, weight, (scene, randomInt) => [
+    { afterUs: 0, act: { type: 'weather', weather: { ...NORMAL_NETWORK, ...pickConditions(scene, randomInt) } } },
     { afterUs: scene.paceUs + randomInt(scene.paceUs * 8), act: { type: 'weather', weather: NORMAL_NETWORK } },
   ]);
 }
 
-function randomConditions(scene: Scene, draw: Draw): Partial<NetworkConditions> {
+function randomConditions(scene: FaultContext, draw: Draw): Partial<NetworkConditions> {
   const randomOrZero = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
     latency: randomLatency(scene, draw),
@@ -53,7 +53,7 @@ function randomConditions(scene: Scene, draw: Draw): Partial<NetworkConditions> 
 }
 
 /** Returns a random latency distribution of up to about `paceUs`, which is slow enough to cause split votes. */
-function randomLatency(scene: Scene, draw: Draw): Latency | null {
+function randomLatency(scene: FaultContext, draw: Draw): Latency | null {
   switch (draw(4)) {
     case 0:
       return { type: 'pareto', minUs: 100, alphaThousandths: 1_200 + draw(2_000) };

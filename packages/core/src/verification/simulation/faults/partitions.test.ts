@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import type { Shape } from './fault.ts';
 import { partition } from './partitions.ts';
-import type { PlannedStep, Scene } from './source.ts';
+import type { FaultContext, PlannedStep } from './source.ts';
 
 const PACE_US = 100_000;
 
-function createScene(members: number, leader: number): Scene {
+function createScene(members: number, leader: number): FaultContext {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const scene = { ids, paceUs: PACE_US, leader: () => leader, durableSizes: () => new Map() };
-  return scene as unknown as Scene;
+  return scene as unknown as FaultContext;
 }
 
 function plan(shape: Shape | 'flapping', members: number, seed: number, leader = 0): readonly PlannedStep[] {
@@ -50,8 +50,8 @@ function findGroups(cutLinks: Set<string>, ids: readonly number[]): string[] | n
     const group = ids.filter((other) => other === id || !isCut(cutLinks, id, other));
     groups.add(group.join(' '));
   }
-  const sizes = [...groups].reduce((sum, group) => sum + group.split(' ').length, 0);
-  return sizes === ids.length ? [...groups] : null;
+  const totalSize = [...groups].reduce((sum, group) => sum + group.split(' ').length, 0);
+  return totalSize === ids.length ? [...groups] : null;
 }
 
 const seeds = fc.nat(1_000_000);

@@ -1,13 +1,13 @@
 import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
 import {
+  createFaultSource,
   type Draw,
+  type FaultContext,
   type FaultSource,
   type PlannedStep,
   planImmediately,
-  type Scene,
   shuffle,
-  source,
 } from './source.ts';
 
 type Links = readonly (readonly [number, number])[];
@@ -43,7 +43,7 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
 export function partition(shape?: Shape | 'flapping'): FaultSource {
   const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
   checkArgument(optional(oneOf(...shapes, 'flapping')), shape, 'shape', "partition(), or partition('split')");
-  return source(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
+  return createFaultSource(shape === undefined ? 'partition' : `partition ${shape}`, 3, (scene, draw) => {
     if (scene.ids.length < 2) return [];
     const shouldFlap = shape === 'flapping' || (shape === undefined && draw(8) === 0);
     const chosen = shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as Shape) : shape;
@@ -53,7 +53,7 @@ export function partition(shape?: Shape | 'flapping'): FaultSource {
 }
 
 /** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
-function planFlapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
+function planFlapping(cut: Fault, scene: FaultContext, draw: Draw): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;
   for (let i = 0; i < 6; i++) {
@@ -63,12 +63,12 @@ function planFlapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
   return steps;
 }
 
-function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
+function pickLinks(shape: Shape, scene: FaultContext, draw: Draw): Links {
   const shuffledIds = shuffle(scene.ids, draw);
   switch (shape) {
     case 'split': {
-      const cut = 1 + draw(shuffledIds.length - 1);
-      return linksBetween(shuffledIds.slice(0, cut), shuffledIds.slice(cut));
+      const splitIndex = 1 + draw(shuffledIds.length - 1);
+      return linksBetween(shuffledIds.slice(0, splitIndex), shuffledIds.slice(splitIndex));
     }
     case 'isolate': {
       const isolated = scene.leader() || (shuffledIds[0] as number);

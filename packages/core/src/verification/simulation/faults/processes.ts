@@ -1,16 +1,16 @@
 import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Control } from '../protocol.ts';
-import { type Ending, FAULTS } from './fault.ts';
+import { FAULTS, type ShutdownMode } from './fault.ts';
 import {
-  type Act,
+  createFaultSource,
   type Draw,
+  type FaultAction,
+  type FaultContext,
   type FaultSource,
   type PlannedStep,
   pickRandom,
   planImmediately,
-  type Scene,
-  source,
 } from './source.ts';
 
 /** A delay shorter than any disk write. */
@@ -38,7 +38,7 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
     'options',
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
-  return source('crash', 2, (scene, draw) => {
+  return createFaultSource('crash', 2, (scene, draw) => {
     // `scene.steps` counts the crash points that a member has passed inside SQLite calls.
     const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
     if (options.aimed !== false && sqliteMembers.length > 0 && draw(2) === 0) {
@@ -65,19 +65,24 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
  * Plans a crash inside an SQLite call. One time in four, a second crash follows soon after the restart, while SQLite
  * recovers from the first.
  */
-function crashInCall(member: number, power: boolean, scene: Scene, draw: Draw): PlannedStep[] {
+function crashInCall(member: number, power: boolean, scene: FaultContext, draw: Draw): PlannedStep[] {
   const { latest = 1, most = 1 } = scene.steps?.(member) ?? {};
   // `step` is a crash point within an event. Events with many crash points, such as a checkpoint, are rare, so `step`
   // is usually capped at the number of crash points in the latest event. Otherwise the crash might never happen.
-  const interrupt = (): Act => ({ type: 'crashInCall', member, step: 1 + draw(draw(4) === 0 ? most : latest), power });
+  const interrupt = (): FaultAction => ({
+    type: 'crashInCall',
+    member,
+    step: 1 + draw(draw(4) === 0 ? most : latest),
+    power,
+  });
   const afterUs = 1 + draw(scene.paceUs);
-  const laterActs: Act[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
+  const laterActs: FaultAction[] = [{ type: 'restart', member }, ...(draw(4) === 0 ? [interrupt()] : [])];
   return [...planImmediately(interrupt()), ...laterActs.map((act) => ({ afterUs, act }))];
 }
 
 /** All members lose power at almost the same time, and come back soon. */
 export function blackout(): FaultSource {
-  return source('blackout', 1, (scene, draw) => {
+  return createFaultSource('blackout', 1, (scene, draw) => {
     const isAimed = scene.aims === true && draw(3) > 0;
     const crashes: PlannedStep[] = scene.ids.map((member) => ({
       afterUs: draw(isAimed ? NEAR_ZERO_US : scene.paceUs / 100),
@@ -93,9 +98,9 @@ export function blackout(): FaultSource {
 
 /** All members stop, are killed or lose power simultaneously, and restart immediately. */
 export function restartAll(): FaultSource {
-  const endings: readonly Ending[] = ['stop', 'kill', 'power'];
-  return source('restart of all', 1, (_, draw) =>
-    planImmediately({ type: 'restartAll', how: endings[draw(endings.length)] as Ending }),
+  const shutdownModes: readonly ShutdownMode[] = ['stop', 'kill', 'power'];
+  return createFaultSource('restart of all', 1, (_, draw) =>
+    planImmediately({ type: 'restartAll', how: shutdownModes[draw(shutdownModes.length)] as ShutdownMode }),
   );
 }
 
@@ -113,7 +118,7 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
       `\`graceMs\` of \`rollingRestart\` is ${configuredGraceMs}, but must be ${expected}`,
     );
   }
-  return source('rolling restart', 2, (scene, draw) => {
+  return createFaultSource('rolling restart', 2, (scene, draw) => {
     // A deployment waits until all members are back.
     if (!scene.ids.every((id) => scene.isReady(id))) return [];
     const graceMs = configuredGraceMs ?? Math.ceil(scene.paceUs / 100);
@@ -122,15 +127,15 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
 }
 
 /** A member joins. The protocol must have spare members that can be added. */
-export function newcomer(): FaultSource {
-  return source('newcomer', 1, (scene, draw) =>
+export function memberJoin(): FaultSource {
+  return createFaultSource('newcomer', 1, (scene, draw) =>
     [0, 1, 2].map((step) => ({ afterUs: step * (1 + draw(scene.paceUs)), act: { type: 'join' } })),
   );
 }
 
 /** A process pauses, as with SIGSTOP, a long garbage collection or a VM migration, and then resumes. */
 export function pause(): FaultSource {
-  return source('pause', 1, (scene, draw) => {
+  return createFaultSource('pause', 1, (scene, draw) => {
     const leader = scene.leader();
     const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
     return [
@@ -142,7 +147,7 @@ export function pause(): FaultSource {
 
 /** All processes pause, as when a host is suspended. They resume almost simultaneously, with overdue timers. */
 export function freeze(): FaultSource {
-  return source('freeze', 1, (scene, draw) => {
+  return createFaultSource('freeze', 1, (scene, draw) => {
     const untilUs = scene.paceUs + draw(scene.paceUs * 4);
     return scene.ids.flatMap((member): PlannedStep[] => [
       { afterUs: 0, act: { type: 'pause', member } },
@@ -156,7 +161,7 @@ export function freeze(): FaultSource {
  * the Raft paper.
  */
 export function leaderChurn(): FaultSource {
-  return source('leader churn', 1, (scene, draw) => {
+  return createFaultSource('leader churn', 1, (scene, draw) => {
     const steps: PlannedStep[] = [];
     let afterUs = 0;
     for (let i = 0; i < 4; i++) {
@@ -170,7 +175,7 @@ export function leaderChurn(): FaultSource {
 
 /** A partitioned leader, with entries that no one else has, rejoins while its successor crashes. */
 export function leaderReturns(): FaultSource {
-  return source('leader returns', 1, (scene, draw) => {
+  return createFaultSource('leader returns', 1, (scene, draw) => {
     const recoverAfterUs = scene.paceUs + draw(scene.paceUs * 3);
     return [
       { afterUs: 0, act: { type: 'heal' } },
@@ -182,8 +187,8 @@ export function leaderReturns(): FaultSource {
 }
 
 /** A false failure notification: a member is told that its leader's process has died, although it usually has not. */
-export function rumour(): FaultSource {
-  return source('rumour', 1, (scene, draw) => {
+export function falseSuspicion(): FaultSource {
+  return createFaultSource('rumour', 1, (scene, draw) => {
     const peer = scene.leader();
     const member = pickRandom(scene.ids, draw);
     return peer === 0 || peer === member
@@ -200,7 +205,7 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   const usage = "operator('transfer', (to) => ({ type: 'transferLeadership', to }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, command, 'command', usage);
-  return source(name, 1, (scene, draw) => {
+  return createFaultSource(name, 1, (scene, draw) => {
     const leader = scene.leader();
     const to = pickRandom(scene.ids, draw);
     return leader === 0 || to === leader

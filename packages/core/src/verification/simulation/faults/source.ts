@@ -1,7 +1,7 @@
 import type { Fault } from './fault.ts';
 
 /** A fault source's read-only view of the cluster. */
-export interface Scene {
+export interface FaultContext {
   readonly ids: readonly number[];
   /** The protocol's typical timeout, in microseconds. Faults last a few times as long. */
   readonly paceUs: number;
@@ -28,13 +28,13 @@ export type Draw = (bound: number) => number;
 /** A future fault. It is plain JSON, so that a partly executed plan can be saved. */
 export interface PlannedStep {
   readonly afterUs: number;
-  readonly act: Act;
+  readonly act: FaultAction;
   /** The name of the source that planned the step. The fault scheduler (`Nemesis`) fills it in. */
   readonly source?: string;
 }
 
 /** A fault, or an instruction that depends on the cluster's state and is resolved to a fault when it is due. */
-export type Act =
+export type FaultAction =
   | Fault
   | { readonly type: 'crashLeader' }
   | { readonly type: 'isolateLeader' }
@@ -64,7 +64,7 @@ export type CrashPoint =
   | 'restarted';
 
 /** Whether the action is a concrete fault, not an instruction. */
-export function isFault(act: Act): act is Fault {
+export function isFault(act: FaultAction): act is Fault {
   return !['crashLeader', 'isolateLeader', 'recoverAll', 'isolatePeer', 'await'].includes(act.type);
 }
 
@@ -74,10 +74,10 @@ export interface FaultSource {
   /** How often the source is chosen, relative to the others. */
   readonly weight: number;
   /** Returns the faults of one incident, such as a crash and the restart that follows it. */
-  readonly plan: (scene: Scene, draw: Draw) => readonly PlannedStep[];
+  readonly plan: (scene: FaultContext, draw: Draw) => readonly PlannedStep[];
 }
 
-export function source(name: string, weight: number, plan: FaultSource['plan']): FaultSource {
+export function createFaultSource(name: string, weight: number, plan: FaultSource['plan']): FaultSource {
   return { name, weight, plan };
 }
 
@@ -97,6 +97,6 @@ export function shuffle(ids: readonly number[], draw: Draw): number[] {
 }
 
 /** Plans these faults without delay. */
-export function planImmediately(...acts: readonly Act[]): PlannedStep[] {
+export function planImmediately(...acts: readonly FaultAction[]): PlannedStep[] {
   return acts.map((act) => ({ afterUs: 0, act }));
 }

@@ -4,7 +4,7 @@ import type { Message, Participant, Self } from './participant.ts';
 import { participants } from './protocol.ts';
 
 interface State {
-  drawn: number[];
+  randomValues: number[];
 }
 
 /** Explores one member that draws random numbers when its timer expires. */
@@ -14,16 +14,16 @@ function explore(
   forbiddenValue = -1,
 ): ExplorationReport {
   const create = (self: Self<Message>): Participant<Message> & { readonly state: State } => ({
-    state: { drawn: [] },
+    state: { randomValues: [] },
     onStart: () => self.setTimer('first', 1),
     onMessage: () => {},
     onOperation: () => {},
     onTimer(): void {
-      this.state.drawn = drawNumbers(self);
+      this.state.randomValues = drawNumbers(self);
     },
   });
   const holds = ([state]: readonly (State | null)[]): true | string =>
-    state?.drawn.includes(forbiddenValue) === true ? `${forbiddenValue} was drawn` : true;
+    state?.randomValues.includes(forbiddenValue) === true ? `${forbiddenValue} was drawn` : true;
   const protocol = participants<Message, State>({
     name: 'gamblers',
     members: 1,

@@ -5,7 +5,7 @@ import { type Scenario, scenario } from '../search/scenario.ts';
 import { milliseconds } from '../search/spec.ts';
 import { direct } from '../workloads/index.ts';
 import type { ParticipantTypes, Self } from './index.ts';
-import { Recorder, recorders, type Told } from './recorder.test-support.ts';
+import { type BroadcastMessage, Recorder, recorders } from './recorder.test-support.ts';
 
 class Counter {
   count = 1;
@@ -19,13 +19,13 @@ cycle.next = cycle;
  * `createValue`.
  */
 function scenarioWith(
-  handleOperation: (recorder: Recorder, self: Self<Told>, id: number) => unknown,
-  value: () => unknown = () => 1,
+  handleOperation: (recorder: Recorder, self: Self<BroadcastMessage>, id: number) => unknown,
+  createValue: () => unknown = () => 1,
 ): Scenario<ParticipantTypes> {
   class ScriptedRecorder extends Recorder {
-    readonly #self: Self<Told>;
+    readonly #self: Self<BroadcastMessage>;
 
-    constructor(self: Self<Told>) {
+    constructor(self: Self<BroadcastMessage>) {
       super(self);
       this.#self = self;
     }
@@ -37,11 +37,11 @@ function scenarioWith(
   }
   const replicas = recorders(2, { create: (self) => new ScriptedRecorder(self) });
   return scenario({ replicas, faultPhaseUs: milliseconds(200), paceUs: milliseconds(10) })
-    .workload(direct('writes', 'none', () => ({ f: 'write', key: '', value: value() as Json })))
+    .workload(direct('writes', 'none', () => ({ f: 'write', key: '', value: createValue() as Json })))
     .check(check('Anything', () => ({ result: 'valid', sentence: '' })));
 }
 
-const invalid: readonly (readonly [unknown, string])[] = [
+const INVALID_VALUES: readonly (readonly [unknown, string])[] = [
   [{ peers: { seen: new Map() } }, '.peers.seen: a Map.'],
   [{ at: new Date(0) }, '.at: a Date.'],
   [[{ last: undefined }], '[0].last: undefined.'],
@@ -54,7 +54,7 @@ const invalid: readonly (readonly [unknown, string])[] = [
 ];
 
 describe('a participant’s state, messages, stored values and responses', () => {
-  it.each(invalid)('values must be plain JSON: %o is rejected with "%s"', (value, problem) => {
+  it.each(INVALID_VALUES)('values must be plain JSON: %o is rejected with "%s"', (value, problem) => {
     const inState = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { value });
       self.ok(id, null);
@@ -79,10 +79,10 @@ describe('a participant’s state, messages, stored values and responses', () =>
   });
 
   it('objects may have a null prototype, or a prototype from another realm', () => {
-    const foreign = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
+    const crossRealmObject = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
     const validScenario = scenarioWith((recorder, self, id) => {
-      Object.assign(recorder.state, { foreign, bare: Object.assign(Object.create(null), { a: 1 }) });
-      self.ok(id, foreign);
+      Object.assign(recorder.state, { foreign: crossRealmObject, bare: Object.assign(Object.create(null), { a: 1 }) });
+      self.ok(id, crossRealmObject);
     });
     expect(validScenario.run({ seeds: 1 }).violations).toEqual([]);
   });
@@ -106,8 +106,8 @@ describe('a response', () => {
   });
 
   it('is rejected if its completion is invalid', () => {
-    const invalid = scenarioWith((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
-    expect(() => invalid.run({ seeds: 1 })).toThrow(
+    const invalidScenario = scenarioWith((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
+    expect(() => invalidScenario.run({ seeds: 1 })).toThrow(
       'an answer with the completion done: it must be "ok", "fail" or "info"',
     );
   });
@@ -115,7 +115,7 @@ describe('a response', () => {
 
 describe('a callback that returns a promise', () => {
   it.each(['onStart', 'onMessage', 'onOperation', 'onTimer', 'onStored'] as const)('is rejected: %s', (callback) => {
-    const create = (self: Self<Told>): Recorder => {
+    const create = (self: Self<BroadcastMessage>): Recorder => {
       const recorder = new Recorder(self);
       const original = recorder[callback].bind(recorder) as (...args: unknown[]) => void;
       return Object.assign(recorder, {

@@ -10,7 +10,7 @@ it('large values are stored and sent completely, however many there are', () => 
   for (let i = 0; i < 5; i++) world.ask(1, 'store', [`v${i}`, LARGE_VALUE + i]);
   world.ask(1, 'tell', LARGE_VALUE);
   world.simulation.run(20 * MS);
-  expect(world.heard(2)).toEqual([`heard 1: "${LARGE_VALUE}"`]);
+  expect(world.callbackLog(2)).toEqual([`heard 1: "${LARGE_VALUE}"`]);
   world.simulation.crash(1);
   world.simulation.restart(1);
   world.simulation.run(20 * MS);

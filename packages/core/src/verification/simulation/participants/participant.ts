@@ -50,7 +50,7 @@ export interface Self<M extends Message> {
    * Responds that the operation definitely did not happen. If `redirectTo` is the ID of another member, the client is
    * redirected to that member. 0 means no redirect.
    */
-  fail(id: number, reason: Json, ask?: number): void;
+  fail(id: number, reason: Json, redirectTo?: number): void;
   /** Stores a value. `onStored(name)` is called when it is durable. */
   store(name: string, value: Json): void;
   /** Returns a random integer from 0 to `bound` - 1. */
@@ -71,7 +71,7 @@ export interface StateInvariant<State> {
 }
 
 /** A member's output: a message to member `to`, or a successful response to a client (`to` is 0). */
-export type Told<M extends Message> =
+export type MemberOutput<M extends Message> =
   | { readonly to: number; readonly message: M; readonly operation?: undefined; readonly value?: undefined }
   | { readonly to: 0; readonly message?: undefined; readonly operation: Intent; readonly value: Json };
 
@@ -90,7 +90,7 @@ export interface ParticipantsOptions<M extends Message, State> {
    * allowed to forget. A member that remembered an output when it crashed must remember it again after `onStart`.
    * Otherwise it violates the invariant `Memory`.
    */
-  readonly remembers?: (told: Told<M>, state: State) => boolean;
+  readonly remembers?: (output: MemberOutput<M>, state: State) => boolean;
   /** Used by `eventually`. Returns null if the members are idle and agree, or else a description of what is missing. */
   readonly settled?: (states: States<State>) => string | null;
   /** Whether a member in this state is the leader. Faults and reports use it. */

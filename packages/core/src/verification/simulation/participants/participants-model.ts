@@ -42,7 +42,7 @@ interface WorldState {
  * a copy of the message in flight.
  */
 type Action = { readonly draws: readonly number[] } & (
-  | { readonly type: 'deliver'; readonly envelope: string; readonly keeps: boolean }
+  | { readonly type: 'deliver'; readonly envelope: string; readonly isDuplicated: boolean }
   | { readonly type: 'timer'; readonly member: number; readonly name: string }
   | { readonly type: 'stored'; readonly member: number }
   | { readonly type: 'ask'; readonly member: number }
@@ -61,15 +61,15 @@ export function exploreParticipants<M extends Message, State>(
   options: ParticipantsOptions<M, State>,
   bounds: ExplorationBounds,
 ): ExplorationReport {
-  const limited = { maxStates: MAX_STATES, ...bounds };
-  const model = new ParticipantsModel(options, limited);
-  return exploreModel(model, limited, model.leftOut);
+  const effectiveBounds = { maxStates: MAX_STATES, ...bounds };
+  const model = new ParticipantsModel(options, effectiveBounds);
+  return exploreModel(model, effectiveBounds, model.omissions);
 }
 
 class ParticipantsModel<M extends Message, State> implements Model<WorldState, Action> {
   readonly always: Model<WorldState, Action>['always'];
   /** Notes on the random values that were not tried. */
-  readonly leftOut = new Set<string>();
+  readonly omissions = new Set<string>();
   readonly #options: ParticipantsOptions<M, State>;
   readonly #bounds: ExplorationBounds & { readonly maxStates: number };
   readonly #ids: readonly number[];
@@ -92,12 +92,12 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     const members = this.#ids.map(() => emptyMember);
     let worlds: WorldState[] = [{ members, messages: [], asked: 0, timeouts, crashes, duplicates }];
     for (const member of this.#ids) {
-      const started = worlds.flatMap((world) => {
+      const startedWorlds = worlds.flatMap((world) => {
         const actions = this.#expandDraws(world, { type: 'start', member, draws: [] });
         return actions.map((action) => this.next(world, action));
       });
-      worlds = started.slice(0, this.#bounds.maxStates);
-      if (worlds.length < started.length) this.leftOut.add(TOO_MANY_DRAWS);
+      worlds = startedWorlds.slice(0, this.#bounds.maxStates);
+      if (worlds.length < startedWorlds.length) this.omissions.add(TOO_MANY_DRAWS);
     }
     return worlds;
   }
@@ -105,8 +105,8 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   actions(world: WorldState): readonly Action[] {
     const actions: Action[] = [];
     for (const envelope of new Set(world.messages)) {
-      actions.push({ type: 'deliver', envelope, keeps: false, draws: [] });
-      if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, keeps: true, draws: [] });
+      actions.push({ type: 'deliver', envelope, isDuplicated: false, draws: [] });
+      if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, isDuplicated: true, draws: [] });
     }
     for (const member of this.#ids) {
       const { timers, storing } = getMember(world, member);
@@ -127,23 +127,23 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   describe(action: Action): string {
-    const drawing = action.draws.length === 0 ? '' : `, drawing ${action.draws.join(', ')}`;
+    const drawSuffix = action.draws.length === 0 ? '' : `, drawing ${action.draws.join(', ')}`;
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
-        const twice = action.keeps ? ', and will again' : '';
-        return `${to} hears from ${from}: ${JSON.stringify(message)}${twice}${drawing}`;
+        const duplicateSuffix = action.isDuplicated ? ', and will again' : '';
+        return `${to} hears from ${from}: ${JSON.stringify(message)}${duplicateSuffix}${drawSuffix}`;
       }
       case 'timer':
-        return `${action.member}'s timer "${action.name}" is due${drawing}`;
+        return `${action.member}'s timer "${action.name}" is due${drawSuffix}`;
       case 'stored':
-        return `${action.member}'s oldest write is durable${drawing}`;
+        return `${action.member}'s oldest write is durable${drawSuffix}`;
       case 'ask':
-        return `${action.member} is asked by a client${drawing}`;
+        return `${action.member} is asked by a client${drawSuffix}`;
       case 'crash':
-        return `${action.member} crashes, and starts again${drawing}`;
+        return `${action.member} crashes, and starts again${drawSuffix}`;
       case 'start':
-        return `${action.member} starts${drawing}`;
+        return `${action.member} starts${drawSuffix}`;
       default:
         return unreachable(action);
     }
@@ -153,16 +153,16 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   #expandDraws(world: WorldState, action: Action): Action[] {
     const complete: Action[] = [];
     const incomplete = [action];
-    for (let each = incomplete.pop(); each !== undefined; each = incomplete.pop()) {
-      const draws = new PlannedDraws(each.draws);
-      this.#perform(world, each, draws);
-      if (draws.missing === 0) {
-        complete.push(each);
-      } else if (each.draws.length === MAX_DRAWS || complete.length + incomplete.length > this.#bounds.maxStates) {
-        this.leftOut.add(TOO_MANY_DRAWS);
+    for (let candidate = incomplete.pop(); candidate !== undefined; candidate = incomplete.pop()) {
+      const draws = new PlannedDraws(candidate.draws);
+      this.#perform(world, candidate, draws);
+      if (draws.unplannedBound === 0) {
+        complete.push(candidate);
+      } else if (candidate.draws.length === MAX_DRAWS || complete.length + incomplete.length > this.#bounds.maxStates) {
+        this.omissions.add(TOO_MANY_DRAWS);
       } else {
-        const values = this.#pickValues(world, each, draws.missing);
-        for (const value of values) incomplete.push({ ...each, draws: [...each.draws, value] });
+        const values = this.#pickValues(world, candidate, draws.unplannedBound);
+        for (const value of values) incomplete.push({ ...candidate, draws: [...candidate.draws, value] });
       }
     }
     return complete;
@@ -175,17 +175,19 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     const samples = descending(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
     if (this.#onlySetsTimers(world, action, samples)) return [0];
     if (bound <= MAX_VALUES) return descending(bound);
-    this.leftOut.add(`draw(${bound}): ${SAMPLES} of its values were tried, because it affects more than timer delays`);
+    this.omissions.add(
+      `draw(${bound}): ${SAMPLES} of its values were tried, because it affects more than timer delays`,
+    );
     return samples;
   }
 
   /** Whether these values of the next draw affect only timer delays, which the model ignores. */
   #onlySetsTimers(world: WorldState, action: Action, values: readonly number[]): boolean {
-    return (['least', 'most'] as const).every((others) => {
+    return (['least', 'most'] as const).every((fallback) => {
       const delays = new Set<string>();
       const states = new Set<string>();
       for (const value of values) {
-        const draws = new PlannedDraws([...action.draws, value], others);
+        const draws = new PlannedDraws([...action.draws, value], fallback);
         states.add(JSON.stringify(this.#perform(world, action, draws)));
         delays.add(draws.delays.join());
       }
@@ -199,28 +201,31 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
-        const left = action.keeps
+        const nextWorld = action.isDuplicated
           ? { ...world, duplicates: world.duplicates - 1 }
           : withoutMessage(world, action.envelope);
-        return step(left, to, (participant) => participant.onMessage(from, message as M));
+        return step(nextWorld, to, (participant) => participant.onMessage(from, message as M));
       }
       case 'timer': {
         const { member, name } = action;
         const timers = getMember(world, member).timers.filter((timer) => timer !== name);
-        const due = withMember({ ...world, timeouts: world.timeouts - 1 }, member, { timers });
-        return step(due, member, (participant) => participant.onTimer?.(name));
+        const nextWorld = withMember({ ...world, timeouts: world.timeouts - 1 }, member, { timers });
+        return step(nextWorld, member, (participant) => participant.onTimer?.(name));
       }
       case 'stored': {
         const { member } = action;
         const { stored, storing } = getMember(world, member);
         const [name, value] = defined(storing[0], 'a disk write is pending');
-        const durable = withMember(world, member, { stored: { ...stored, [name]: value }, storing: storing.slice(1) });
-        return step(durable, member, (participant) => participant.onStored?.(name));
+        const nextWorld = withMember(world, member, {
+          stored: { ...stored, [name]: value },
+          storing: storing.slice(1),
+        });
+        return step(nextWorld, member, (participant) => participant.onStored?.(name));
       }
       case 'ask': {
         const operation: Intent = defined(this.#bounds.operations?.[world.asked], 'a client operation remains');
-        const asked = { ...world, asked: world.asked + 1 };
-        return step(asked, action.member, (participant) => participant.onOperation(asked.asked, operation));
+        const nextWorld = { ...world, asked: world.asked + 1 };
+        return step(nextWorld, action.member, (participant) => participant.onOperation(nextWorld.asked, operation));
       }
       case 'crash':
         return this.#start({ ...world, crashes: world.crashes - 1 }, action.member, draws);
@@ -233,9 +238,9 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   /** Starts a member. Values that were still being written are lost. */
   #start(world: WorldState, member: number, draws: PlannedDraws): WorldState {
-    const fresh = withMember(world, member, { state: null, timers: [], storing: [] });
+    const resetWorld = withMember(world, member, { state: null, timers: [], storing: [] });
     const { stored } = getMember(world, member);
-    return this.#step(fresh, member, (participant) => participant.onStart(stored), draws, true);
+    return this.#step(resetWorld, member, (participant) => participant.onStart(stored), draws, true);
   }
 
   #step(
@@ -307,6 +312,6 @@ function withMember(world: WorldState, member: number, change: Partial<MemberSta
 }
 
 function withoutMessage(world: WorldState, envelope: string): WorldState {
-  const at = world.messages.indexOf(envelope);
-  return { ...world, messages: world.messages.filter((_, i) => i !== at) };
+  const index = world.messages.indexOf(envelope);
+  return { ...world, messages: world.messages.filter((_, i) => i !== index) };
 }

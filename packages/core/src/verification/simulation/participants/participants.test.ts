@@ -43,7 +43,7 @@ describe("a participant's timers", () => {
       world.ask(1, 'timer', [name, afterMs * MS]);
     }
     world.simulation.run(50 * MS);
-    expect(world.heard(1)).toEqual(['timer early', 'timer middle', 'timer late']);
+    expect(world.callbackLog(1)).toEqual(['timer early', 'timer middle', 'timer late']);
   });
 
   it('a timer replaces an earlier timer of the same name', () => {
@@ -52,9 +52,9 @@ describe("a participant's timers", () => {
     world.simulation.run(MS);
     world.ask(1, 'timer', ['a', 20 * MS]);
     world.simulation.run(19 * MS);
-    expect(world.heard(1)).toEqual([]);
+    expect(world.callbackLog(1)).toEqual([]);
     world.simulation.run(50 * MS);
-    expect(world.heard(1)).toEqual(['timer a']);
+    expect(world.callbackLog(1)).toEqual(['timer a']);
   });
 
   it('a cancelled timer never expires', () => {
@@ -62,7 +62,7 @@ describe("a participant's timers", () => {
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'cancel', 'a');
     world.simulation.run(50 * MS);
-    expect(world.heard(1)).toEqual([]);
+    expect(world.callbackLog(1)).toEqual([]);
   });
 
   it('overdue timers expire in order, and each may cancel later timers', () => {
@@ -75,7 +75,7 @@ describe("a participant's timers", () => {
     world.simulation.run(20 * MS);
     world.simulation.resume(1);
     world.simulation.run(MS);
-    expect(world.heard(1)).toEqual(['timer first']);
+    expect(world.callbackLog(1)).toEqual(['timer first']);
   });
 
   it('timers are discarded when the member restarts', () => {
@@ -85,7 +85,7 @@ describe("a participant's timers", () => {
     world.simulation.crash(1, false);
     world.simulation.restart(1);
     world.simulation.run(50 * MS);
-    expect(world.heard(1)).toEqual([]);
+    expect(world.callbackLog(1)).toEqual([]);
   });
 
   it("timers follow the member's local clock", () => {
@@ -93,9 +93,9 @@ describe("a participant's timers", () => {
     applyFault(world.simulation, { type: 'clock', member: 1, driftPpm: -100_000, stepMs: 0 });
     for (const member of [1, 2]) world.ask(member, 'timer', ['a', 100 * MS]);
     world.simulation.run(105 * MS);
-    expect([world.heard(1), world.heard(2)]).toEqual([[], ['timer a']]);
+    expect([world.callbackLog(1), world.callbackLog(2)]).toEqual([[], ['timer a']]);
     world.simulation.run(10 * MS);
-    expect(world.heard(1)).toEqual(['timer a']);
+    expect(world.callbackLog(1)).toEqual(['timer a']);
   });
 });
 
@@ -118,31 +118,31 @@ describe("a participant's stored values", () => {
         world.ask(1, 'store', [name, value]);
       }
       world.simulation.run(50 * MS);
-      expect(world.heard(1)).toEqual(['stored a', 'stored b', 'stored a']);
+      expect(world.callbackLog(1)).toEqual(['stored a', 'stored b', 'stored a']);
       expect(restart(world), `seed ${seed}`).toEqual({ a: 2, b: { deep: [null, 'x'] } });
     }
   });
 
   it('a prefix of the unsynced values survives, and a torn tail is truncated so later writes survive', () => {
-    const extraCounts = new Set<number>();
+    const unacknowledgedSurvivorCounts = new Set<number>();
     for (let seed = 1; seed <= 150; seed++) {
       const world = startWorld(seed);
       const value = 'x'.repeat(700);
       for (let i = 0; i < 6; i++) world.ask(1, 'store', [`v${i}`, value]);
       world.simulation.run(seed * 20);
-      const acknowledged = world.heard(1).length;
-      const found = restart(world);
-      const names = Object.keys(found);
+      const acknowledged = world.callbackLog(1).length;
+      const recoveredValues = restart(world);
+      const names = Object.keys(recoveredValues);
       expect(names, `seed ${seed}`).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5'].slice(0, names.length));
-      expect(Object.values(found).every((each) => each === value)).toBe(true);
+      expect(Object.values(recoveredValues).every((each) => each === value)).toBe(true);
       // Every value acknowledged through `onStored` has survived.
       expect(names.length).toBeGreaterThanOrEqual(acknowledged);
-      extraCounts.add(names.length - acknowledged);
+      unacknowledgedSurvivorCounts.add(names.length - acknowledged);
       world.ask(1, 'store', ['after', seed]);
       world.simulation.run(20 * MS);
-      expect(restart(world), `seed ${seed}`).toEqual({ ...found, after: seed });
+      expect(restart(world), `seed ${seed}`).toEqual({ ...recoveredValues, after: seed });
     }
-    expect(extraCounts.size).toBeGreaterThan(2);
+    expect(unacknowledgedSurvivorCounts.size).toBeGreaterThan(2);
   });
 
   it('stored values are lost when the disk is wiped', () => {
@@ -170,11 +170,11 @@ describe('a participant', () => {
 
   it('receives requests only while alive, and a crash leaves their outcome unknown', () => {
     const world = startWorld();
-    const open = world.ask(1, 'stay');
+    const pendingId = world.ask(1, 'stay');
     world.simulation.run(MS);
-    expect(world.answers.get(open)).toBeUndefined();
+    expect(world.answers.get(pendingId)).toBeUndefined();
     world.simulation.crash(1);
-    expect(world.answers.get(open)).toEqual({ completion: 'info', value: 'the member died' });
+    expect(world.answers.get(pendingId)).toEqual({ completion: 'info', value: 'the member died' });
     expect(world.ask(1, 'time')).toBe(0);
   });
 
@@ -207,8 +207,8 @@ describe('a participant', () => {
     const copy = new RecorderWorld(2, 3);
     copy.simulation.load(bytes);
     for (const each of [world, copy]) each.simulation.run(30 * MS);
-    expect(copy.heard(1)).toEqual(world.heard(1));
-    expect([...copy.heard(1)].sort()).toEqual(['heard 2: "hello"', 'stored x', 'timer a']);
+    expect(copy.callbackLog(1)).toEqual(world.callbackLog(1));
+    expect([...copy.callbackLog(1)].sort()).toEqual(['heard 2: "hello"', 'stored x', 'timer a']);
     expect(copy.simulation.hash).toBe(world.simulation.hash);
   });
 });

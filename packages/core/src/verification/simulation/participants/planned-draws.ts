@@ -9,7 +9,7 @@ export const MAX_DRAWS = 32;
  */
 export class PlannedDraws {
   /** The bound of the first draw that had no planned number, or 0. The step is aborted at that draw. */
-  missing = 0;
+  unplannedBound = 0;
   /** The delays of the timers that the step has set. */
   readonly delays: number[] = [];
   readonly #plannedValues: readonly number[];
@@ -29,7 +29,7 @@ export class PlannedDraws {
     const planned = this.#plannedValues[this.#drawCount++];
     if (planned !== undefined) return planned;
     if (this.#fallback !== 'missing' && this.#drawCount <= MAX_DRAWS) return this.#fallback === 'least' ? 0 : bound - 1;
-    this.missing ||= bound;
+    this.unplannedBound ||= bound;
     throw new Error('no random number is planned');
   }
 
@@ -38,7 +38,7 @@ export class PlannedDraws {
     try {
       action();
     } catch (error) {
-      if (this.missing === 0) throw error;
+      if (this.unplannedBound === 0) throw error;
     }
   }
 }

@@ -97,8 +97,8 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
   onControl(): void {}
 
   turn(): void {
-    const next = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
-    this.#environment.world.clock.wakeAt(next);
+    const nextDeadlineUs = Math.min(Number.POSITIVE_INFINITY, ...this.#timers.values());
+    this.#environment.world.clock.wakeAt(nextDeadlineUs);
     this.#turns++;
     // Check the state at exponentially growing intervals, because a large state is slow to scan. The final state is
     // checked separately, by `sweep`.
@@ -139,9 +139,9 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     const returnValue = callback();
     onActivity?.(null);
     if (!isPromise(returnValue)) return;
-    const why = 'the callbacks of a participant must be synchronous';
+    const reason = 'the callbacks of a participant must be synchronous';
     const advice = 'Simulate asynchronous code with the package @polder/testing';
-    throw new ScenarioError('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
+    throw new ScenarioError('AsyncCallback', `${name} of member ${member} returned a promise: ${reason}. ${advice}`);
   }
 
   #createSelf(): Self<M> {
@@ -165,8 +165,8 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
       cancelTimer: (name) => this.#timers.delete(name),
       answer: (id, response) => {
         if (!COMPLETIONS.includes(response.completion)) {
-          const what = `member ${member} gave an answer with the completion ${String(response.completion)}`;
-          throw new ScenarioError('NotAnAnswer', `${what}: it must be "ok", "fail" or "info"`);
+          const problem = `member ${member} gave an answer with the completion ${String(response.completion)}`;
+          throw new ScenarioError('NotAnAnswer', `${problem}: it must be "ok", "fail" or "info"`);
         }
         answer(id, response);
       },

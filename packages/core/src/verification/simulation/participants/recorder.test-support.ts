@@ -5,7 +5,7 @@ import type { Intent } from '../workloads/workload.ts';
 import type { Participant, ParticipantsOptions, Self } from './participant.ts';
 import { type ParticipantTypes, participants } from './protocol.ts';
 
-export interface Told {
+export interface BroadcastMessage {
   readonly type: 'told';
   readonly value: Json;
 }
@@ -21,11 +21,11 @@ export interface RecorderState {
  * Operations: `store [name, value]`, `timer [name, afterUs]`, `cancel name`, `tell value` (broadcasts), `time`, and
  * `stay` (never responds).
  */
-export class Recorder implements Participant<Told> {
+export class Recorder implements Participant<BroadcastMessage> {
   state: RecorderState = { heard: [], found: null };
-  readonly #self: Self<Told>;
+  readonly #self: Self<BroadcastMessage>;
 
-  constructor(self: Self<Told>) {
+  constructor(self: Self<BroadcastMessage>) {
     this.#self = self;
   }
 
@@ -33,7 +33,7 @@ export class Recorder implements Participant<Told> {
     this.state.found = { ...stored };
   }
 
-  onMessage(from: number, { value }: Told): void {
+  onMessage(from: number, { value }: BroadcastMessage): void {
     this.state.heard.push(`heard ${from}: ${JSON.stringify(value)}`);
   }
 
@@ -61,9 +61,9 @@ export class Recorder implements Participant<Told> {
 
 export function recorders(
   members: number,
-  options: Partial<ParticipantsOptions<Told, RecorderState>> = {},
-): ReturnType<typeof participants<Told, RecorderState>> {
-  return participants<Told, RecorderState>({
+  options: Partial<ParticipantsOptions<BroadcastMessage, RecorderState>> = {},
+): ReturnType<typeof participants<BroadcastMessage, RecorderState>> {
+  return participants<BroadcastMessage, RecorderState>({
     name: 'recorders',
     members,
     messages: ['told'],
@@ -98,7 +98,7 @@ export class RecorderWorld {
     return status.state as RecorderState;
   }
 
-  heard(member: number): readonly string[] {
+  callbackLog(member: number): readonly string[] {
     return this.state(member).heard;
   }
 }

@@ -12,10 +12,10 @@ describe('when the faults end', () => {
     applyFault(world.simulation, { type: 'diskSlow', member: 1, times: 200 });
     for (let i = 0; i < 10; i++) world.ask(1, 'store', [`v${i}`, i]);
     world.simulation.run(MS);
-    expect(world.heard(1)).toEqual([]);
+    expect(world.callbackLog(1)).toEqual([]);
     world.simulation.repair();
     world.simulation.run(10 * MS);
-    expect(world.heard(1)).toEqual(Array.from({ length: 10 }, (_, i) => `stored v${i}`));
+    expect(world.callbackLog(1)).toEqual(Array.from({ length: 10 }, (_, i) => `stored v${i}`));
   });
 
   it.each([
@@ -28,12 +28,12 @@ describe('when the faults end', () => {
     world.simulation.setWeather({ ...NORMAL_NETWORK, ...conditions });
     world.ask(1, 'tell', 'old');
     world.simulation.run(10 * MS);
-    expect(world.heard(2)).toEqual([]);
+    expect(world.callbackLog(2)).toEqual([]);
     world.simulation.repair();
     world.simulation.run(MS);
     world.ask(1, 'tell', 'new');
     world.simulation.run(MS);
-    expect(world.heard(2)).toEqual(['heard 1: "old"', 'heard 1: "new"']);
+    expect(world.callbackLog(2)).toEqual(['heard 1: "old"', 'heard 1: "new"']);
   });
 
   it('clocks show the same time and run at the same rate', () => {
@@ -42,7 +42,7 @@ describe('when the faults end', () => {
     simulation.run(1_000 * MS);
     simulation.repair();
     simulation.run(1_000 * MS);
-    const [one, other] = simulation.ids.map((id) => simulation.member(id).world.clock.wallMs());
-    expect(Math.abs(Number(one) - Number(other))).toBeLessThanOrEqual(1);
+    const [firstWallMs, secondWallMs] = simulation.ids.map((id) => simulation.member(id).world.clock.wallMs());
+    expect(Math.abs(Number(firstWallMs) - Number(secondWallMs))).toBeLessThanOrEqual(1);
   });
 });

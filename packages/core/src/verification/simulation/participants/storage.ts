@@ -14,7 +14,7 @@ import type { Json } from '../protocol.ts';
 
 const FILE = 'values';
 const HEADER_BYTES = 8;
-const NO_HEADER = new Uint8Array(HEADER_BYTES);
+const HEADER_PLACEHOLDER = new Uint8Array(HEADER_BYTES);
 /** Extra buffer space for two string lengths and some multi-byte characters. */
 const SPARE_BYTES = 64;
 
@@ -61,10 +61,10 @@ export class Storage extends Archived {
 
   /** Throws `DiskError` if the operation failed. Nothing is retried. */
   onDisk(result: DiskResult): void {
-    const stored = this.#pendingOperations.shift();
+    const durableName = this.#pendingOperations.shift();
     if (result.type === 'error') throw new PolderError('DiskError', `${result.message}: the member stops`);
     if (this.#phase !== 'open') return this.#onOpening(result);
-    if (stored !== null && stored !== undefined) this.#hooks.onStored(stored);
+    if (durableName !== null && durableName !== undefined) this.#hooks.onStored(durableName);
   }
 
   archive(field: Archive): void {
@@ -109,7 +109,7 @@ export class Storage extends Archived {
 function encodeRecord(name: string, value: Json): Uint8Array {
   const json = JSON.stringify(value);
   const writer = new ByteWriter(HEADER_BYTES + name.length + json.length + SPARE_BYTES);
-  writer.raw(NO_HEADER);
+  writer.raw(HEADER_PLACEHOLDER);
   writer.string(name);
   writer.string(json);
   const record = writer.take();

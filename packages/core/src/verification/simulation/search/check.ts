@@ -1,5 +1,12 @@
 /** Consistency checks of a run's client history. */
-import { checkArgument, FUNCTION, fields, kind, NON_NEGATIVE, STRING } from '../../../base/argument-checks.ts';
+import {
+  checkArgument,
+  createValidator,
+  FUNCTION,
+  fields,
+  NON_NEGATIVE,
+  STRING,
+} from '../../../base/argument-checks.ts';
 import {
   checkLinearizable,
   checkTransactions,
@@ -12,7 +19,7 @@ import { deepCopy } from '../json-codecs.ts';
 import type { States } from '../participants/index.ts';
 
 /** The result of a check. */
-export interface Judgement {
+export interface CheckResult {
   readonly result: 'valid' | 'invalid' | 'unknown';
   /** A message that says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
@@ -21,7 +28,7 @@ export interface Judgement {
 }
 
 /** An incremental checker for one history. */
-export interface Judge {
+export interface HistoryChecker {
   /** The name of the rule that is checked, for reports. */
   readonly name: string;
   /** Adds an event. Returns an error message as soon as the history is invalid, else null. */
@@ -30,19 +37,19 @@ export interface Judge {
    * Returns the verdict on the history so far. `states` are the members' final states, ordered by ID, with null for
    * those that are down.
    */
-  judge(states?: States<unknown>): Judgement;
+  judge(states?: States<unknown>): CheckResult;
 }
 
 /** A check that a scenario applies to the history of each run. */
 export interface Check {
   /** Starts to check a new history. `model` names the semantics of the workload's operations, such as `register`. */
-  begin(model: string): Judge;
+  begin(model: string): HistoryChecker;
 }
 
 /** Limits the search to about one second per key. Beyond that, the result is `unknown`. */
 const MAX_STATES = 100_000;
 
-const VALID: Judgement = { result: 'valid', sentence: '' };
+const VALID: CheckResult = { result: 'valid', sentence: '' };
 /** The name of the checker that accepts everything, used for models without consistency requirements. */
 export const NO_OP_CHECKER_NAME = '';
 
@@ -90,11 +97,11 @@ export function strictlySerializable(): Check {
   });
 }
 
-const BALANCES = /* @__PURE__ */ kind(Array.isArray, 'a list of balances');
+const BALANCES = /* @__PURE__ */ createValidator(Array.isArray, 'a list of balances');
 
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
-  checkArgument(kind(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
+  checkArgument(createValidator(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
   return checkAtEnd('Conservation', (history) => {
     let reads = 0;
     for (const { type, f, value, process } of history) {
@@ -117,11 +124,11 @@ export function conserved(total: number): Check {
 
 /** Checks whatever the workload's model requires: linearizability, strict serializability or a constant total. */
 export function consistent(): Check {
-  const begin = (model: string): Judge => {
+  const begin = (model: string): HistoryChecker => {
     if (MODELS.some(({ name }) => name === model)) return linearizable().begin(model);
     if (model === 'list-append') return strictlySerializable().begin(model);
-    const [bank, total] = model.split(' ');
-    return bank === 'bank'
+    const [modelName, total] = model.split(' ');
+    return modelName === 'bank'
       ? conserved(Number(total)).begin(model)
       : checkAtEnd(NO_OP_CHECKER_NAME, () => VALID).begin(model);
   };
@@ -135,7 +142,7 @@ export function consistent(): Check {
  */
 export function check<State = unknown>(
   name: string,
-  judge: (history: readonly HistoryEvent[], model: string, states: States<State>) => Judgement,
+  judge: (history: readonly HistoryEvent[], model: string, states: States<State>) => CheckResult,
 ): Check {
   const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
   checkArgument(STRING, name, 'name', usage);
@@ -148,7 +155,7 @@ export function check<State = unknown>(
 /** Like `check`, for Polder's own checks, which do not mutate the history and so need no copy. */
 export function checkAtEnd(
   name: string,
-  judge: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => Judgement,
+  judge: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => CheckResult,
 ): Check {
   return {
     begin: (model) => {

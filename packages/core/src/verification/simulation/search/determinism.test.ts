@@ -54,13 +54,14 @@ describe('a simulated run', () => {
   it('keeps the other random streams unchanged when an extra value is drawn from one (D1)', () => {
     const traceEvents = (drawsExtra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
-      const seen: string[] = [];
-      cluster.trace = ({ timeUs, sequence, event }) => seen.push(`${timeUs} ${sequence} ${event.member} ${event.type}`);
+      const eventLog: string[] = [];
+      cluster.trace = ({ timeUs, sequence, event }) =>
+        eventLog.push(`${timeUs} ${sequence} ${event.member} ${event.type}`);
       cluster.run(300_000);
       if (drawsExtra) cluster.member(2).world.random.below(999, 10);
       if (drawsExtra) cluster.random.below(CONCERN.nemesis, 0, 10);
       cluster.run(700_000);
-      return seen;
+      return eventLog;
     };
     const baselineEvents = traceEvents(false);
     expect(baselineEvents.length).toBeGreaterThan(100);

@@ -8,15 +8,15 @@ import { direct } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
 import {
   countOrders,
-  doubts,
   EventOrderSketch,
   listCheckedProperties,
   mergeOrders,
   noveltyOf,
   type SeenOrder,
+  vacuityWarnings,
 } from './evidence.ts';
 import { type Scenario, scenario } from './scenario.ts';
-import { addReports, emptyReport, traceable } from './search.ts';
+import { addReports, emptyReport, reproducibleViolations } from './search.ts';
 import { milliseconds } from './spec.ts';
 
 /** A workload whose every operation asks a member to broadcast a unique value. */
@@ -53,20 +53,24 @@ describe('a nondeterministic campaign', () => {
       },
     });
     const report = scenario({ replicas: nondeterministic }).workload(broadcasts).check(acceptAll).run({ seeds: 2 });
-    const [found] = report.violations;
-    expect(found).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
-    expect(found?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
-    expect(found?.sentence).toMatch(/The run calls Math\.random at .*throwsDice .*\(evidence\.test\.ts:\d+:\d+\)/);
-    expect(traceable(report)).toEqual([]);
+    const [violation] = report.violations;
+    expect(violation).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
+    expect(violation?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
+    expect(violation?.sentence).toMatch(/The run calls Math\.random at .*throwsDice .*\(evidence\.test\.ts:\d+:\d+\)/);
+    expect(reproducibleViolations(report)).toEqual([]);
   });
 
   it('fails if only the responses differ, and lists common causes if no suspicious call is found', () => {
-    let shared = 0;
-    const counting = recorders(1, {
-      create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++shared) }),
+    let sharedCounter = 0;
+    const countingReplicas = recorders(1, {
+      create: (self) =>
+        Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++sharedCounter) }),
     });
-    const [found] = scenario({ replicas: counting }).workload(broadcasts).check(acceptAll).run({ seeds: 1 }).violations;
-    expect(found?.sentence).toMatch(
+    const [violation] = scenario({ replicas: countingReplicas })
+      .workload(broadcasts)
+      .check(acceptAll)
+      .run({ seeds: 1 }).violations;
+    expect(violation?.sentence).toMatch(
       /"tell" was answered 1, and then \d+\n {2}Usual causes are variables outside `state`/,
     );
   });
@@ -90,23 +94,23 @@ describe('a campaign that checks nothing', () => {
 
   it('a campaign fails if no check fits the workload’s model, or if there is no workload', () => {
     expect(createScenario().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
-    const idle = scenario({ replicas: recorders(2) }).check(acceptAll);
-    expect(idle.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
+    const withoutWorkload = scenario({ replicas: recorders(2) }).check(acceptAll);
+    expect(withoutWorkload.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
   it('a campaign passes with a check, an invariant or a liveness property, and reports their names', () => {
     const always = [{ name: 'One', holds: () => true as const }];
-    const judged = scenario({ replicas: recorders(2, { always }) })
+    const report = scenario({ replicas: recorders(2, { always }) })
       .workload(broadcasts)
       .always({ name: 'Two', holds: () => true })
       .eventually('three', { withinUs: 1_000 })
       .check(acceptAll)
       .run({ seeds: 1 });
-    expect(judged.evidence?.judged).toEqual(['One', 'Two', 'three', 'Anything']);
-    expect(judged.violations).toEqual([]);
-    const own = scenario({ replicas: raft(1), faultPhaseUs: 1_000 });
-    expect(own.run({ seeds: 1 }).evidence?.judged).toEqual(['invariants of raft']);
-    expect(listCheckedProperties(own.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
+    expect(report.evidence?.judged).toEqual(['One', 'Two', 'three', 'Anything']);
+    expect(report.violations).toEqual([]);
+    const raftScenario = scenario({ replicas: raft(1), faultPhaseUs: 1_000 });
+    expect(raftScenario.run({ seeds: 1 }).evidence?.judged).toEqual(['invariants of raft']);
+    expect(listCheckedProperties(raftScenario.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
   });
 });
 
@@ -114,7 +118,7 @@ describe('checks that are run on mutated responses', () => {
   const register = direct('register', 'register', ({ draw: random, fresh }) =>
     random(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
   );
-  const store = (...checks: readonly Check[]) => {
+  const runWithChecks = (...checks: readonly Check[]) => {
     const replicas = recorders(1, {
       create: (self) => {
         const recorder = new Recorder(self);
@@ -134,8 +138,10 @@ describe('checks that are run on mutated responses', () => {
   };
 
   it('a warning is issued if the checks accept every mutated response', () => {
-    expect(doubts(store(linearizable()))).toEqual([]);
-    expect(doubts(store(acceptAll))[0]).toMatch(/^The checks accept everything: 4 responses were mutated/);
+    expect(vacuityWarnings(runWithChecks(linearizable()))).toEqual([]);
+    expect(vacuityWarnings(runWithChecks(acceptAll))[0]).toMatch(
+      /^The checks accept everything: 4 responses were mutated/,
+    );
   });
 });
 
@@ -157,26 +163,26 @@ describe('a stateful check', () => {
 
 describe('the coverage of a campaign', () => {
   it('includes the fraction of event orders first seen in the second half of the seeds', () => {
-    const plain = noveltyOf(createScenario().check(acceptAll).run({ seeds: 40 }));
-    expect(plain?.newInLastHalf).toBeLessThan(0.1);
+    const faultFreeNovelty = noveltyOf(createScenario().check(acceptAll).run({ seeds: 40 }));
+    expect(faultFreeNovelty?.newInLastHalf).toBeLessThan(0.1);
     const report = createScenario().faults(crash()).check(acceptAll).run({ seeds: 4 });
-    expect(noveltyOf(report)?.orders).toBeGreaterThan(plain?.orders ?? 0);
+    expect(noveltyOf(report)?.orders).toBeGreaterThan(faultFreeNovelty?.orders ?? 0);
     expect(noveltyOf(report)?.newInLastHalf).toBeGreaterThan(0);
     expect(noveltyOf(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
 
   it('does not depend on how the seeds are split, and is unknown for reports of earlier versions', () => {
-    const crashing = createScenario().faults(crash()).check(acceptAll);
-    const whole = crashing.run({ seeds: 4 });
+    const crashScenario = createScenario().faults(crash()).check(acceptAll);
+    const whole = crashScenario.run({ seeds: 4 });
     const parts = [
-      crashing.run({ seeds: 1, from: 4 }),
-      crashing.run({ seeds: 2 }),
-      crashing.run({ seeds: 1, from: 3 }),
+      crashScenario.run({ seeds: 1, from: 4 }),
+      crashScenario.run({ seeds: 2 }),
+      crashScenario.run({ seeds: 1, from: 3 }),
     ];
-    expect(parts.reduce(addReports, emptyReport(crashing.spec)).evidence).toEqual(whole.evidence);
-    const { evidence: _, ...earlier } = whole;
-    expect(noveltyOf(earlier)).toBeNull();
-    expect(addReports(earlier, whole).evidence).toEqual(whole.evidence);
+    expect(parts.reduce(addReports, emptyReport(crashScenario.spec)).evidence).toEqual(whole.evidence);
+    const { evidence: _, ...legacyReport } = whole;
+    expect(noveltyOf(legacyReport)).toBeNull();
+    expect(addReports(legacyReport, whole).evidence).toEqual(whole.evidence);
   });
 
   it('the number of event orders is estimated from a sample if it is large', () => {

@@ -103,7 +103,7 @@ function warnAboutRejectedCalls(counts: CampaignReport['counts']): string[] {
 const MIN_MUTATIONS = 4;
 
 /** Returns warnings about why a campaign without violations may prove less than it seems. */
-export function doubts(report: CampaignReport): readonly string[] {
+export function vacuityWarnings(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'vacuityWarnings(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
   const warnings = [...warnAboutResponses(report.responses ?? {}), ...warnAboutRejectedCalls(report.counts ?? {})];
@@ -169,11 +169,11 @@ export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): r
   const merged: SeenOrder[] = [];
   for (let i = 0, j = 0; merged.length < SAMPLE_SIZE && (i < a.length || j < b.length); ) {
     const [left, right] = [a[i], b[j]];
-    const order = Math.sign((left?.[0] ?? HASH_RANGE) - (right?.[0] ?? HASH_RANGE));
-    if (order <= 0) i++;
-    if (order >= 0) j++;
-    const [hash, seed] = (order <= 0 ? left : right) as SeenOrder;
-    merged.push(order === 0 ? [hash, Math.min(seed, right?.[1] ?? seed)] : [hash, seed]);
+    const comparison = Math.sign((left?.[0] ?? HASH_RANGE) - (right?.[0] ?? HASH_RANGE));
+    if (comparison <= 0) i++;
+    if (comparison >= 0) j++;
+    const [hash, seed] = (comparison <= 0 ? left : right) as SeenOrder;
+    merged.push(comparison === 0 ? [hash, Math.min(seed, right?.[1] ?? seed)] : [hash, seed]);
   }
   return merged;
 }

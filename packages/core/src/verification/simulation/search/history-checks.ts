@@ -7,20 +7,20 @@ import type { HistoryEvent } from '../../checkers/index.ts';
 import { Violation } from '../errors.ts';
 import type { States } from '../participants/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
-import type { Check, Judge } from './check.ts';
+import type { Check, HistoryChecker } from './check.ts';
 import type { Spec } from './spec.ts';
 import { requireStringOrNull, requireVerdict } from './user-functions.ts';
 
 /** Passes the history of a run to the scenario's checks. Each event is passed only once. */
 export class HistoryChecks {
   /** Why a check could not decide, or null. */
-  unknown: string | null = null;
+  undecidedReason: string | null = null;
   /** The indexes of the events that a failed check blamed. */
   culprits: readonly number[] = [];
   readonly #checks: readonly Check[];
   readonly #model: string;
   readonly #nowUs: () => number;
-  #checkers: readonly Judge[] = [];
+  #checkers: readonly HistoryChecker[] = [];
   /** Number of events that the checks have received. */
   #receivedCount = 0;
   #violation: Violation | null = null;
@@ -38,8 +38,8 @@ export class HistoryChecks {
   }
 
   /** Resets the checks after a saved run was loaded. They will then receive the whole history again. */
-  restart(unknown: string | null): void {
-    this.unknown = unknown;
+  restart(undecidedReason: string | null): void {
+    this.undecidedReason = undecidedReason;
     this.#checkers = this.#checks.map((check) => check.begin(this.#model));
     this.#receivedCount = 0;
     this.culprits = [];
@@ -68,7 +68,7 @@ export class HistoryChecks {
     this.update(history);
     for (const checker of this.#checkers) {
       const { result, sentence: message, operations = [] } = requireVerdict(checker, checker.judge(states));
-      if (result === 'unknown') this.unknown ??= `${checker.name}: ${message}`;
+      if (result === 'unknown') this.undecidedReason ??= `${checker.name}: ${message}`;
       if (result !== 'invalid') continue;
       this.culprits = operations.map(({ index }) => index);
       throw new Violation(checker.name, message, this.#nowUs());

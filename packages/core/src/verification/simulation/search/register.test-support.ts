@@ -22,9 +22,9 @@ class Register implements Participant<Message> {
   readonly #self: Self<Message>;
   readonly #requestType: string;
 
-  constructor(self: Self<Message>, request: string) {
+  constructor(self: Self<Message>, requestType: string) {
     this.#self = self;
-    this.#requestType = request;
+    this.#requestType = requestType;
   }
 
   onStart(): void {}
@@ -46,12 +46,12 @@ class Register implements Participant<Message> {
 }
 
 /** Returns the scenario. `requestType` is the name of the message type that forwards an operation to member 1. */
-export function registerScenario(request = 'ask'): Scenario<ParticipantTypes> {
+export function registerScenario(requestType = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',
     members: 3,
-    messages: [request, 'have'],
-    create: (self) => new Register(self, request),
+    messages: [requestType, 'have'],
+    create: (self) => new Register(self, requestType),
   });
   return scenario({ replicas }).workload(readsAndWrites(2)).faults(network.any()).check(linearizable());
 }

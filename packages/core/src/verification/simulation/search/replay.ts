@@ -10,7 +10,7 @@ import { CONCERN, RandomStreams } from '../world/random-streams.ts';
 import type { ScriptStep, Trace, TracedFrame } from './trace.ts';
 
 /** Replays a trace: performs its steps at their recorded times, and delivers its frames as recorded. */
-export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome']> {
+export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #trace: Trace;
   readonly #perform: (step: ScriptStep) => void;
@@ -30,7 +30,7 @@ export class Script<Types extends ProtocolTypes> implements Actor<Types['outcome
   }
 
   /** Describes the frames, faults and operations of the trace that did not happen. Call this when the run is over. */
-  unplayed(workload: Workload<Types['request']> | null): string[] {
+  describeUnplayed(workload: Workload<Types['request']> | null): string[] {
     const { frameKinds } = this.#simulation.protocol;
     const frames = describeMissingFrames(this.#trace.frames, frameKinds, this.#frames.fates);
     return [...frames, ...this.#missedFaults, ...describeUnknownOperations(this.#trace, workload)];
@@ -128,11 +128,13 @@ export function describeUnknownOperations<Request>({ script }: Trace, workload: 
   const names = new Set(script.flatMap((step) => (step.do === 'operation' ? [step.operation.f] : [])));
   if (names.size === 0) return [];
   if (workload === null) return [`The scenario has no workload, so no client did ${quoteList([...names])}.`];
-  const known = sampleOperationNames(workload, names);
-  if (known === null) return [];
+  const generatedNames = sampleOperationNames(workload, names);
+  if (generatedNames === null) return [];
   return [...names]
-    .filter((name) => !known.has(name))
-    .map((name) => `The workload "${workload.name}" has no operation "${name}". It has ${quoteList([...known])}.`);
+    .filter((name) => !generatedNames.has(name))
+    .map(
+      (name) => `The workload "${workload.name}" has no operation "${name}". It has ${quoteList([...generatedNames])}.`,
+    );
 }
 
 /**
@@ -144,23 +146,23 @@ function sampleOperationNames<Request>(
   wantedNames: ReadonlySet<string>,
 ): Set<string> | null {
   const random = new RandomStreams(1);
-  const known = new Map<string, Intent>();
+  const lastIntentByKey = new Map<string, Intent>();
   const names = new Set<string>();
   let last: Intent | null = null;
-  let fresh = 0;
+  let lastUniqueValue = 0;
   for (let i = 0; i < MAX_SAMPLES && [...wantedNames].some((name) => !names.has(name)); i++) {
     try {
       last = workload.begin({
         draw: (bound) => random.below(CONCERN.client, 0, bound),
-        fresh: () => ++fresh,
-        known: (key) => known.get(key) ?? null,
+        fresh: () => ++lastUniqueValue,
+        known: (key) => lastIntentByKey.get(key) ?? null,
         last: () => last,
       });
     } catch {
       // The workload needs real responses from the protocol.
       return null;
     }
-    known.set(last.key, last);
+    lastIntentByKey.set(last.key, last);
     names.add(last.f);
   }
   return names;

@@ -146,21 +146,23 @@ export interface TimedOut extends Invocation {
  */
 export function findUnanswered<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  givenUp: readonly TimedOut[],
+  timedOutOperations: readonly TimedOut[],
   sinceUs: number,
 ): TimedOut | null {
   if (simulation.protocol.answersAll !== true || simulation.excused.size > 0) return null;
-  const timedOut = givenUp.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
+  const timedOut = timedOutOperations.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
   return timedOut !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? timedOut : null;
 }
 
 /** Returns the members that have not responded to one of these timed-out operations, possibly because of a fault. */
 export function findSilentMembers<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  givenUp: readonly TimedOut[],
+  timedOutOperations: readonly TimedOut[],
 ): number[] {
   if (simulation.protocol.answersAll !== true) return [];
-  return [...new Set(givenUp.filter(({ request }) => simulation.isOpen(request)).map(({ member }) => member))];
+  return [
+    ...new Set(timedOutOperations.filter(({ request }) => simulation.isOpen(request)).map(({ member }) => member)),
+  ];
 }
 
 /** Returns the error message for a member that never responded. */

@@ -21,7 +21,7 @@ import { Simulation } from '../simulation.ts';
 import { Clients, type ScriptedOperation } from '../workloads/index.ts';
 import { CONCERN } from '../world/random-streams.ts';
 import { HistoryChecks } from './history-checks.ts';
-import { checkTraceFits, Script } from './replay.ts';
+import { checkTraceFits, TracePlayer } from './replay.ts';
 import {
   describeMissingResponse,
   findSilentMembers,
@@ -66,7 +66,7 @@ const DEFAULTS = {
 } as const;
 
 /** About 1 in N seeds gets the extra fault from `Scenario.afterwards`, once the members are idle. */
-const AFTERWARDS_SEEDS = 4;
+const EXTRA_FAULT_ONE_IN = 4;
 /**
  * The liveness deadline, in multiples of `paceUs`. It applies twice: until operations succeed again after the fault
  * phase, and then until pending operations get their responses.
@@ -104,9 +104,9 @@ export class Run<Types extends ProtocolTypes> {
   #state: RunState;
   #view: LiveView<Types>;
   #trace: Trace | null;
-  #script: Script<Types> | null = null;
+  #tracePlayer: TracePlayer<Types> | null = null;
   /** The value of `simulation.turns` when the members were last found not to have converged; -1 if never checked. */
-  #unsettledAt = -1;
+  #lastUnsettledTurn = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
     const usage = 'runOnce(scenario.spec, 7)';
@@ -174,26 +174,26 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Processes the next event. Returns false if the run is over. A `Violation` is reported, never thrown. */
   step(): boolean {
-    return this.#attempt(() => this.#advance());
+    return this.#catchViolation(() => this.#advance());
   }
 
   /**
    * Performs work that members do outside `step`, as asynchronous code does, and then checks the invariants. Returns
    * false if the run is over. Like `step`, it never throws a `Violation`.
    */
-  complete(act: () => void): boolean {
-    return this.#attempt(() => {
-      act();
-      this.#unsettledAt = -1;
+  complete(action: () => void): boolean {
+    return this.#catchViolation(() => {
+      action();
+      this.#lastUnsettledTurn = -1;
       this.#checkInvariants();
       return true;
     });
   }
 
-  #attempt(act: () => boolean): boolean {
+  #catchViolation(action: () => boolean): boolean {
     if (this.over) return false;
     try {
-      return act();
+      return action();
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       const { rule, sentence, atUs, details } = error;
@@ -206,7 +206,7 @@ export class Run<Types extends ProtocolTypes> {
   /** Injects a fault now, in addition to those of the seed or the trace. */
   inject(fault: Fault): void {
     this.#onFault(fault);
-    this.#unsettledAt = -1;
+    this.#lastUnsettledTurn = -1;
     applyFault(this.simulation, fault);
   }
 
@@ -221,8 +221,8 @@ export class Run<Types extends ProtocolTypes> {
   /** Saves the whole run: the simulated world and the run's own bookkeeping. */
   save(): Uint8Array {
     const writer = new ByteWriter(1 << 16);
-    const notes = { ...this.#state, unknown: this.#checks.unknown };
-    writer.string(JSON.stringify(notes));
+    const savedState = { ...this.#state, unknown: this.#checks.undecidedReason };
+    writer.string(JSON.stringify(savedState));
     this.simulation.saveTo(writer);
     return writer.finish();
   }
@@ -233,12 +233,12 @@ export class Run<Types extends ProtocolTypes> {
    */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
-    const { unknown, ...notes } = JSON.parse(reader.string());
-    this.#state = notes;
+    const { unknown, ...savedState } = JSON.parse(reader.string());
+    this.#state = savedState;
     this.#view = this.#createView();
     this.simulation.loadFrom(reader);
     this.#checks.restart(unknown);
-    this.#unsettledAt = -1;
+    this.#lastUnsettledTurn = -1;
     reader.end();
   }
 
@@ -252,7 +252,7 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /** Whether the run replays a complete trace. Progress is not required then, because no more requests are sent. */
-  get #isComplete(): boolean {
+  get #isTraceComplete(): boolean {
     return this.#trace?.complete === true;
   }
 
@@ -261,7 +261,7 @@ export class Run<Types extends ProtocolTypes> {
     const { simulation } = this;
     this.#nemesis?.stop();
     this.clients?.stop();
-    this.#state.scripting = this.#trace !== null && !this.#isComplete;
+    this.#state.scripting = this.#trace !== null && !this.#isTraceComplete;
     this.#state.healedAtUs ??= simulation.nowUs;
     this.#state.calmSinceUs = simulation.nowUs;
     for (const fault of [{ type: 'heal', all: true } as const, ...recoverAll(simulation)]) {
@@ -286,29 +286,29 @@ export class Run<Types extends ProtocolTypes> {
 
   #nextStage(): Pick<StageProgress, 'stage' | 'owed'> {
     const next = nextStage(this.#state.course, this.#spec.eventually.length);
-    if (this.#isComplete) return next;
+    if (this.#isTraceComplete) return next;
     // Members that have just recovered may have dropped requests, so they are probed once more.
     const current = this.#state.course.stage;
     if (current === 'answering' && this.#findUnanswered(0) !== null) return { stage: 'probing', owed: 0 };
     const isLast = current === 'settling' && next.stage === 'over';
-    return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : next;
+    return isLast && this.#maybeInjectExtraFault() ? { stage: 'probing', owed: 0 } : next;
   }
 
   /**
    * May inject the scenario's `afterwards` fault. The decision uses its own random stream, so it does not affect the
    * rest of the run. The fault hits a member only if the others have all data and form a majority.
    */
-  #injectAfterwards(): boolean {
+  #maybeInjectExtraFault(): boolean {
     const { simulation } = this;
     const source = this.#spec.afterwards === null ? null : checkedSource(this.#spec.afterwards);
-    let drawn = 0;
-    const draw: Draw = (bound) => scaled(simulation.random.word(CONCERN.afterwards, 0, drawn++), bound);
-    if (source === null || this.#state.course.again || draw(AFTERWARDS_SEEDS) !== 0) return false;
+    let drawCount = 0;
+    const draw: Draw = (bound) => scaled(simulation.random.word(CONCERN.afterwards, 0, drawCount++), bound);
+    if (source === null || this.#state.course.again || draw(EXTRA_FAULT_ONE_IN) !== 0) return false;
     this.#state.course.again = true;
     const running = simulation.status().filter((status) => status !== null);
-    const isSpare = (id: number) => this.#majorityMissing(running.filter((status) => status.id !== id)) === null;
-    const mayLoseEnd = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
-    const ids = running.map(({ id }) => id).filter((id) => isSpare(id) && mayLoseEnd(id));
+    const isSpare = (id: number) => this.#describeMissingMajority(running.filter((other) => other.id !== id)) === null;
+    const mayLoseLogTail = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
+    const ids = running.map(({ id }) => id).filter((id) => isSpare(id) && mayLoseLogTail(id));
     if (ids.length === 0) return false;
     const scene = { ...createScene(simulation, this.#settings.paceUs), ids };
     const faults = source.plan(scene, draw).flatMap(({ act }) => (isFault(act) ? [act] : []));
@@ -323,14 +323,14 @@ export class Run<Types extends ProtocolTypes> {
       case 'over':
         return false;
       case 'probing':
-        return this.#isComplete || (this.#hasProgress() && this.#state.silent.length === 0);
+        return this.#isTraceComplete || (this.#hasProgress() && this.#state.silent.length === 0);
       case 'answering':
         return this.clients?.waiting !== true && this.#findUnanswered(RECOVERY_PACES) === null;
       case 'settling': {
-        const owed = this.#spec.eventually[this.#state.course.owed];
-        if (owed === undefined) return true;
-        if (owed.holds === null) return this.#isSettled();
-        return requireBoolean(`\`holds\` of "${owed.name}"`, owed.holds(this.#view));
+        const property = this.#spec.eventually[this.#state.course.owed];
+        if (property === undefined) return true;
+        if (property.holds === null) return this.#isSettled();
+        return requireBoolean(`\`holds\` of "${property.name}"`, property.holds(this.#view));
       }
       default:
         return unreachable(this.#state.course.stage);
@@ -340,27 +340,27 @@ export class Run<Types extends ProtocolTypes> {
   /** Whether the members have settled. Their state changes only in turns, so the result is cached per turn. */
   #isSettled(): boolean {
     const { turns } = this.simulation;
-    if (turns === this.#unsettledAt) return false;
-    this.#unsettledAt = turns;
+    if (turns === this.#lastUnsettledTurn) return false;
+    this.#lastUnsettledTurn = turns;
     return this.#whyUnsettled() === null;
   }
 
   /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
   #enter({ stage, owed }: Pick<StageProgress, 'stage' | 'owed'>): void {
     const course = this.#state.course;
-    const probesAgain = course.stage === 'answering' && stage === 'probing';
+    const isReprobing = course.stage === 'answering' && stage === 'probing';
     course.stage = stage;
     course.owed = owed;
-    this.#unsettledAt = -1;
+    this.#lastUnsettledTurn = -1;
     switch (stage) {
       case 'trouble':
         return;
       case 'probing':
-        if (!probesAgain) this.#heal();
+        if (!isReprobing) this.#heal();
         this.#state.silent = findSilentMembers(this.simulation, this.#state.givenUp);
         this.#state.givenUp = [];
         course.okBefore = this.#state.operations.ok;
-        if (!this.#isComplete) this.clients?.begin('prober');
+        if (!this.#isTraceComplete) this.clients?.begin('prober');
         return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
       case 'answering':
         this.clients?.stop();
@@ -385,20 +385,20 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Handles a stage whose deadline has passed. */
   #onStageTimeout(): void {
-    if (this.#isComplete) return this.#enter(this.#nextStage());
+    if (this.#isTraceComplete) return this.#enter(this.#nextStage());
     switch (this.#state.course.stage) {
       case 'trouble':
         return this.#enter(nextStage(this.#state.course, this.#spec.eventually.length));
       case 'probing':
         if (this.#hasProgress()) return this.#enter(this.#nextStage());
-        return this.#failLiveness('no operation succeeded', this.#findUnanswered(0) ?? this.#lastReason());
+        return this.#failLiveness('no operation succeeded', this.#findUnanswered(0) ?? this.#describeLastResponse());
       case 'answering':
         return this.#failLiveness('a client got no answer', this.#findUnanswered(RECOVERY_PACES));
       case 'settling': {
-        const owed = defined(this.#spec.eventually[this.#state.course.owed], 'the pending liveness property exists');
+        const property = defined(this.#spec.eventually[this.#state.course.owed], 'the property exists');
         return this.#failLiveness(
-          `"${owed.name}" did not come true`,
-          owed.holds === null ? this.#whyUnsettled() : null,
+          `"${property.name}" did not come true`,
+          property.holds === null ? this.#whyUnsettled() : null,
         );
       }
       case 'over':
@@ -419,7 +419,7 @@ export class Run<Types extends ProtocolTypes> {
     return findUnanswered(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
   }
 
-  #lastReason(): string | null {
+  #describeLastResponse(): string | null {
     const reason = this.clients?.lastReason ?? null;
     return reason === null ? null : `the last answer was ${JSON.stringify(reason)}`;
   }
@@ -458,7 +458,7 @@ export class Run<Types extends ProtocolTypes> {
   #whyUnsettled(): string | null {
     const { simulation } = this;
     const running = simulation.status().filter((status) => status !== null);
-    const missing = this.#majorityMissing(running);
+    const missing = this.#describeMissingMajority(running);
     if (missing !== null) return missing;
     return requireStringOrNull(
       '`settled`',
@@ -473,16 +473,16 @@ export class Run<Types extends ProtocolTypes> {
     return this.simulation.status().map((status) => (status === null ? null : getState(status)));
   }
 
-  #majorityMissing(running: readonly Types['status'][]): string | null {
+  #describeMissingMajority(running: readonly Types['status'][]): string | null {
     const { size, protocolRun } = this.simulation;
     if (protocolRun.suffices !== undefined) return protocolRun.suffices(running);
     return running.length * 2 <= size ? `only ${running.length} of ${size} members run` : null;
   }
 
-  #failLiveness(what: string, why: TimedOut | string | null): never {
+  #failLiveness(problem: string, cause: TimedOut | string | null): never {
     const when = `within ${this.#state.course.limitUs / 1_000} ms after the faults ended`;
-    const reason = typeof why === 'string' || why === null ? why : describeMissingResponse(why);
-    const sentence = reason === null ? `${what} ${when}` : `${what} ${when}: ${reason}`;
+    const reason = typeof cause === 'string' || cause === null ? cause : describeMissingResponse(cause);
+    const sentence = reason === null ? `${problem} ${when}` : `${problem} ${when}: ${reason}`;
     throw new Violation('Liveness', sentence, this.simulation.nowUs);
   }
 
@@ -497,8 +497,8 @@ export class Run<Types extends ProtocolTypes> {
       timeoutUs,
       onOperation: (operation) => this.#onOperation(operation),
       onGivenUp: (client, request) => {
-        const begun = this.#state.begun[client];
-        if (begun !== undefined) this.#state.givenUp.push({ ...begun, request });
+        const invocation = this.#state.begun[client];
+        if (invocation !== undefined) this.#state.givenUp.push({ ...invocation, request });
       },
       onUnanswered: (client) => this.#state.unanswered.push(this.#state.begun[client]?.name ?? ''),
       onEvent: (event) => this.#onEvent(event),
@@ -521,7 +521,7 @@ export class Run<Types extends ProtocolTypes> {
   #playBack(trace: Trace): void {
     const { simulation, clients } = this;
     checkTraceFits(trace, this.#spec.name, { members: simulation.size, clients: this.#settings.clients });
-    this.#script = new Script(simulation, trace, (step) => {
+    this.#tracePlayer = new TracePlayer(simulation, trace, (step) => {
       if (step.do === 'operation') return clients?.perform(step.operation);
       this.#onFault(step.fault);
       // The trace already records the fate of each frame, so network conditions are not applied again.
@@ -554,8 +554,8 @@ export class Run<Types extends ProtocolTypes> {
     }
     this.#state.underway--;
     this.#state.operations[event.type]++;
-    const [silent] = this.#state.silent;
-    if (silent !== undefined) this.clients?.moveTo(silent);
+    const [silentMember] = this.#state.silent;
+    if (silentMember !== undefined) this.clients?.moveTo(silentMember);
   }
 
   #recordStep(step: ScriptStep): void {
@@ -569,7 +569,7 @@ export class Run<Types extends ProtocolTypes> {
     const violation = this.#state.violation;
     const { edition = 1 } = this.#trace ?? this.#spec.options;
     const { troubleUs } = this.#settings;
-    const plan = { scenario: this.#spec.name, edition, troubleUs, complete: this.#isComplete };
+    const plan = { scenario: this.#spec.name, edition, troubleUs, complete: this.#isTraceComplete };
     return {
       seed: simulation.seed,
       members: simulation.size,
@@ -588,12 +588,13 @@ export class Run<Types extends ProtocolTypes> {
       stopped: simulation.stopped.size,
       seen: [...this.#state.seen],
       violation,
-      unknown: this.#checks.unknown,
+      unknown: this.#checks.undecidedReason,
       history: this.clients?.history ?? [],
       faultTimes: this.#state.faultTimes,
       healedAtUs: this.#state.healedAtUs,
       trace: this.#isRecorded ? buildTrace(simulation, this.#state, plan) : null,
-      unplayed: (this.over && violation === null ? this.#script?.unplayed(this.#spec.workload) : null) ?? [],
+      unplayed:
+        (this.over && violation === null ? this.#tracePlayer?.describeUnplayed(this.#spec.workload) : null) ?? [],
     };
   }
 }

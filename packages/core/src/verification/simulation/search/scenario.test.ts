@@ -5,12 +5,12 @@ import { raft } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { crash, pause } from '../faults/index.ts';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
-import { Recorder, recorders, type Told } from '../participants/recorder.test-support.ts';
+import { type BroadcastMessage, Recorder, recorders } from '../participants/recorder.test-support.ts';
 import type { Json } from '../protocol.ts';
 import { direct } from '../workloads/index.ts';
 import { check } from './check.ts';
 import { type Scenario, scenario, swarm } from './scenario.ts';
-import { addReports, unseen } from './search.ts';
+import { addReports, unreachedConditions } from './search.ts';
 import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
 import { parseTrace } from './trace.ts';
 
@@ -18,12 +18,12 @@ import { parseTrace } from './trace.ts';
  * Workloads for the `Recorder` test members. On `tell` a member broadcasts and responds; on `stay` it never responds.
  */
 const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
-const silent = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
+const unansweredWorkload = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
 
-class Ticking extends Recorder {
+class TickingRecorder extends Recorder {
   readonly #tick: () => void;
 
-  constructor(self: Self<Told>) {
+  constructor(self: Self<BroadcastMessage>) {
     super(self);
     this.#tick = () => self.setTimer('tick', milliseconds(10));
   }
@@ -59,10 +59,10 @@ describe('a scenario', () => {
     ];
     expect(new Set([base, ...derived]).size).toBe(derived.length + 1);
     expect(JSON.stringify(base.spec)).toBe(before);
-    const differing = derived.map(({ spec }) =>
+    const changedFields = derived.map(({ spec }) =>
       Object.keys(spec).filter((field) => spec[field as keyof typeof spec] !== base.spec[field as keyof typeof spec]),
     );
-    expect(differing.map((fields) => fields.join(' '))).toEqual([
+    expect(changedFields.map((fields) => fields.join(' '))).toEqual([
       'workload',
       'faults',
       'rules always',
@@ -89,42 +89,44 @@ describe('a scenario', () => {
   });
 
   it('can be explored only if its protocol supports it', () => {
-    const { explore: _, ...opaque } = recorders(2);
-    expect(() => scenario({ replicas: opaque }).explore()).toThrow(expect.objectContaining({ code: 'NotExplorable' }));
+    const { explore: _, ...unexplorableProtocol } = recorders(2);
+    expect(() => scenario({ replicas: unexplorableProtocol }).explore()).toThrow(
+      expect.objectContaining({ code: 'NotExplorable' }),
+    );
   });
 
   it('replays a trace only with the same number of members', () => {
     const { trace } = shortScenario().workload(broadcasts).record(1);
     if (trace === null) throw new Error('expected the recorded run to have a trace');
-    const fit = { code: 'TraceDoesNotFit' };
+    const expectedError = { code: 'TraceDoesNotFit' };
     expect(() =>
       shortScenario({ replicas: recorders(4) })
         .workload(broadcasts)
         .replay(trace),
-    ).toThrow(expect.objectContaining(fit));
+    ).toThrow(expect.objectContaining(expectedError));
   });
 });
 
 describe('the invariants of a scenario', () => {
-  const broken = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
+  const buggyScenario = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
   it('all of the protocol’s invariants are checked, unless `always` names some', () => {
-    const seen = (raftScenario: typeof broken): Set<string> => {
+    const findViolatedRules = (raftScenario: typeof buggyScenario): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
     };
-    const all = seen(broken);
-    expect([...all]).toContain('Leader Completeness');
-    expect([...seen(broken.always(raft.electionSafety))]).not.toContain('Leader Completeness');
-    expect([...seen(broken.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
+    const violatedRules = findViolatedRules(buggyScenario);
+    expect([...violatedRules]).toContain('Leader Completeness');
+    expect([...findViolatedRules(buggyScenario.always(raft.electionSafety))]).not.toContain('Leader Completeness');
+    expect([...findViolatedRules(buggyScenario.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
   it('the participants’ invariants are skipped if `always` names other ones', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
-    const strict = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
-    expect(strict.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
-    expect(strict.always({ rule: 'Nobody lives' }).record(1).violation?.rule).toBe('Nobody lives');
-    expect(strict.always({ rule: 'Another' }).record(1).violation).toBeNull();
+    const failingScenario = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
+    expect(failingScenario.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
+    expect(failingScenario.always({ rule: 'Nobody lives' }).record(1).violation?.rule).toBe('Nobody lives');
+    expect(failingScenario.always({ rule: 'Another' }).record(1).violation).toBeNull();
   });
 
   it('custom invariants are checked after every event, and a violation ends the run', () => {
@@ -146,7 +148,7 @@ describe('a campaign', () => {
       .sometimes('a client is answered', ({ operations }) => operations.ok > 0)
       .sometimes('somebody is paused', ({ faults }) => faults.pause !== undefined)
       .run({ seeds: 20 });
-    expect(unseen(report)).toEqual(['a unicorn passes']);
+    expect(unreachedConditions(report)).toEqual(['a unicorn passes']);
     expect(report.sometimes['a client is answered']).toBe(20);
     expect(report.sometimes['somebody is paused']).toBeGreaterThan(0);
     expect(report.sometimes['somebody is paused']).toBeLessThan(20);
@@ -182,7 +184,7 @@ describe('a campaign', () => {
 describe('after the faults have ended', () => {
   it('members that never answer violate liveness (D7)', () => {
     const report = shortScenario({ timeoutUs: milliseconds(50) })
-      .workload(silent)
+      .workload(unansweredWorkload)
       .record(1);
     expect(report.violation).toMatchObject({ rule: 'Liveness' });
     expect(report.violation?.sentence).toContain('no operation succeeded within 600 ms after the faults ended');
@@ -191,13 +193,13 @@ describe('after the faults have ended', () => {
 
   it('an `eventually` property must hold before its deadline (D7)', () => {
     // These members have a periodic timer, because predicates are evaluated only after events.
-    const ticking = shortScenario({ replicas: recorders(3, { create: (self) => new Ticking(self) }) });
-    const until = (ms: number) => (view: { readonly simulation: { readonly nowUs: number } }) =>
+    const tickingScenario = shortScenario({ replicas: recorders(3, { create: (self) => new TickingRecorder(self) }) });
+    const holdsAfter = (ms: number) => (view: { readonly simulation: { readonly nowUs: number } }) =>
       view.simulation.nowUs >= milliseconds(ms);
     const withinUs = milliseconds(500);
-    expect(ticking.eventually('soon', { withinUs, holds: until(400) }).record(1).violation).toBeNull();
-    const late = ticking.eventually('at last', { withinUs, holds: until(1_000) }).record(1);
-    expect(late.violation?.sentence).toBe('"at last" did not come true within 500 ms after the faults ended');
+    expect(tickingScenario.eventually('soon', { withinUs, holds: holdsAfter(400) }).record(1).violation).toBeNull();
+    const lateReport = tickingScenario.eventually('at last', { withinUs, holds: holdsAfter(1_000) }).record(1);
+    expect(lateReport.violation?.sentence).toBe('"at last" did not come true within 500 ms after the faults ended');
   });
 
   it('members must settle as their protocol defines it, or the violation says what is missing (D7)', () => {
@@ -211,7 +213,7 @@ describe('after the faults have ended', () => {
   });
 
   it('crashed and paused members run again and must make progress (D7)', () => {
-    const down = shortScenario()
+    const faultyScenario = shortScenario()
       .workload(broadcasts)
       .faults(crash(), pause())
       .eventually('everybody runs', {
@@ -219,24 +221,24 @@ describe('after the faults have ended', () => {
         holds: ({ simulation }) =>
           simulation.ids.every((id) => simulation.member(id).alive && !simulation.member(id).paused),
       });
-    expect(down.run({ seeds: 10 }).violations).toEqual([]);
+    expect(faultyScenario.run({ seeds: 10 }).violations).toEqual([]);
   });
 });
 
 describe("clients' history", () => {
   it('records an unanswered operation as `info`, and continues under a new process ID (D6)', () => {
     const { history, operations } = shortScenario({ timeoutUs: milliseconds(50), clients: 2 })
-      .workload(silent)
+      .workload(unansweredWorkload)
       .record(1);
-    const ends = history.filter(({ type }) => type !== 'invoke');
-    expect(ends.length).toBeGreaterThan(3);
-    expect(ends.every(({ type }) => type === 'info')).toBe(true);
+    const completions = history.filter(({ type }) => type !== 'invoke');
+    expect(completions.length).toBeGreaterThan(3);
+    expect(completions.every(({ type }) => type === 'info')).toBe(true);
     expect(operations).toMatchObject({ ok: 0, fail: 0 });
     expectWellFormed(history);
-    const byClient = new Set(history.map(({ process }) => process % 2));
-    expect([...byClient].sort()).toEqual([0, 1]);
-    const afterInfo = new Set(ends.map(({ process }) => process));
-    expect(afterInfo.size).toBe(ends.length);
+    const clientIds = new Set(history.map(({ process }) => process % 2));
+    expect([...clientIds].sort()).toEqual([0, 1]);
+    const retiredProcesses = new Set(completions.map(({ process }) => process));
+    expect(retiredProcesses.size).toBe(completions.length);
   });
 
   it('is well-formed under faults, and never records a read as `info` (D6)', () => {
@@ -246,41 +248,41 @@ describe("clients' history", () => {
       .faults(crash(), pause())
       .record(2);
     expectWellFormed(history);
-    const ends = history.filter(({ type }) => type !== 'invoke');
-    const named = (event: HistoryEvent, f: string): boolean => String(event.f) === f;
-    expect(ends.some((event) => named(event, 'stay') && event.type === 'info')).toBe(true);
-    expect(ends.some((event) => named(event, 'read') && event.type === 'info')).toBe(false);
+    const completions = history.filter(({ type }) => type !== 'invoke');
+    const isOperation = (event: HistoryEvent, f: string): boolean => String(event.f) === f;
+    expect(completions.some((event) => isOperation(event, 'stay') && event.type === 'info')).toBe(true);
+    expect(completions.some((event) => isOperation(event, 'read') && event.type === 'info')).toBe(false);
   });
 });
 
 /** Asserts that each process has one operation in flight at a time, and none after an unknown outcome. */
 function expectWellFormed(history: readonly HistoryEvent[]): void {
-  const open = new Map<number, HistoryEvent>();
+  const inFlight = new Map<number, HistoryEvent>();
   const retired = new Set<number>();
   for (const [i, event] of history.entries()) {
     const { index, process, type, f, key } = event;
     expect(index).toBe(i);
     expect(retired.has(process)).toBe(false);
     if (type === 'invoke') {
-      expect(open.has(process)).toBe(false);
-      open.set(process, event);
+      expect(inFlight.has(process)).toBe(false);
+      inFlight.set(process, event);
       continue;
     }
-    expect(open.get(process)).toMatchObject({ f, key });
-    open.delete(process);
+    expect(inFlight.get(process)).toMatchObject({ f, key });
+    inFlight.delete(process);
     if (type === 'info') retired.add(process);
   }
 }
 
 describe('a trace of a run', () => {
   it('replays the same run, with the same violation at the same moment (S14)', () => {
-    const broken = shortScenario()
+    const failingScenario = shortScenario()
       .workload(broadcasts)
       .faults(swarm(crash(), pause()))
       .always({ name: 'No pause', holds: ({ faults }) => faults.pause === undefined || 'somebody is paused' });
-    const [violation] = broken.run({ seeds: 20 }).violations;
-    const recorded = broken.record(violation?.seed ?? 0);
-    const replayed = broken.replay(parseTrace(JSON.stringify(recorded.trace)));
+    const [violation] = failingScenario.run({ seeds: 20 }).violations;
+    const recorded = failingScenario.record(violation?.seed ?? 0);
+    const replayed = failingScenario.replay(parseTrace(JSON.stringify(recorded.trace)));
     expect(replayed.violation).toEqual(recorded.violation);
     expect(recorded.violation).toMatchObject({ rule: 'No pause', atUs: violation?.atUs });
     expect(replayed.hash).toBe(recorded.hash);

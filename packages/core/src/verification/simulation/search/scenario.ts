@@ -7,12 +7,11 @@
 import {
   COUNT,
   checkArgument,
+  createValidator,
   FLAG,
   FUNCTION,
   fields,
   INTEGER,
-  type Kind,
-  kind,
   listOf,
   NON_NEGATIVE,
   OBJECT,
@@ -21,6 +20,7 @@ import {
   orNull,
   POSITIVE,
   STRING,
+  type Validator,
 } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { ExplorationBounds, ExplorationReport } from '../../explore/exploration.ts';
@@ -33,7 +33,7 @@ import type { Check } from './check.ts';
 import { Run, type RunOptions, runOnce } from './run.ts';
 import type { RunReport } from './run-state.ts';
 import { type CampaignOptions, type CampaignReport, runCampaign } from './search.ts';
-import { type ShrinkOptions, type Shrunk, shrink } from './shrink.ts';
+import { type ShrinkOptions, type ShrinkResult, shrink } from './shrink.ts';
 import {
   type Always,
   createSpec,
@@ -63,12 +63,12 @@ const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
   },
   'replicas',
 );
-const FAULT_OR_SWARM: Kind = (value, name) => ('swarm' in Object(value) ? null : FAULT_SOURCE(value, name));
+const FAULT_OR_SWARM: Validator = (value, name) => ('swarm' in Object(value) ? null : FAULT_SOURCE(value, name));
 const CUSTOM_INVARIANT = openFields({ name: STRING, holds: FUNCTION }, 'name', 'holds');
-const INVARIANT: Kind = (value, name) => ('rule' in Object(value) ? null : CUSTOM_INVARIANT(value, name));
+const INVARIANT: Validator = (value, name) => ('rule' in Object(value) ? null : CUSTOM_INVARIANT(value, name));
 const DEADLINE = fields<Omit<Eventually<ProtocolTypes>, 'name'>>(
   {
-    withinUs: kind((value) => typeof value === 'number' && value > 0, 'a number of microseconds above 0'),
+    withinUs: createValidator((value) => typeof value === 'number' && value > 0, 'a number of microseconds above 0'),
     holds: orNull(FUNCTION),
   },
   'withinUs',
@@ -153,11 +153,11 @@ export class Scenario<Types extends ProtocolTypes> {
       'invariants',
       ".always(raft.logMatching, { name: 'my rule', holds: (view) => true })",
     );
-    const named = invariants.flatMap((invariant) => ('rule' in invariant ? [invariant.rule] : []));
+    const builtInNames = invariants.flatMap((invariant) => ('rule' in invariant ? [invariant.rule] : []));
     const custom = invariants.flatMap((invariant) => ('rule' in invariant ? [] : [invariant]));
     const { rules, always } = this.spec;
     return this.#with({
-      rules: named.length === 0 ? rules : new Set([...(rules ?? []), ...named]),
+      rules: builtInNames.length === 0 ? rules : new Set([...(rules ?? []), ...builtInNames]),
       always: [...always, ...custom],
     });
   }
@@ -166,11 +166,11 @@ export class Scenario<Types extends ProtocolTypes> {
    * Adds a coverage condition that at least one seed must reach. If no seed reaches the condition, the campaign fails,
    * because the intended situation was never tested.
    */
-  sometimes(name: string, seen: Sometimes<Types>['seen']): Scenario<Types> {
+  sometimes(name: string, predicate: Sometimes<Types>['seen']): Scenario<Types> {
     const usage = ".sometimes('the leader changes', raft.leaderChanged)";
     checkArgument(STRING, name, 'name', usage);
-    checkArgument(FUNCTION, seen, 'predicate', usage);
-    return this.#with({ sometimes: [...this.spec.sometimes, { name, seen }] });
+    checkArgument(FUNCTION, predicate, 'predicate', usage);
+    return this.#with({ sometimes: [...this.spec.sometimes, { name, seen: predicate }] });
   }
 
   /**
@@ -228,15 +228,15 @@ export class Scenario<Types extends ProtocolTypes> {
     let { events } = report;
     for (const variation of generateVariations(trace, variations)) {
       if (events > MAX_VARIATION_EVENTS) break;
-      const varied = runOnce(this.spec, trace.seed, { trace: variation });
-      if (varied.violation?.rule === trace.violation.rule) return varied;
-      events += varied.events;
+      const variationReport = runOnce(this.spec, trace.seed, { trace: variation });
+      if (variationReport.violation?.rule === trace.violation.rule) return variationReport;
+      events += variationReport.events;
     }
     return report;
   }
 
   /** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */
-  shrink(trace: Trace, options: ShrinkOptions = {}): Shrunk {
+  shrink(trace: Trace, options: ShrinkOptions = {}): ShrinkResult {
     const usage = 'scenario.shrink(parseTrace(text))';
     checkArgument(TRACE, trace, 'trace', usage);
     checkArgument(OBJECT, options, 'options', usage);
@@ -276,6 +276,6 @@ export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<T
   return new Scenario(createSpec(options));
 }
 
-function orFunction(other: Kind): Kind {
+function orFunction(other: Validator): Validator {
   return (value, name) => (typeof value === 'function' ? null : other(value, name));
 }

@@ -7,10 +7,10 @@ import type { FaultType } from '../faults/index.ts';
 import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { type Evidence, mergeEvidence } from './evidence.ts';
-import { DETERMINISM, runExamined, type Trials } from './examination.ts';
 import { addResponses, type ResponseCounts } from './responses.ts';
 import type { Run } from './run.ts';
 import type { RunReport } from './run-state.ts';
+import { DETERMINISM, runWithSelfTests, type Trials } from './scenario-self-test.ts';
 import type { Spec } from './spec.ts';
 import type { TracedViolation } from './trace.ts';
 
@@ -66,7 +66,7 @@ export interface CampaignReport {
 }
 
 /** Returns the `sometimes` conditions that no seed reached. If there are any, the campaign has failed. */
-export function unseen(report: CampaignReport): string[] {
+export function unreachedConditions(report: CampaignReport): string[] {
   checkArgument(REPORT, report, 'report', 'unreachedConditions(scenario.run({ seeds: 100 }))');
   return Object.keys(report.sometimes).filter((name) => report.sometimes[name] === 0);
 }
@@ -82,7 +82,7 @@ export function idleFaults(report: CampaignReport): string[] {
 }
 
 /** Returns the violations that a trace can reproduce. There are none if the scenario is nondeterministic. */
-export function traceable(report: CampaignReport): readonly FoundViolation[] {
+export function reproducibleViolations(report: CampaignReport): readonly FoundViolation[] {
   checkArgument(REPORT, report, 'report', 'reproducibleViolations(scenario.run({ seeds: 100 }))');
   const { violations } = report;
   return violations.some(({ rule }) => rule === DETERMINISM) ? [] : violations.filter(({ ofScenario }) => !ofScenario);
@@ -139,9 +139,9 @@ export function* campaign<Types extends ProtocolTypes>(
   let total = emptyReport(spec);
   try {
     for (let seed = from; seed < from + seeds; seed++) {
-      const { report, flaws, evidence } = yield* runExamined(spec, seed, total.evidence);
+      const { report, scenarioErrors, evidence } = yield* runWithSelfTests(spec, seed, total.evidence);
       const seedReport = reportOf(spec, report);
-      total = addReports(total, { ...seedReport, violations: [...seedReport.violations, ...flaws], evidence });
+      total = addReports(total, { ...seedReport, violations: [...seedReport.violations, ...scenarioErrors], evidence });
       if (onSeed?.(report) === false) break;
     }
   } catch (error) {
@@ -153,11 +153,13 @@ export function* campaign<Types extends ProtocolTypes>(
 function withViolations(error: unknown, violations: readonly FoundViolation[]): unknown {
   const [first] = violations;
   if (first === undefined) return error;
-  const known =
+  const extensibleError =
     error instanceof Error && Object.isExtensible(error) ? error : new Error(String(error), { cause: error });
-  const message = `${known.message}\nBefore that: ${describeViolation(first.rule, first.seed)}: ${first.sentence}`;
+  const message = `${extensibleError.message}\nBefore that: ${describeViolation(first.rule, first.seed)}: ${first.sentence}`;
   // Use `defineProperty`, because some errors inherit a read-only `message`.
-  return Object.assign(Object.defineProperty(known, 'message', { value: message, configurable: true }), { violations });
+  return Object.assign(Object.defineProperty(extensibleError, 'message', { value: message, configurable: true }), {
+    violations,
+  });
 }
 
 /** Turns the report of one run into a campaign report. */
@@ -186,7 +188,7 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
   checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);
   // A scenario error occurs in many seeds, but is reported only once.
-  const known = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
+  const reportedScenarioErrors = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
   const [firstUndecided] = [a, b].flatMap((part) => part.firstUndecided ?? []).sort((x, y) => x.seed - y.seed);
   return {
     ...omitUndefined({
@@ -197,7 +199,10 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
     }),
     scenario: a.scenario,
     seeds: a.seeds + b.seeds,
-    violations: [...a.violations, ...b.violations.filter(({ rule, ofScenario }) => !ofScenario || !known.has(rule))],
+    violations: [
+      ...a.violations,
+      ...b.violations.filter(({ rule, ofScenario }) => !ofScenario || !reportedScenarioErrors.has(rule)),
+    ],
     undecided: a.undecided + b.undecided,
     events: a.events + b.events,
     simulatedUs: a.simulatedUs + b.simulatedUs,

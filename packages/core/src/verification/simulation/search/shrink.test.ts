@@ -11,7 +11,7 @@ import type { Trace } from './trace.ts';
 type RunView = View<ParticipantTypes>;
 
 /** Returns a scenario with many faults and one invariant, which is violated as soon as `isViolated` returns true. */
-function withInvariant(name: string, broken: (view: RunView) => boolean): Scenario<ParticipantTypes> {
+function withInvariant(name: string, isViolated: (view: RunView) => boolean): Scenario<ParticipantTypes> {
   return scenario({
     name: 'promising',
     replicas: (_, members = 4) => recorders(members),
@@ -21,15 +21,18 @@ function withInvariant(name: string, broken: (view: RunView) => boolean): Scenar
   })
     .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
     .faults(partition(), crash(), pause(), network.lossy())
-    .always({ name, holds: (view) => !broken(view) || `${name} is broken` });
+    .always({ name, holds: (view) => !isViolated(view) || `${name} is broken` });
 }
 
 const hasFault = ({ faults }: RunView, type: FaultType): boolean => (faults[type] ?? 0) > 0;
 
 /** Returns the first failing trace that satisfies `isWanted`. */
-function findFailingTrace(broken: Scenario<ParticipantTypes>, isWanted: (trace: Trace) => boolean = () => true): Trace {
-  for (const { seed } of broken.run({ seeds: 20 }).violations) {
-    const { trace } = broken.record(seed);
+function findFailingTrace(
+  failingScenario: Scenario<ParticipantTypes>,
+  isWanted: (trace: Trace) => boolean = () => true,
+): Trace {
+  for (const { seed } of failingScenario.run({ seeds: 20 }).violations) {
+    const { trace } = failingScenario.record(seed);
     if (trace !== null && isWanted(trace)) return trace;
   }
   throw new Error('no seed produced a matching trace');
@@ -40,10 +43,10 @@ const listStepKinds = (trace: Trace): string[] =>
 
 describe('shrinking', () => {
   it('keeps only the necessary fault, with the fewest members and the shortest time', () => {
-    const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
-    const trace = findFailingTrace(broken);
+    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const trace = findFailingTrace(failingScenario);
     expect(trace.script.length).toBeGreaterThan(10);
-    const shrinkResult = broken.shrink(trace);
+    const shrinkResult = failingScenario.shrink(trace);
     expect(shrinkResult.minimal).toBe(true);
     expect(listStepKinds(shrinkResult.trace)).toEqual(['pause']);
     expect(shrinkResult.trace.frames).toEqual([]);
@@ -52,7 +55,7 @@ describe('shrinking', () => {
     const pausedMember = step?.do === 'fault' && step.fault.type === 'pause' ? step.fault.member : 0;
     // Members are removed from the highest ID down, until the paused one is reached.
     expect(shrinkResult.trace.members).toBe(pausedMember);
-    expect(broken.replay(shrinkResult.trace).violation).toEqual(shrinkResult.trace.violation);
+    expect(failingScenario.replay(shrinkResult.trace).violation).toEqual(shrinkResult.trace.violation);
     expect(shrinkResult.report.violation?.rule).toBe('Nobody is paused');
   });
 
@@ -63,18 +66,18 @@ describe('shrinking', () => {
       'pause',
     ]);
     // A client whose member is paused or dies never learns the outcome.
-    const asked = withInvariant('No doubt', ({ operations }) => operations.info > 0);
-    const { trace } = asked.shrink(findFailingTrace(asked));
+    const unknownOutcomeScenario = withInvariant('No doubt', ({ operations }) => operations.info > 0);
+    const { trace } = unknownOutcomeScenario.shrink(findFailingTrace(unknownOutcomeScenario));
     expect(trace.script).toHaveLength(2);
     expect(listStepKinds(trace)).toContain('tell');
   });
 
   it('keeps only the one frame that must be lost', () => {
-    const broken = withInvariant(
+    const failingScenario = withInvariant(
       'Paused or lossy',
       (view) => hasFault(view, 'pause') && view.simulation.network.counts.lost > 0,
     );
-    const lossyScenario = broken.faults(network.lossy(), pause());
+    const lossyScenario = failingScenario.faults(network.lossy(), pause());
     const fullTrace = findFailingTrace(lossyScenario, ({ frames }) => frames.length > 3);
     const { trace } = lossyScenario.shrink(fullTrace);
     expect(trace.frames).toEqual([expect.objectContaining({ kind: 'told', delaysUs: [] })]);
@@ -94,27 +97,30 @@ describe('shrinking', () => {
     const { violations } = registerScenario().run({ seeds: 30 });
     for (const { seed } of violations.slice(0, 3)) {
       const { trace, report } = registerScenario().shrink(registerScenario().record(seed).trace as Trace);
-      const asked = report.history.filter(({ type }) => type === 'invoke');
-      expect(asked.length, `seed ${seed}`).toBe(trace.script.filter((step) => step.do === 'operation').length);
+      const invocations = report.history.filter(({ type }) => type === 'invoke');
+      expect(invocations.length, `seed ${seed}`).toBe(trace.script.filter((step) => step.do === 'operation').length);
       expect(registerScenario().workload(readsAndWrites(9)).replay(trace).violation).toEqual(trace.violation);
     }
   });
 
   it('preserves the violated invariant, even if a smaller trace violates another one', () => {
-    const broken = withInvariant('Not both', (view) => hasFault(view, 'pause') && hasFault(view, 'crash')).always({
+    const failingScenario = withInvariant(
+      'Not both',
+      (view) => hasFault(view, 'pause') && hasFault(view, 'crash'),
+    ).always({
       name: 'Never paused alone',
       holds: (view) => !hasFault(view, 'pause') || hasFault(view, 'crash') || 'paused alone',
     });
-    const trace = findFailingTrace(broken, ({ violation }) => violation?.rule === 'Not both');
-    const shrinkResult = broken.shrink(trace);
+    const trace = findFailingTrace(failingScenario, ({ violation }) => violation?.rule === 'Not both');
+    const shrinkResult = failingScenario.shrink(trace);
     expect(shrinkResult.trace.violation?.rule).toBe('Not both');
     expect(listStepKinds(shrinkResult.trace)).toEqual(['crash', 'pause']);
   });
 
   it('reports its progress, and says that the result is not minimal if it was stopped early', () => {
-    const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
     const sizes: number[] = [];
-    const shrinkResult = broken.shrink(findFailingTrace(broken), {
+    const shrinkResult = failingScenario.shrink(findFailingTrace(failingScenario), {
       maxRuns: 4,
       onProgress: ({ operations, faults, frames }) => {
         sizes.push(operations + faults + frames);
@@ -127,8 +133,8 @@ describe('shrinking', () => {
   });
 
   it('rejects a trace without a violation', () => {
-    const broken = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
-    const trace = { ...findFailingTrace(broken), script: [] };
-    expect(() => broken.shrink(trace)).toThrow(expect.objectContaining({ code: 'NothingToShrink' }));
+    const failingScenario = withInvariant('Nobody is paused', (view) => hasFault(view, 'pause'));
+    const trace = { ...findFailingTrace(failingScenario), script: [] };
+    expect(() => failingScenario.shrink(trace)).toThrow(expect.objectContaining({ code: 'NothingToShrink' }));
   });
 });

@@ -11,7 +11,7 @@ import { generateVariations, type ScriptStep, type Trace, type TracedFrame } fro
  * Number of timing variations to try per candidate. `group` applies when removing a group of operations, and
  * `allButLastQuarter` when removing all but the last quarter of them.
  */
-const VARIATIONS = { group: 8, mostOfAll: 30 } as const;
+const VARIATIONS = { group: 8, allButLastQuarter: 30 } as const;
 /** The maximum number of events over all variations of one candidate, so that only short runs get many variations. */
 const MAX_VARIATION_EVENTS = 1_000;
 
@@ -41,7 +41,7 @@ export interface ShrinkProgress extends ShrinkSize {
 }
 
 /** The result of shrinking a trace. */
-export interface Shrunk {
+export interface ShrinkResult {
   readonly trace: Trace;
   /** The report from replaying the shrunk trace. */
   readonly report: RunReport;
@@ -60,7 +60,7 @@ export interface Shrunk {
 type ShrinkSearch<Result> = Generator<Trace, Result, RunReport>;
 
 /** Searches for a smaller trace. Throws `NothingToShrink` if the trace no longer fails with the current code. */
-export function* shrinking(trace: Trace, options: ShrinkOptions = {}): ShrinkSearch<Shrunk> {
+export function* createShrinkSearch(trace: Trace, options: ShrinkOptions = {}): ShrinkSearch<ShrinkResult> {
   const report = yield trace;
   if (report.violation === null) {
     throw new PolderError(
@@ -72,8 +72,8 @@ export function* shrinking(trace: Trace, options: ShrinkOptions = {}): ShrinkSea
 }
 
 /** Shrinks a trace synchronously, running each candidate with `replay`. */
-export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, options: ShrinkOptions = {}): Shrunk {
-  const search = shrinking(trace, options);
+export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, options: ShrinkOptions = {}): ShrinkResult {
+  const search = createShrinkSearch(trace, options);
   let step = search.next();
   while (step.done !== true) {
     let report: RunReport;
@@ -105,19 +105,19 @@ class Shrinker {
     this.#best = toPlayedTrace(trace, report);
   }
 
-  *shrink(): ShrinkSearch<Shrunk> {
+  *shrink(): ShrinkSearch<ShrinkResult> {
     yield* this.#completeTrace();
     yield* this.#shortenTime();
-    let before: string;
+    let previousSize: string;
     do {
-      before = sizeSignature(this.#best);
+      previousSize = sizeSignature(this.#best);
       yield* this.#reduceFrames();
       yield* this.#reduceScript('fault');
       yield* this.#reduceScript('operation');
       yield* this.#reduceMembers();
       yield* this.#shortenTime();
       yield* this.#closeGaps();
-    } while (sizeSignature(this.#best) !== before && !this.#isExhausted);
+    } while (sizeSignature(this.#best) !== previousSize && !this.#isExhausted);
     return { trace: this.#best, report: this.#report, runs: this.#runs, minimal: !this.#isExhausted };
   }
 
@@ -170,8 +170,8 @@ class Shrinker {
    */
   *#tryWithJitter(candidate: Trace, variationsMax: number): ShrinkSearch<boolean> {
     if (yield* this.#try(candidate)) return true;
-    const affordable = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#report.events));
-    for (const variation of generateVariations(candidate, Math.min(affordable, variationsMax))) {
+    const affordableVariations = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#report.events));
+    for (const variation of generateVariations(candidate, Math.min(affordableVariations, variationsMax))) {
       if (yield* this.#try(variation)) return true;
     }
     return false;
@@ -201,7 +201,7 @@ class Shrinker {
     };
     if (kind === 'fault') return yield* this.#reduce(steps, withSteps);
     const lastQuarter = steps().slice(-(steps().length >> 2));
-    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATIONS.mostOfAll);
+    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATIONS.allButLastQuarter);
     yield* this.#reduce(steps, withSteps, VARIATIONS.group);
   }
 
@@ -217,9 +217,12 @@ class Shrinker {
     if (items().length === 0 || (yield* this.#try(withItems([])))) return;
     for (let size = items().length >> 1; size >= 1; size = size >> 1) {
       for (let end = items().length; end > 0 && !this.#isExhausted; end -= size) {
-        const now = items();
+        const currentItems = items();
         const start = Math.max(0, end - size);
-        yield* this.#tryWithJitter(withItems([...now.slice(0, start), ...now.slice(end)]), variationsMax);
+        yield* this.#tryWithJitter(
+          withItems([...currentItems.slice(0, start), ...currentItems.slice(end)]),
+          variationsMax,
+        );
       }
     }
   }
@@ -259,10 +262,11 @@ class Shrinker {
         const previousUs = script[i - 1]?.atUs ?? 0;
         const gapUs = (script[i]?.atUs ?? 0) - previousUs;
         if (gapUs < 2_000) break;
-        const byUs = gapUs >> 1;
-        const moved = script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - byUs }));
-        const frames = this.#best.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, byUs));
-        if (!(yield* this.#try({ ...this.#best, script: moved, frames, troubleUs: troubleUs - byUs }))) break;
+        const shiftUs = gapUs >> 1;
+        const shiftedScript = script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - shiftUs }));
+        const frames = this.#best.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, shiftUs));
+        if (!(yield* this.#try({ ...this.#best, script: shiftedScript, frames, troubleUs: troubleUs - shiftUs })))
+          break;
       }
     }
   }
@@ -275,9 +279,9 @@ function toPlayedTrace(trace: Trace, { trace: played, violation, hashes }: RunRe
 }
 
 /** Adjusts a frame's `sinceUs` after all steps at or after `stepUs` were moved earlier by `shiftUs`. */
-function shiftFrameEarlier(frame: TracedFrame, stepUs: number, byUs: number): TracedFrame {
+function shiftFrameEarlier(frame: TracedFrame, stepUs: number, shiftUs: number): TracedFrame {
   const { sinceUs = 0 } = frame;
-  return { ...frame, sinceUs: sinceUs < stepUs ? Math.min(sinceUs, stepUs - byUs) : sinceUs - byUs };
+  return { ...frame, sinceUs: sinceUs < stepUs ? Math.min(sinceUs, stepUs - shiftUs) : sinceUs - shiftUs };
 }
 
 function getDamagedMembers(script: readonly ScriptStep[]): Set<number> {

@@ -69,9 +69,10 @@ export interface TracedViolation {
 export function formatTrace(trace: Trace): string {
   checkArgument(TRACE, trace, 'trace', 'formatTrace(scenario.record(7).trace)');
   const { script, frames, ...head } = trace;
-  const lines = (items: readonly unknown[]): string => items.map((item) => `    ${JSON.stringify(item)}`).join(',\n');
-  const opening = JSON.stringify(head, null, 2).slice(0, -2);
-  return `${opening},\n  "script": [\n${lines(script)}\n  ],\n  "frames": [\n${lines(frames)}\n  ]\n}\n`;
+  const formatLines = (items: readonly unknown[]): string =>
+    items.map((item) => `    ${JSON.stringify(item)}`).join(',\n');
+  const headerJson = JSON.stringify(head, null, 2).slice(0, -2);
+  return `${headerJson},\n  "script": [\n${formatLines(script)}\n  ],\n  "frames": [\n${formatLines(frames)}\n  ]\n}\n`;
 }
 
 /** Reads a trace from JSON. Throws `MalformedTrace`. */
@@ -82,41 +83,41 @@ export function parseTrace(text: string): Trace {
   try {
     parsed = JSON.parse(text);
   } catch (cause) {
-    throw malformed('is not JSON', cause);
+    throw malformedTraceError('is not JSON', cause);
   }
-  if (typeof parsed !== 'object' || parsed === null) throw malformed('is not an object');
+  if (typeof parsed !== 'object' || parsed === null) throw malformedTraceError('is not an object');
   const trace = parsed as Partial<Record<keyof Trace, unknown>>;
-  if (trace.polder !== 'trace') throw malformed('does not say "polder": "trace"');
+  if (trace.polder !== 'trace') throw malformedTraceError('does not say "polder": "trace"');
   if (!TRACE_VERSIONS.some((known) => known === trace.version)) {
-    throw malformed(`has version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
+    throw malformedTraceError(`has version ${String(trace.version)}, not 1 to ${TRACE_VERSIONS.length}`);
   }
   for (const field of ['seed', 'members', 'troubleUs'] as const) {
-    if (!Number.isSafeInteger(trace[field])) throw malformed(`has no ${field}`);
+    if (!Number.isSafeInteger(trace[field])) throw malformedTraceError(`has no ${field}`);
   }
-  if (!Number.isSafeInteger(trace.edition ?? 1)) throw malformed('has an edition that is not an integer');
+  if (!Number.isSafeInteger(trace.edition ?? 1)) throw malformedTraceError('has an edition that is not an integer');
   for (const field of ['script', 'frames', 'hashes'] as const) {
-    if (!Array.isArray(trace[field])) throw malformed(`has no list of ${field}`);
+    if (!Array.isArray(trace[field])) throw malformedTraceError(`has no list of ${field}`);
   }
   for (const [i, step] of (trace.script as Partial<ScriptStep>[]).entries()) {
     const problem = validateStep(step);
-    if (problem !== null) throw malformed(`has an invalid step ${i} in its script: ${problem}`);
+    if (problem !== null) throw malformedTraceError(`has an invalid step ${i} in its script: ${problem}`);
   }
   return trace as Trace;
 }
 
-const OPERATION_NUMBERS = ['client', 'member', 'timeoutUs'] as const;
+const INTEGER_OPERATION_FIELDS = ['client', 'member', 'timeoutUs'] as const;
 
 function validateStep(step: Partial<ScriptStep>): string | null {
   if (!Number.isSafeInteger(step.atUs)) return 'it has no time';
   if (step.do === 'fault') return typeof step.fault?.type === 'string' ? null : 'it has no fault';
   if (step.do !== 'operation' || step.operation === undefined) return 'it is neither an operation nor a fault';
   const { operation } = step;
-  const missing = OPERATION_NUMBERS.find((name) => !Number.isSafeInteger(operation[name]));
+  const missing = INTEGER_OPERATION_FIELDS.find((name) => !Number.isSafeInteger(operation[name]));
   return missing === undefined ? null : `its operation has no ${missing}`;
 }
 
-function malformed(what: string, cause?: unknown): PolderError {
-  return new PolderError('MalformedTrace', `the trace ${what}: use a file written by \`polder hunt\``, {
+function malformedTraceError(problem: string, cause?: unknown): PolderError {
+  return new PolderError('MalformedTrace', `the trace ${problem}: use a file written by \`polder hunt\``, {
     cause,
   });
 }
@@ -153,7 +154,7 @@ export function buildTrace<Types extends ProtocolTypes>(
 }
 
 /** Each gap between steps is scaled by 0.5 to 2, plus up to 100 µs so that zero gaps vary too. */
-const SCALE_PERMILLE = { least: 500, most: 2_000 } as const;
+const SCALE_PERMILLE = { min: 500, max: 2_000 } as const;
 const MAX_JITTER_US = 100;
 
 /**
@@ -165,21 +166,23 @@ export function* generateVariations(trace: Trace, count: number): Generator<Trac
   if (trace.script.some((step) => step.do === 'fault' && FAULTS[step.fault.type].costs === 'damage')) return;
   const random = new RandomStreams(1);
   const stretch = (us: number): number => {
-    const factor = SCALE_PERMILLE.least + random.below(CONCERN.plan, 0, SCALE_PERMILLE.most - SCALE_PERMILLE.least);
+    const factor = SCALE_PERMILLE.min + random.below(CONCERN.plan, 0, SCALE_PERMILLE.max - SCALE_PERMILLE.min);
     return Math.round((us * factor) / 1_000);
   };
-  const moments = [...new Set([0, ...trace.script.map(({ atUs }) => atUs), trace.troubleUs])].sort((a, b) => a - b);
+  const originalTimes = [...new Set([0, ...trace.script.map(({ atUs }) => atUs), trace.troubleUs])].sort(
+    (a, b) => a - b,
+  );
   for (let i = 0; i < count; i++) {
-    const moved = new Map<number, number>();
-    let [beforeUs, nowUs] = [0, 0];
-    for (const atUs of moments) {
-      nowUs += stretch(atUs - beforeUs) + random.below(CONCERN.plan, 1, MAX_JITTER_US);
-      moved.set(atUs, nowUs);
-      beforeUs = atUs;
+    const jitteredTimes = new Map<number, number>();
+    let [previousUs, nowUs] = [0, 0];
+    for (const atUs of originalTimes) {
+      nowUs += stretch(atUs - previousUs) + random.below(CONCERN.plan, 1, MAX_JITTER_US);
+      jitteredTimes.set(atUs, nowUs);
+      previousUs = atUs;
     }
     const mapTime = (us: number): number => {
-      const last = moments.findLast((atUs) => atUs <= us) ?? 0;
-      return (moved.get(last) ?? 0) + us - last;
+      const last = originalTimes.findLast((atUs) => atUs <= us) ?? 0;
+      return (jitteredTimes.get(last) ?? 0) + us - last;
     };
     yield {
       ...trace,

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
-import { Recorder, type RecorderState, recorders, type Told } from '../participants/recorder.test-support.ts';
+import {
+  type BroadcastMessage,
+  Recorder,
+  type RecorderState,
+  recorders,
+} from '../participants/recorder.test-support.ts';
 import { direct, done, type Intent, type Workload } from '../workloads/index.ts';
 import { type Check, check } from './check.ts';
 import { type Scenario, scenario } from './scenario.ts';
@@ -25,7 +30,7 @@ function shortScenario(
  */
 const cases: readonly (readonly [
   name: string,
-  give: (returned: never) => TestScenario,
+  give: (returnValue: never) => TestScenario,
   answers: readonly unknown[],
 ])[] = [
   [
@@ -95,12 +100,15 @@ describe('a user-supplied function of a scenario', () => {
         expect.objectContaining({ code: 'NotAnAnswer', message: expect.stringContaining(`${name} returned `) }),
       );
     }
-    for (const answer of validValues) expect(() => build(answer as never).run({ seeds: 1 })).not.toThrow();
+    for (const validValue of validValues) expect(() => build(validValue as never).run({ seeds: 1 })).not.toThrow();
   });
 
   it('cannot return a string for a liveness property, or false for an invariant', () => {
-    const sentence = shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => 'not yet' as never });
-    expect(() => sentence.run({ seeds: 1 })).toThrow('returned "not yet": it must return true or false');
+    const stringLivenessScenario = shortScenario().eventually('Mine', {
+      withinUs: 1_000,
+      holds: () => 'not yet' as never,
+    });
+    expect(() => stringLivenessScenario.run({ seeds: 1 })).toThrow('returned "not yet": it must return true or false');
     const returnsFalse = shortScenario().always({ name: 'Mine', holds: () => false as never });
     expect(() => returnsFalse.run({ seeds: 1 })).toThrow('returned false: it must return true, or a sentence');
     const returnsString = shortScenario().check(check('Mine', () => 'invalid' as never));
@@ -142,7 +150,7 @@ describe('a check', () => {
       return lost === undefined ? VALID : { result: 'invalid', sentence: `${lost} is nowhere` };
     });
     const createScenario = (keepsValues: boolean): TestScenario => {
-      const create = (self: Self<Told>): Recorder => {
+      const create = (self: Self<BroadcastMessage>): Recorder => {
         const recorder = new Recorder(self);
         const onOperation = (id: number, { value }: Intent): void => {
           if (keepsValues) recorder.state.heard.push(JSON.stringify(value));
@@ -159,11 +167,11 @@ describe('a check', () => {
 
   it('may mutate its history without affecting other checks', () => {
     const lengths: number[] = [];
-    const first = check('First', (history) => {
+    const mutatingCheck = check('First', (history) => {
       lengths.push((history as unknown[]).splice(0).length);
       return VALID;
     });
-    const { history } = shortScenario().check(first, first).record(1);
+    const { history } = shortScenario().check(mutatingCheck, mutatingCheck).record(1);
     expect(lengths).toEqual([history.length, history.length]);
   });
 });

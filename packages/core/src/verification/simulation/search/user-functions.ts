@@ -5,24 +5,20 @@ import type { FaultSource } from '../faults/index.ts';
 import { deepCopy } from '../json-codecs.ts';
 import type { Json, Protocol, ProtocolTypes } from '../protocol.ts';
 import type { Intent, Workload } from '../workloads/index.ts';
-import type { Judge, Judgement } from './check.ts';
+import type { CheckResult, HistoryChecker } from './check.ts';
 import type { Spec } from './spec.ts';
 import type { Trace } from './trace.ts';
 
-const RESULTS: readonly unknown[] = ['valid', 'invalid', 'unknown'] satisfies Judgement['result'][];
+const RESULTS: readonly unknown[] = ['valid', 'invalid', 'unknown'] satisfies CheckResult['result'][];
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'];
 
-export function requireVerdict(checker: Judge, returnValue: unknown): Judgement {
+export function requireVerdict(checker: HistoryChecker, returnValue: unknown): CheckResult {
   const { result, sentence = 'the check does not say what is wrong', operations = [] } = asRecord(returnValue);
   const isEvent = (each: unknown): boolean => Number.isInteger(asRecord(each)['index']);
   if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
-    rejectReturnValue(
-      `The check "${checker.name}"`,
-      returnValue,
-      '`operations` as a list of history events',
-    );
+    rejectReturnValue(`The check "${checker.name}"`, returnValue, '`operations` as a list of history events');
   }
-  if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
+  if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as CheckResult;
   const expectedShape = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
   return rejectReturnValue(`The check "${checker.name}"`, returnValue, expectedShape);
 }

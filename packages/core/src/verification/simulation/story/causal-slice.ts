@@ -15,26 +15,28 @@ export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   if (violation === undefined) return steps;
   if (hasProgramActions(steps)) return programSlice(steps, violation, findSuccessfulProbes(steps));
   const past = causalPast(steps, violation);
-  const idle = findIdleStarts(steps, past);
+  const idleStarts = findIdleStarts(steps, past);
   const probes = findSuccessfulProbes(steps);
-  const rest = steps.filter(({ id, causes, asked }) => {
-    const isIdle = idle.has(id) || causes.some((cause) => idle.has(cause));
+  const candidates = steps.filter(({ id, causes, asked }) => {
+    const isIdle = idleStarts.has(id) || causes.some((cause) => idleStarts.has(cause));
     return !isIdle && !probes.has(asked);
   });
-  return filterRelevant(steps, rest, past);
+  return filterRelevant(steps, candidates, past);
 }
 
 /** Returns the candidates that help to explain the violation. `past` holds the IDs of the violation's causal past. */
 function filterRelevant(
   steps: readonly StoryStep[],
-  rest: readonly StoryStep[],
+  candidates: readonly StoryStep[],
   past: ReadonlySet<number>,
 ): readonly StoryStep[] {
-  const handled = new Set([...past].filter((id) => isInputStep(steps[id])));
-  const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => handled.has(cause));
-  const arrived = new Set(steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])));
+  const inputStepIds = new Set([...past].filter((id) => isInputStep(steps[id])));
+  const isEffect = ({ causes }: StoryStep): boolean => causes.some((cause) => inputStepIds.has(cause));
+  const deliveredSendIds = new Set(
+    steps.flatMap(({ event, causes }) => (event.type === 'received' ? causes.slice(0, 1) : [])),
+  );
   let partitions = 0;
-  return rest.filter((step) => {
+  return candidates.filter((step) => {
     const { id, event, causes } = step;
     switch (event.type) {
       case 'changed':
@@ -43,7 +45,7 @@ function filterRelevant(
         return past.has(id) || isEffect(step);
       // A delivered message matters only if its effect does. A lost message may itself be the cause of the violation.
       case 'sent':
-        return past.has(id) || (isEffect(step) && !arrived.has(id));
+        return past.has(id) || (isEffect(step) && !deliveredSendIds.has(id));
       case 'missed':
         return causes.some((sent) => past.has(sent) || isEffect(steps[sent] as StoryStep));
       case 'started':
@@ -63,11 +65,11 @@ function filterRelevant(
 /** Returns the IDs of a step and of its causal past. */
 function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
   const past = new Set<number>();
-  const open = [end.id];
-  for (let id = open.pop(); id !== undefined; id = open.pop()) {
+  const stack = [end.id];
+  for (let id = stack.pop(); id !== undefined; id = stack.pop()) {
     if (past.has(id)) continue;
     past.add(id);
-    open.push(...(steps[id]?.causes ?? []));
+    stack.push(...(steps[id]?.causes ?? []));
   }
   return past;
 }
@@ -75,17 +77,17 @@ function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
 /** Returns the initial starts of members, except those that immediately caused something. */
 function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
   const members = new Set<number>();
-  const first = new Set<number>();
+  const initialStarts = new Set<number>();
   for (const { id, member, event } of steps) {
     if (event.type !== 'started' || members.has(member)) continue;
     members.add(member);
-    first.add(id);
+    initialStarts.add(id);
   }
   for (const { id, event, causes } of steps) {
     const isEffective = event.type === 'leads' || (event.type === 'sent' && past.has(id));
-    if (isEffective) for (const cause of causes) first.delete(cause);
+    if (isEffective) for (const cause of causes) initialStarts.delete(cause);
   }
-  return first;
+  return initialStarts;
 }
 
 /**
@@ -94,10 +96,12 @@ function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>):
  */
 function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
-  const healed = steps.findIndex(({ event }) => event.type === 'healed');
-  if (last?.type !== 'violation' || last.rule !== 'Liveness' || healed < 0) return new Set();
-  const answered = steps.slice(healed).filter(({ event }) => event.type === 'answered' && event.completion === 'ok');
-  return new Set(answered.map(({ asked }) => asked).filter((asked) => asked > healed));
+  const healIndex = steps.findIndex(({ event }) => event.type === 'healed');
+  if (last?.type !== 'violation' || last.rule !== 'Liveness' || healIndex < 0) return new Set();
+  const successes = steps
+    .slice(healIndex)
+    .filter(({ event }) => event.type === 'answered' && event.completion === 'ok');
+  return new Set(successes.map(({ asked }) => asked).filter((asked) => asked > healIndex));
 }
 
 /** Whether a member handled an input in this step. Its effects are separate steps. */
@@ -120,19 +124,19 @@ export function minimizeHistory(
   const operations = groupByOperation(history);
   const check = checks.find((each) => maskedVerdict(history, each, model) !== null);
   if (check === undefined) return null;
-  if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
-  const wanted = maskedVerdict(history, check, model);
-  let kept = operations;
+  if (history.length > MAX_EVENTS) return new Set(operations.map(([invocation]) => invocation));
+  const originalVerdict = maskedVerdict(history, check, model);
+  let keptOperations = operations;
   // Try to remove chunks, and halve the chunk size in each pass.
-  for (let size = kept.length >> 1; size >= 1; size >>= 1) {
-    for (let end = kept.length; end > 0; end -= size) {
-      const fewer = [...kept.slice(0, Math.max(0, end - size)), ...kept.slice(end)];
-      const positions = new Set(fewer.flat());
-      const rest = history.filter((_, position) => positions.has(position));
-      if (maskedVerdict(rest, check, model) === wanted) kept = fewer;
+  for (let size = keptOperations.length >> 1; size >= 1; size >>= 1) {
+    for (let end = keptOperations.length; end > 0; end -= size) {
+      const candidate = [...keptOperations.slice(0, Math.max(0, end - size)), ...keptOperations.slice(end)];
+      const positions = new Set(candidate.flat());
+      const candidateHistory = history.filter((_, position) => positions.has(position));
+      if (maskedVerdict(candidateHistory, check, model) === originalVerdict) keptOperations = candidate;
     }
   }
-  return new Set(kept.map(([invoked]) => invoked));
+  return new Set(keptOperations.map(([invocation]) => invocation));
 }
 
 /**
@@ -141,10 +145,10 @@ export function minimizeHistory(
  */
 export function findInvocations(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
   const wanted = new Set(indexes);
-  const found = groupByOperation(history).filter((positions) =>
-    positions.some((at) => wanted.has(history[at]?.index ?? -1)),
+  const matchingOperations = groupByOperation(history).filter((positions) =>
+    positions.some((position) => wanted.has(history[position]?.index ?? -1)),
   );
-  return new Set(found.map(([invoked]) => invoked));
+  return new Set(matchingOperations.map(([invocation]) => invocation));
 }
 
 /**
@@ -167,16 +171,16 @@ function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: st
 
 /** Returns the positions of each operation's events. */
 function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, ...number[]])[] {
-  const open = new Map<number, number>();
+  const pendingByProcess = new Map<number, number>();
   const operations: [number, ...number[]][] = [];
   for (const [position, { process, type }] of history.entries()) {
     if (type === 'invoke') {
-      open.set(process, operations.length);
+      pendingByProcess.set(process, operations.length);
       operations.push([position]);
       continue;
     }
-    operations[open.get(process) ?? -1]?.push(position);
-    open.delete(process);
+    operations[pendingByProcess.get(process) ?? -1]?.push(position);
+    pendingByProcess.delete(process);
   }
   return operations;
 }
@@ -188,7 +192,7 @@ const LAST_MOMENTS = 6;
 
 /** Collapses moments that differ from earlier ones only in their numbers. */
 export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
-  const seen = new Map<string, number>();
+  const countByPattern = new Map<string, number>();
   const abridged: StoryMoment[] = [];
   let skipped: StoryMoment[] = [];
   const flushSkipped = (): void => {
@@ -202,9 +206,9 @@ export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
   };
   for (const [i, moment] of moments.entries()) {
     const pattern = moment.text.replace(/\d+/g, '#');
-    const times = (seen.get(pattern) ?? 0) + 1;
-    seen.set(pattern, times);
-    if (times > MAX_REPEATS && i < moments.length - LAST_MOMENTS) {
+    const count = (countByPattern.get(pattern) ?? 0) + 1;
+    countByPattern.set(pattern, count);
+    if (count > MAX_REPEATS && i < moments.length - LAST_MOMENTS) {
       skipped.push(moment);
       continue;
     }

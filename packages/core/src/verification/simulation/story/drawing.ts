@@ -3,7 +3,7 @@
  * and `drawSpaceTimeSvg`.
  */
 
-import { formatMilliseconds, printable, wrap } from '../../checkers/drawing/describe.ts';
+import { formatMilliseconds, toPrintable, wrap } from '../../checkers/drawing/describe.ts';
 import {
   type DrawnMessage,
   drawSpaceTimeText,
@@ -13,7 +13,7 @@ import {
 } from '../../checkers/drawing/index.ts';
 import type { SourceLine } from '../program-action.ts';
 import { formatFault, formatMessage, formatOperation, formatValue } from './format.ts';
-import { formatLocation, getMentionedLines, tell } from './format-program.ts';
+import { formatLocation, getMentionedLines, narrateStory } from './format-program.ts';
 import { hasProgramActions } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
@@ -21,18 +21,18 @@ import type { StoryStep } from './step.ts';
 export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTimeDrawing {
   const arrivalTimes = new Map<number, number[]>();
   for (const { atUs, event, causes } of steps) {
-    const [sent] = causes;
-    if (event.type === 'received' && sent !== undefined)
-      arrivalTimes.set(sent, [...(arrivalTimes.get(sent) ?? []), atUs]);
+    const [sendStepId] = causes;
+    if (event.type === 'received' && sendStepId !== undefined)
+      arrivalTimes.set(sendStepId, [...(arrivalTimes.get(sendStepId) ?? []), atUs]);
   }
   const missedSendIds = new Set(steps.flatMap(({ event, causes }) => (event.type === 'missed' ? causes : [])));
-  const lanes = new Map<number, MemberState>();
+  const stateByMember = new Map<number, MemberState>();
   const changes: MemberChange[] = [];
   for (const step of steps) {
     const label = formatLabel(step);
     for (const member of label === null ? [] : getLanes(step)) {
-      const state = nextState(step, lanes.get(member) ?? 'follower');
-      lanes.set(member, state);
+      const state = nextState(step, stateByMember.get(member) ?? 'follower');
+      stateByMember.set(member, state);
       changes.push({ member, atUs: step.atUs, state, label: label ?? '' });
     }
   }
@@ -127,7 +127,7 @@ export interface FormatStoryOptions {
 export function formatStory(steps: readonly StoryStep[], options: FormatStoryOptions): string {
   const isProgram = hasProgramActions(steps);
   const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
-  const moments = tell(steps, maxMoments);
+  const moments = narrateStory(steps, maxMoments);
   const times = moments.map(({ atUs }) => formatMilliseconds(atUs));
   const timeColumns = Math.max(...times.map((time) => time.length), 0);
   const indent = ' '.repeat(timeColumns + 4);
@@ -160,7 +160,7 @@ function formatListing(sourceLines: readonly SourceLine[]): string[] {
       .split('\n')
       .map(
         (code, i) =>
-          `  ${(i === 0 ? formatLocation(line) : '').padEnd(columns)}  ${printable(code.replaceAll('\t', '  '))}`,
+          `  ${(i === 0 ? formatLocation(line) : '').padEnd(columns)}  ${toPrintable(code.replaceAll('\t', '  '))}`,
       ),
   );
   return lines.length === 0 ? [] : ['', 'These lines of the program:', '', ...lines];

@@ -2,7 +2,7 @@
  * Formats the story (failure report) of a Node program in the program's terms: requests, files, timers, and the source
  * lines that caused them. A moment is one line of the story. A `did` event holds a program's action in its `deed`.
  */
-import { formatDuration, formatMilliseconds, plural, printable } from '../../checkers/drawing/describe.ts';
+import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
 import {
@@ -34,25 +34,33 @@ interface Moment extends StoryMoment {
  * Formats the steps as sentences, in order. Consecutive steps of one member become one moment. If there are more than
  * `maxMoments`, recurring moments are collapsed. If that is not enough, moments are omitted, but never the last ones.
  */
-export function tell(steps: readonly StoryStep[], maxMoments: number = Number.POSITIVE_INFINITY): StoryMoment[] {
+export function narrateStory(
+  steps: readonly StoryStep[],
+  maxMoments: number = Number.POSITIVE_INFINITY,
+): StoryMoment[] {
   if (!hasProgramActions(steps)) return formatProtocolSteps(steps, maxMoments);
   return formatProgramSteps(steps, maxMoments).map(({ atUs, text }) => ({ atUs, text }));
 }
 
 /** Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is finite. */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
-  const all = groupIntoMoments(steps);
+  const allMoments = groupIntoMoments(steps);
   const identity = (pattern: string): string => pattern;
-  let shown =
-    maxMoments === Number.POSITIVE_INFINITY ? all : collapseRecurring(all, (pattern, faults) => `${faults} ${pattern}`);
-  if (shown.length > maxMoments) shown = collapseRecurring(all, identity);
-  if (shown.length > maxMoments) shown = collapseRecurring(all, withoutValues);
-  if (shown.length > maxMoments) {
-    const [first, last] = [shown.slice(0, maxMoments >> 2), shown.slice((maxMoments >> 2) - maxMoments)];
-    const text = `Until here, ${plural(shown.length - maxMoments, 'moment')} left out.`;
-    shown = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
+  let visibleMoments =
+    maxMoments === Number.POSITIVE_INFINITY
+      ? allMoments
+      : collapseRecurring(allMoments, (pattern, faults) => `${faults} ${pattern}`);
+  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, identity);
+  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, withoutValues);
+  if (visibleMoments.length > maxMoments) {
+    const [first, last] = [
+      visibleMoments.slice(0, maxMoments >> 2),
+      visibleMoments.slice((maxMoments >> 2) - maxMoments),
+    ];
+    const text = `Until here, ${plural(visibleMoments.length - maxMoments, 'moment')} left out.`;
+    visibleMoments = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
   }
-  return shown;
+  return visibleMoments;
 }
 
 /** Returns the source lines that the output of `narrateStory` mentions, sorted by file and line. */
@@ -63,7 +71,7 @@ export function getMentionedLines(steps: readonly StoryStep[], maxMoments: numbe
 }
 
 export function formatLocation({ file, line }: SourceLine): string {
-  return `${printable(file)}:${line}`;
+  return `${toPrintable(file)}:${line}`;
 }
 
 // ── Moments ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -120,30 +128,30 @@ function isExpiry(deed: ProgramAction): boolean {
 
 function formatSubject({ member, event }: StoryStep): string {
   if (event.type !== 'did') return `Member ${member}`;
-  const name = printable(event.name);
+  const name = toPrintable(event.name);
   if (event.forClient === undefined) return capitalize(name);
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
 }
 
 /** Formats the actions of one moment. `formatDelay` formats the latency of a late message. */
 function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
-  let [received, lastLines]: string[] = [];
+  let [receivedRequestLine, lastCallChain]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
     if (event.type === 'changed') {
-      const first = event.changes.find(({ field, before }) => field === '' && before === null);
-      return first === undefined
+      const initialization = event.changes.find(({ field, before }) => field === '' && before === null);
+      return initialization === undefined
         ? describeChanges(event.changes, formatJson)
-        : `has the state ${formatJson(first.after)}`;
+        : `has the state ${formatJson(initialization.after)}`;
     }
     if (event.type !== 'did') return [];
     // Avoid repetition: a request that is answered immediately is named only once, and so is a source line that does
     // several things.
-    if (event.deed.type === 'request' && event.deed.action === 'receive') received = event.deed.line;
-    const lines = formatCallChain(event.lines);
-    const isNew = lines !== lastLines;
-    lastLines = lines;
-    return formatAction(event, received, formatDelay) + (isNew ? lines : '');
+    if (event.deed.type === 'request' && event.deed.action === 'receive') receivedRequestLine = event.deed.line;
+    const callChain = formatCallChain(event.lines);
+    const isNew = callChain !== lastCallChain;
+    lastCallChain = callChain;
+    return formatAction(event, receivedRequestLine, formatDelay) + (isNew ? callChain : '');
   });
   const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as StoryStep);
   return `${formatSubject(subject)} ${formatList(parts)}.`;
@@ -172,12 +180,12 @@ function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>
   const beforeText = before === null ? 'did not exist' : `held ${formatData(before)}`;
   const afterText = after === null ? 'is gone' : `holds ${formatData(after)}`;
   const change = `Its last change${formatCallChain(lines)}`;
-  const why = {
+  const reason = {
     none: `${change} was not synced`,
     begun: `${change} was being synced at that moment`,
     done: `${change} was synced, but its directory was not`,
   }[sync];
-  return `Member ${member}'s file ${printable(path)} ${beforeText}, and now ${afterText}. ${why}.`;
+  return `Member ${member}'s file ${toPrintable(path)} ${beforeText}, and now ${afterText}. ${reason}.`;
 }
 
 /** Keeps only the first of the moments that have the same key, and notes how often it recurs. */
@@ -204,8 +212,8 @@ function collapseRecurring(
     const isSame = group.every(({ pattern }) => pattern === first.pattern);
     // Keep the last occurrence if its values differ, because it shows the latest ones.
     if (moment === last) return isSame ? [] : moment;
-    const more = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
-    return { ...moment, text: `${moment.text} ${more}, until ${formatMilliseconds(last.atUs)}.` };
+    const repeatNote = `${isSame ? 'The same' : 'With other values'} ${group.length - 1} more times`;
+    return { ...moment, text: `${moment.text} ${repeatNote}, until ${formatMilliseconds(last.atUs)}.` };
   });
 }
 
@@ -219,7 +227,7 @@ function withoutValues(pattern: string): string {
 /** Returns the verb phrase for an action, without its subject. */
 function formatAction(
   actionEvent: ActionEvent,
-  received: string | undefined,
+  receivedRequestLine: string | undefined,
   formatDelay: (us: number) => string,
 ): string {
   const { deed } = actionEvent;
@@ -229,7 +237,7 @@ function formatAction(
     case 'request':
     case 'response':
     case 'socket':
-      return formatMessageAction(deed, actionEvent, received, formatDelay);
+      return formatMessageAction(deed, actionEvent, receivedRequestLine, formatDelay);
     case 'timer': {
       const timer = `timer of ${formatDuration(Math.round(deed.afterMs * 1_000))}`;
       return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
@@ -237,18 +245,18 @@ function formatAction(
     case 'print':
       return `prints ${formatData(deed.data)}`;
     case 'exit': {
-      const how = deed.signal === null ? `exits with code ${deed.code}` : `is ended by ${deed.signal}`;
-      return deed.child === null ? how : `loses its process ${deed.child}, which ${how}`;
+      const exitPhrase = deed.signal === null ? `exits with code ${deed.code}` : `is ended by ${deed.signal}`;
+      return deed.child === null ? exitPhrase : `loses its process ${deed.child}, which ${exitPhrase}`;
     }
     case 'throw':
       return `throws ${formatData(deed.data)}`;
     case 'command': {
       if (deed.cutBefore !== undefined) {
-        return `begins ${formatData(deed.data)} on ${printable(deed.target)}, which is about to ${printable(deed.cutBefore)}`;
+        return `begins ${formatData(deed.data)} on ${toPrintable(deed.target)}, which is about to ${toPrintable(deed.cutBefore)}`;
       }
       const result = deed.error ?? deed.result;
       const outcome = result === undefined ? '' : `, which ${deed.error === undefined ? 'returns' : 'fails with'} `;
-      return `runs ${formatData(deed.data)} on ${printable(deed.target)}${outcome}${result === undefined ? '' : formatData(result)}`;
+      return `runs ${formatData(deed.data)} on ${toPrintable(deed.target)}${outcome}${result === undefined ? '' : formatData(result)}`;
     }
     case 'mark':
       return `reaches ${formatData(deed.name)}`;
@@ -258,15 +266,15 @@ function formatAction(
 }
 
 function formatFileAction({ action, data, offset, error, ...names }: ActionOfType<'file'>): string {
-  const [path, to] = [printable(names.path), printable(names.to ?? '')];
+  const [path, to] = [toPrintable(names.path), toPrintable(names.to ?? '')];
   if (error === 'ENOENT' && action === 'read') return `finds no file ${path}`;
   if (error !== undefined)
-    return `fails to ${action === 'append' ? 'append to' : action} ${path} with ${printable(error)}`;
+    return `fails to ${action === 'append' ? 'append to' : action} ${path} with ${toPrintable(error)}`;
   const content = formatData(data ?? '');
-  const at = offset === undefined ? '' : ` at byte ${offset}`;
+  const offsetSuffix = offset === undefined ? '' : ` at byte ${offset}`;
   return {
-    read: `reads ${content} from ${path}${at}`,
-    write: `writes ${content} to ${path}${at}`,
+    read: `reads ${content} from ${path}${offsetSuffix}`,
+    write: `writes ${content} to ${path}${offsetSuffix}`,
     append: `appends ${content} to ${path}`,
     truncate: offset === undefined || offset === 0 ? `empties ${path}` : `cuts ${path} to ${plural(offset, 'byte')}`,
     sync: path.endsWith('/') ? `syncs the directory ${path}` : `syncs ${path}`,
@@ -279,28 +287,28 @@ function formatFileAction({ action, data, offset, error, ...names }: ActionOfTyp
 function formatMessageAction(
   deed: ActionOfType<'request' | 'response' | 'socket'>,
   { tookUs }: ActionEvent,
-  received: string | undefined,
+  receivedRequestLine: string | undefined,
   formatDelay: (us: number) => string,
 ): string {
-  const peer = printable(deed.peer);
+  const peer = toPrintable(deed.peer);
   const data = deed.data === undefined || deed.data === '' ? '' : ` ${formatData(deed.data)}`;
-  const line = deed.type === 'socket' ? '' : printable(deed.line);
-  const error = 'error' in deed && deed.error !== undefined ? printable(deed.error) : null;
+  const line = deed.type === 'socket' ? '' : toPrintable(deed.line);
+  const error = 'error' in deed && deed.error !== undefined ? toPrintable(deed.error) : null;
   if (deed.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
   if (error !== null) return `gets no answer to ${line} from ${peer}: ${error}`;
-  const late = tookUs === null || tookUs < LATE_US ? null : formatDelay(tookUs);
-  const what = deed.type === 'response' ? `${deed.status}${data}` : `${line}${data}`.trim();
+  const delayText = tookUs === null || tookUs < LATE_US ? null : formatDelay(tookUs);
+  const messageText = deed.type === 'response' ? `${deed.status}${data}` : `${line}${data}`.trim();
   if (deed.action === 'receive') {
-    const got = deed.type === 'response' ? `gets ${what} for ${line}` : `receives ${what}`;
-    return `${got} from ${peer}${late === null ? '' : ` (sent ${late} earlier)`}`;
+    const receivePhrase = deed.type === 'response' ? `gets ${messageText} for ${line}` : `receives ${messageText}`;
+    return `${receivePhrase} from ${peer}${delayText === null ? '' : ` (sent ${delayText} earlier)`}`;
   }
-  const sent =
+  const sendPhrase =
     deed.type === 'response'
-      ? `answers ${deed.line === received ? '' : `${line} `}with ${what}`
-      : `sends ${what} to ${peer}`;
+      ? `answers ${deed.line === receivedRequestLine ? '' : `${line} `}with ${messageText}`
+      : `sends ${messageText} to ${peer}`;
   if (tookUs === null)
-    return `${sent}, which ${deed.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;
-  return late === null ? sent : `${sent}, which arrives ${late} later`;
+    return `${sendPhrase}, which ${deed.type === 'request' ? 'has not arrived by the end' : 'nobody receives'}`;
+  return delayText === null ? sendPhrase : `${sendPhrase}, which arrives ${delayText} later`;
 }
 
 /** Formats a call chain, such as ` (store.js:8, called in line 30, called in service.js:21)`. */
@@ -314,14 +322,15 @@ function formatCallChain(lines: readonly SourceLine[]): string {
 /** Quotes data so that line breaks and the bytes of a torn write are visible. */
 function formatData(data: string): string {
   if (data === '') return 'nothing';
-  const marked = data.replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('`', "'");
-  const zeros = (run: string): string => (run.length < 4 ? '\\0'.repeat(run.length) : `[${run.length} zero bytes]`);
+  const escaped = data.replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('`', "'");
+  const formatZeros = (run: string): string =>
+    run.length < 4 ? '\\0'.repeat(run.length) : `[${run.length} zero bytes]`;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: a torn write leaves zeros.
-  return `\`${printable(marked.replace(/\0+/g, zeros).replace(/[\p{Cc}\ufffd]/gu, '·'))}\``;
+  return `\`${toPrintable(escaped.replace(/\0+/g, formatZeros).replace(/[\p{Cc}\ufffd]/gu, '·'))}\``;
 }
 
 function formatJson(value: Json): string {
-  const text = printable(JSON.stringify(value));
+  const text = toPrintable(JSON.stringify(value));
   const half = MAX_JSON_CHARACTERS >> 1;
   return text.length <= MAX_JSON_CHARACTERS ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
 }

@@ -1,5 +1,5 @@
 /** Formats a story (the report of a failed run) as plain sentences. */
-import { formatDuration, labelOperation, printable, truncate } from '../../checkers/drawing/describe.ts';
+import { formatDuration, labelOperation, toPrintable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
@@ -86,36 +86,36 @@ function formatOpening({ atUs, member, event }: StoryStep, lateUs: number): stri
     case 'asked':
       return `Client p${event.client} asks member ${member}: ${formatOperation(event.operation)}`;
     case 'unanswered': {
-      const why = event.reason === 'down' ? `member ${member} is down` : 'it has waited too long';
-      const then = event.completion === 'fail' ? '' : ', and does not know whether it happened';
-      return `Client p${event.client} gives up "${formatOperation(event.operation)}": ${why}${then}`;
+      const reason = event.reason === 'down' ? `member ${member} is down` : 'it has waited too long';
+      const outcomeSuffix = event.completion === 'fail' ? '' : ', and does not know whether it happened';
+      return `Client p${event.client} gives up "${formatOperation(event.operation)}": ${reason}${outcomeSuffix}`;
     }
     case 'received': {
       const tookUs = atUs - event.sentUs;
-      const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${formatDuration(tookUs)} earlier`;
-      return `Member ${member} receives ${formatMessage(event.message) || 'a message'} from member ${event.from}${late}`;
+      const delaySuffix = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${formatDuration(tookUs)} earlier`;
+      return `Member ${member} receives ${formatMessage(event.message) || 'a message'} from member ${event.from}${delaySuffix}`;
     }
     case 'missed':
       return `Member ${member} is not running, so it misses ${formatMessage(event.message)} from member ${event.from}`;
     case 'timer':
-      return `Member ${member}'s timer "${printable(event.name)}" expires`;
+      return `Member ${member}'s timer "${toPrintable(event.name)}" expires`;
     case 'stored':
-      return `Member ${member}'s disk has stored ${printable(event.name)} = ${formatValue(event.value)}`;
+      return `Member ${member}'s disk has stored ${toPrintable(event.name)} = ${formatValue(event.value)}`;
     case 'started': {
-      const lost = formatList(
-        Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${formatValue(value)}`),
+      const lostWrites = formatList(
+        Object.entries(event.lost).map(([name, value]) => `${toPrintable(name)} = ${formatValue(value)}`),
       );
-      const found = isEmpty(event.stored)
+      const recoveryPhrase = isEmpty(event.stored)
         ? 'finds nothing on its disk'
         : `reads ${formatValue(event.stored)} from its disk`;
-      return `Member ${member} ${found}${lost === '' ? '' : `. It had not finished storing ${lost}`}`;
+      return `Member ${member} ${recoveryPhrase}${lostWrites === '' ? '' : `. It had not finished storing ${lostWrites}`}`;
     }
     case 'stopped':
-      return `Member ${member} stops by itself: ${printable(event.reason)}`;
+      return `Member ${member} stops by itself: ${toPrintable(event.reason)}`;
     case 'fault':
       return capitalize(formatFault(event.fault));
     case 'violation':
-      return describeViolation(printable(event.rule));
+      return describeViolation(toPrintable(event.rule));
     default:
       return '';
   }
@@ -137,10 +137,12 @@ function effectPhrase({ atUs, event }: StoryStep): string {
   switch (event.type) {
     case 'sent': {
       // `\u0000` is a placeholder for the receivers, which are merged for identical messages.
-      const sends = `sends ${formatMessage(event.message)} to \u0000`;
+      const sendPhrase = `sends ${formatMessage(event.message)} to \u0000`;
       const delays = event.arrivesUs.map((us) => formatDuration(us - atUs));
-      if (delays.length === 0) return `${sends} (lost${event.cut ? ', because the link is cut' : ''})`;
-      return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${formatList(delays)})`;
+      if (delays.length === 0) return `${sendPhrase} (lost${event.cut ? ', because the link is cut' : ''})`;
+      return delays.length === 1
+        ? sendPhrase
+        : `${sendPhrase} (it arrives ${delays.length} times, after ${formatList(delays)})`;
     }
     case 'answered': {
       const { client, completion, value, operation } = event;
@@ -148,7 +150,7 @@ function effectPhrase({ atUs, event }: StoryStep): string {
       return `tells client p${client} that "${formatOperation(operation)}" ${completion === 'fail' ? 'has failed' : 'may have happened'}`;
     }
     case 'storing':
-      return `begins to store ${printable(event.name)} = ${formatValue(event.value)}`;
+      return `begins to store ${toPrintable(event.name)} = ${formatValue(event.value)}`;
     case 'leads':
       if (!event.leads) return 'stops leading';
       return event.term === undefined ? 'becomes the leader' : `becomes the leader of term ${event.term}`;
@@ -168,12 +170,12 @@ const MAX_WORD_COLUMNS = 40;
 export function formatOperation({ f, key, value }: Intent, format: (value: Json) => string = formatValue): string {
   const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
   // Objects are easier to read without quotation marks.
-  if (isObject(value)) return `${printable(f)} ${printable(key)} ${format(omitEmptyFields(value))}`;
+  if (isObject(value)) return `${toPrintable(f)} ${toPrintable(key)} ${format(omitEmptyFields(value))}`;
   return labelOperation(operation, false).action;
 }
 
 export function formatMessage({ kind, content }: StoryMessage): string {
-  return isEmpty(content) ? printable(kind) : `${printable(kind)} ${formatValue(content)}`;
+  return isEmpty(content) ? toPrintable(kind) : `${toPrintable(kind)} ${formatValue(content)}`;
 }
 
 /** Returns verb phrases for state changes, such as `changes role from backup to primary`. */
@@ -193,11 +195,13 @@ interface Phrase {
 }
 
 function changePhrase({ field, before, after }: StateChange, format: (value: Json) => string): Phrase {
-  const name = field === '' ? 'its state' : printable(field);
+  const name = field === '' ? 'its state' : toPrintable(field);
   if (Array.isArray(before) && Array.isArray(after)) {
-    const [old, now] = [before, after].map((list: readonly Json[]) => list.map((item) => JSON.stringify(item)));
-    const added = after.filter((_, i) => !old?.includes(now?.[i] ?? ''));
-    const removed = before.filter((_, i) => !now?.includes(old?.[i] ?? ''));
+    const [oldItems, newItems] = [before, after].map((list: readonly Json[]) =>
+      list.map((item) => JSON.stringify(item)),
+    );
+    const added = after.filter((_, i) => !oldItems?.includes(newItems?.[i] ?? ''));
+    const removed = before.filter((_, i) => !newItems?.includes(oldItems?.[i] ?? ''));
     if (removed.length === 0 && added.length > 0) {
       return { verb: 'adds', object: `${added.map(format).join(', ')} to ${name}` };
     }
@@ -230,11 +234,11 @@ function omitEmptyFields(value: { readonly [name: string]: Json }): Json {
 /** Writes a value like JSON, but without quotation marks, and with `nothing` for null and empty values. */
 export function formatValue(value: Json): string {
   if (value === null) return 'nothing';
-  if (typeof value !== 'object') return truncate(printable(String(value)), MAX_WORD_COLUMNS);
+  if (typeof value !== 'object') return truncate(toPrintable(String(value)), MAX_WORD_COLUMNS);
   const isList = Array.isArray(value);
   const parts = isList
     ? value.map(formatValue)
-    : Object.entries(value).map(([name, part]) => `${printable(name)}: ${formatValue(part)}`);
+    : Object.entries(value).map(([name, part]) => `${toPrintable(name)}: ${formatValue(part)}`);
   if (parts.length === 0) return 'nothing';
   return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, MAX_VALUE_COLUMNS);
 }

@@ -8,10 +8,10 @@ import type { StoryEvent } from './step.ts';
 
 type Data = string | Uint8Array;
 type FileAction = Extract<ProgramAction<Data>, { type: 'file' }>;
-type Contents = (path: string) => Uint8Array | null;
+type ReadFile = (path: string) => Uint8Array | null;
 
 /** Data up to this length is shown in full. */
-const MAX_WHOLE_CHARACTERS = 240;
+const MAX_UNTRUNCATED_LENGTH = 240;
 /** Longer data is shortened to this many characters at each end and on each side of a relevant position. */
 const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
@@ -54,19 +54,19 @@ export class ProgramActionLog {
   }
 
   /** Call this just before a member crashes, and `findLosses` afterwards. */
-  beforeCrash(member: number, contents: Contents): void {
+  beforeCrash(member: number, readFile: ReadFile): void {
     const paths = [...(this.#changedFiles.get(member)?.keys() ?? [])];
-    this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, contents(path)])));
+    this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, readFile(path)])));
   }
 
   /** Returns an event for each file that the crash has changed. */
-  findLosses(member: number, contents: Contents): StoryEvent[] {
+  findLosses(member: number, readFile: ReadFile): StoryEvent[] {
     const losses: StoryEvent[] = [];
     for (const [path, { lines, sync, isInternal }] of this.#changedFiles.get(member) ?? []) {
-      const [old, now] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, contents(path)];
-      if (!this.#contentsBeforeCrash.has(member) || isSame(old, now)) continue;
+      const [oldBytes, newBytes] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, readFile(path)];
+      if (!this.#contentsBeforeCrash.has(member) || isSame(oldBytes, newBytes)) continue;
       const formatBytes = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
-      const [oldText, newText] = [old, now].map((bytes) => (bytes === null ? undefined : formatBytes(bytes)));
+      const [oldText, newText] = [oldBytes, newBytes].map((bytes) => (bytes === null ? undefined : formatBytes(bytes)));
       const before = oldText === undefined ? null : this.#shorten(oldText, newText);
       const after = newText === undefined ? null : this.#shorten(newText, oldText);
       losses.push({ type: 'lost', path, before, after, sync, lines });
@@ -98,7 +98,7 @@ export class ProgramActionLog {
    * Shortens a long string. Keeps both ends, the first difference from `other`, and the values of recent operations.
    */
   #shorten(text: string, other: string | undefined): string {
-    if (text.length <= MAX_WHOLE_CHARACTERS) return text;
+    if (text.length <= MAX_UNTRUNCATED_LENGTH) return text;
     let commonLength = 0;
     while (other !== undefined && commonLength < text.length && text[commonLength] === other[commonLength])
       commonLength++;

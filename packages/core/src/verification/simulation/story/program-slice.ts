@@ -120,11 +120,11 @@ function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
     if (event.type === 'fault' && event.fault.type === 'restart') incarnations.set(member, id);
     if (event.type !== 'did' || event.deed.type !== 'timer') continue;
     const key = `${incarnations.get(member)} ${getTimerKey(member, event)}`;
-    const set = pendingTimers.get(key) ?? [];
-    pendingTimers.set(key, set);
-    if (event.deed.action === 'expire' && set.length > 1) overlapping.add(getTimerKey(member, event));
-    if (event.deed.action === 'set') set.push(id);
-    else set.shift();
+    const timerStepIds = pendingTimers.get(key) ?? [];
+    pendingTimers.set(key, timerStepIds);
+    if (event.deed.action === 'expire' && timerStepIds.length > 1) overlapping.add(getTimerKey(member, event));
+    if (event.deed.action === 'set') timerStepIds.push(id);
+    else timerStepIds.shift();
   }
   const pending = new Set([...pendingTimers.values()].flat());
   return steps.filter(({ id, member, event }) => {

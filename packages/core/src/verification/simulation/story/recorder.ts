@@ -38,17 +38,17 @@ interface Arrival {
 }
 
 /** What the recorder knows about a member. */
-interface MemberTrack {
+interface MemberRecord {
   inbox: Arrival[];
   /** The steps that caused the member's current activity. */
   triggers: readonly number[];
   /** The last step that changed the member's state, or -1. */
-  changed: number;
+  lastChangeStep: number;
   /** The member's last readable state, or undefined if it has just started. */
   state: Json | undefined;
   leads: boolean;
   /** The values that the member has begun to write, each with its name and step. */
-  storing: { readonly name: string; readonly value: Json; readonly step: number }[];
+  pendingWrites: { readonly name: string; readonly value: Json; readonly step: number }[];
   /** Whether the current turn has reported callbacks. They identify exactly which event is being handled. */
   hasCallbacks: boolean;
 }
@@ -66,7 +66,7 @@ interface InFlightMessage {
 export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly steps: StoryStep[] = [];
   readonly #run: ObservedRun<Types>;
-  readonly #tracks: MemberTrack[];
+  readonly #memberRecords: MemberRecord[];
   #inFlight: InFlightMessage[] = [];
   /** The arrival times of the message that was sent last. */
   #arrivesUs: number[] = [];
@@ -74,7 +74,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
    * Messages that a schedule's filter holds back. Each has the `arrivesUs` array of its step, which is filled in when
    * the message is released.
    */
-  readonly #heldByFilter = new Map<Uint8Array, { readonly flight: InFlightMessage; readonly arrivesUs: number[] }[]>();
+  readonly #heldByFilter = new Map<Uint8Array, { readonly message: InFlightMessage; readonly arrivesUs: number[] }[]>();
   /** Events that wait for a paused member, each with the step that caused it. */
   readonly #heldByPause = new Map<WorldEvent, number>();
   #currentEvent: QueuedEvent | null = null;
@@ -97,7 +97,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   constructor(run: ObservedRun<Types>) {
     checkArgument(objectWith('a Run', 'simulation'), run, 'run', 'new StoryRecorder(new Run(scenario.spec, 7))');
     this.#run = run;
-    this.#tracks = run.simulation.ids.map(() => newMemberTrack());
+    this.#memberRecords = run.simulation.ids.map(() => newMemberRecord());
     run.simulation.observe(this);
   }
 
@@ -135,33 +135,33 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   onHeld(): void {
-    const flight = this.#inFlight.pop() as InFlightMessage;
-    const others = this.#heldByFilter.get(flight.frame) ?? [];
-    this.#heldByFilter.set(flight.frame, [...others, { flight, arrivesUs: this.#arrivesUs }]);
+    const message = this.#inFlight.pop() as InFlightMessage;
+    const others = this.#heldByFilter.get(message.frame) ?? [];
+    this.#heldByFilter.set(message.frame, [...others, { message, arrivesUs: this.#arrivesUs }]);
   }
 
   onReleased(frame: Uint8Array): void {
     const held = this.#heldByFilter.get(frame)?.shift();
     if (held === undefined) return;
-    this.#inFlight.push(held.flight);
+    this.#inFlight.push(held.message);
     this.#arrivesUs = held.arrivesUs;
   }
 
   onActivity(member: number, activity: Activity | null): void {
     this.#catchUp();
     if (activity === null) return this.#recordChanges(member);
-    const track = this.#track(member);
-    if (activity.type === 'did') return this.#onAction(member, track, activity);
+    const record = this.#getRecord(member);
+    if (activity.type === 'did') return this.#onAction(member, record, activity);
     if (activity.type === 'attributed') return this.#reattribute(activity);
     if (activity.type === 'storing') {
       const { name } = activity;
       const value = deepCopy(activity.value);
-      track.storing.push({ name, value, step: this.#addEffect(member, { type: 'storing', name, value }) });
+      record.pendingWrites.push({ name, value, step: this.#addEffect(member, { type: 'storing', name, value }) });
       return;
     }
-    track.hasCallbacks = true;
-    if (track.state === undefined) this.#recordChanges(member);
-    track.triggers = this.#onCallback(member, track, activity.name, activity.args);
+    record.hasCallbacks = true;
+    if (record.state === undefined) this.#recordChanges(member);
+    record.triggers = this.#onCallback(member, record, activity.name, activity.args);
   }
 
   onCrash(member: number, isOver: boolean): void {
@@ -170,18 +170,18 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     else this.#actions.beforeCrash(member, contents);
   }
 
-  #onAction(member: number, track: MemberTrack, report: ActionReport): void {
+  #onAction(member: number, record: MemberRecord, report: ActionReport): void {
     // Record state changes first, because they happened before the action.
     this.#recordChanges(member);
     const { name, lines, byClient, isFollowed } = report;
     // `asked` is the step in which a client invoked the operation. A `did` event holds the program's action in `deed`.
     const asked = this.#requests.get(report.operation) ?? -1;
     const [after = -1, sent = -1] = [report.after, report.sent].map((number) => this.#actionSteps.get(number));
-    const sending = this.steps[sent];
+    const sendStep = this.steps[sent];
     let tookUs = isFollowed ? null : 0;
-    if (sending?.event.type === 'did') {
-      tookUs = this.#run.simulation.nowUs - sending.atUs;
-      this.steps[sent] = { ...sending, event: { ...sending.event, tookUs } };
+    if (sendStep?.event.type === 'did') {
+      tookUs = this.#run.simulation.nowUs - sendStep.atUs;
+      this.steps[sent] = { ...sendStep, event: { ...sendStep.event, tookUs } };
     }
     const deed = this.#actions.add(member, report.deed, lines);
     const event = { type: 'did', name, deed, lines, ...this.#getClient(asked), byClient, tookUs, sent } as const;
@@ -190,7 +190,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     // operation.
     if (deed.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked };
     this.#actionSteps.set(report.number, step);
-    track.triggers = [step];
+    record.triggers = [step];
   }
 
   #getClient(asked: number): { readonly forClient?: number } {
@@ -208,41 +208,41 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   }
 
   /** Returns the steps that led to the callback. */
-  #onCallback(member: number, track: MemberTrack, name: string, args: readonly Json[]): readonly number[] {
+  #onCallback(member: number, record: MemberRecord, name: string, args: readonly Json[]): readonly number[] {
     const [first = null] = args;
-    const named = typeof first === 'string' ? first : name;
+    const subjectName = typeof first === 'string' ? first : name;
     switch (name) {
       case 'onStart':
-        return [this.#recordStart(member, track, deepCopy(first))];
+        return [this.#recordStart(member, record, deepCopy(first))];
       case 'onOperation': {
         // An earlier callback of this turn may have emptied the inbox.
         const asked =
-          takeArrival(track, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
+          takeArrival(record, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
         this.#requests.set(Number(first), asked);
         return [asked];
       }
       case 'onMessage': {
-        const arrival = takeArrival(track, (event) => event.type === 'frame' && event.from === first);
+        const arrival = takeArrival(record, (event) => event.type === 'frame' && event.from === first);
         return arrival === undefined ? [] : [this.#recordReceived(member, arrival)];
       }
       case 'onStored': {
-        const at = track.storing.findIndex((write) => write.name === first);
-        const [write] = at < 0 ? [] : track.storing.splice(at, 1);
-        const event = { type: 'stored', name: named, value: write?.value ?? null } as const;
+        const index = record.pendingWrites.findIndex((write) => write.name === first);
+        const [write] = index < 0 ? [] : record.pendingWrites.splice(index, 1);
+        const event = { type: 'stored', name: subjectName, value: write?.value ?? null } as const;
         return [this.#add(member, write === undefined ? [] : [write.step], event)];
       }
       default:
-        return [this.#add(member, [], { type: 'timer', name: named }, track.changed)];
+        return [this.#add(member, [], { type: 'timer', name: subjectName }, record.lastChangeStep)];
     }
   }
 
-  #recordStart(member: number, track: MemberTrack, stored: Json): number {
-    const kept = (stored ?? {}) as { readonly [name: string]: Json };
-    const isLost = ({ name, value }: MemberTrack['storing'][number]): boolean =>
-      JSON.stringify(kept[name]) !== JSON.stringify(value);
-    const lost = Object.fromEntries(track.storing.filter(isLost).map(({ name, value }) => [name, value]));
-    const causes = [...track.triggers, ...track.storing.map(({ step }) => step)];
-    track.storing = [];
+  #recordStart(member: number, record: MemberRecord, stored: Json): number {
+    const recoveredValues = (stored ?? {}) as { readonly [name: string]: Json };
+    const isLost = ({ name, value }: MemberRecord['pendingWrites'][number]): boolean =>
+      JSON.stringify(recoveredValues[name]) !== JSON.stringify(value);
+    const lost = Object.fromEntries(record.pendingWrites.filter(isLost).map(({ name, value }) => [name, value]));
+    const causes = [...record.triggers, ...record.pendingWrites.map(({ step }) => step)];
+    record.pendingWrites = [];
     return this.#add(member, causes, { type: 'started', stored, lost });
   }
 
@@ -251,11 +251,11 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const { simulation } = this.#run;
     if (event.type === 'timer') return;
     const { alive, paused } = simulation.member(event.member);
-    const track = this.#track(event.member);
+    const record = this.#getRecord(event.member);
     if (event.type === 'turn') {
       if (paused) return;
       this.#takeInbox(event.member);
-      if (track.hasCallbacks) this.#dropInbox(track);
+      if (record.hasCallbacks) this.#dropInbox(record);
       if (alive) return this.#recordChanges(event.member);
       const reason = simulation.stopped.get(event.member)?.message;
       if (reason !== undefined) this.#addEffect(event.member, { type: 'stopped', reason });
@@ -265,7 +265,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     if (event.type === 'request') this.#requests.set(event.id, cause);
     const isAccepted = simulation.events > this.#eventCount;
     if (isAccepted && paused) this.#heldByPause.set(event, cause);
-    else if (isAccepted) track.inbox.push({ event, cause });
+    else if (isAccepted) record.inbox.push({ event, cause });
     else if (event.type === 'frame') this.#recordMissed(event, cause);
   }
 
@@ -277,35 +277,35 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       return this.#invocations.get(this.#run.clients?.processOf(event.id) ?? -1)?.step ?? -1;
     }
     if (event.type !== 'frame') return -1;
-    const arrives = ({ from, to, atUs }: InFlightMessage): boolean =>
+    const arrivesNow = ({ from, to, atUs }: InFlightMessage): boolean =>
       from === event.from && to === event.member && atUs.includes(timeUs);
     // A corrupted frame is a different object, so this falls back to the link and the arrival time.
-    const flight =
-      this.#inFlight.find((each) => each.frame === event.frame && arrives(each)) ?? this.#inFlight.find(arrives);
-    flight?.atUs.splice(flight.atUs.indexOf(timeUs), 1);
-    return flight?.step ?? -1;
+    const message =
+      this.#inFlight.find((each) => each.frame === event.frame && arrivesNow(each)) ?? this.#inFlight.find(arrivesNow);
+    message?.atUs.splice(message.atUs.indexOf(timeUs), 1);
+    return message?.step ?? -1;
   }
 
   /** Records the arrivals that a member handles in its turn, unless callbacks report them more precisely. */
   #takeInbox(member: number): void {
-    const track = this.#track(member);
-    const arrivals = track.inbox;
-    if (arrivals.length === 0 || track.hasCallbacks) return;
-    track.inbox = [];
+    const record = this.#getRecord(member);
+    const arrivals = record.inbox;
+    if (arrivals.length === 0 || record.hasCallbacks) return;
+    record.inbox = [];
     // Work that waited for the disk keeps its earlier causes.
-    const before = arrivals.some(({ event }) => event.type === 'disk') ? track.triggers : [];
-    const present = arrivals.flatMap((arrival) => {
+    const earlierCauses = arrivals.some(({ event }) => event.type === 'disk') ? record.triggers : [];
+    const newCauses = arrivals.flatMap((arrival) => {
       if (arrival.event.type === 'frame') return this.#recordReceived(member, arrival);
       return arrival.event.type === 'request' ? arrival.cause : [];
     });
-    track.triggers = [...before, ...present];
+    record.triggers = [...earlierCauses, ...newCauses];
   }
 
   /** Records unhandled frames as missed, because members that are still starting ignore messages. */
-  #dropInbox(track: MemberTrack): void {
-    for (const { event, cause } of track.inbox) if (event.type === 'frame') this.#recordMissed(event, cause);
-    track.inbox = [];
-    track.hasCallbacks = false;
+  #dropInbox(record: MemberRecord): void {
+    for (const { event, cause } of record.inbox) if (event.type === 'frame') this.#recordMissed(event, cause);
+    record.inbox = [];
+    record.hasCallbacks = false;
   }
 
   #recordReceived(member: number, { event, cause }: Arrival): number {
@@ -313,8 +313,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     const message = sent?.event.type === 'sent' ? sent.event.message : { kind: '', content: null };
     const from = event.type === 'frame' ? event.from : 0;
     const received = { type: 'received', from, message, sentUs: sent?.atUs ?? 0 } as const;
-    const { state, changed } = this.#track(member);
-    return this.#add(member, [cause], received, state === null ? changed : -1);
+    const { state, lastChangeStep } = this.#getRecord(member);
+    return this.#add(member, [cause], received, state === null ? lastChangeStep : -1);
   }
 
   #recordMissed(event: Extract<WorldEvent, { type: 'frame' }>, cause: number): void {
@@ -325,18 +325,18 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   /** Records how the member's state has changed since the last call. */
   #recordChanges(member: number): void {
     const { simulation } = this.#run;
-    const track = this.#track(member);
+    const record = this.#getRecord(member);
     const status = simulation.member(member).status();
     if (status === null) return;
     const state = deepCopy(simulation.protocol.readable?.state(status) ?? null);
-    const changes = track.state === undefined ? [] : diffStates(track.state, state);
-    track.state = state;
-    if (changes.length > 0) track.changed = this.#addEffect(member, { type: 'changed', changes });
+    const changes = record.state === undefined ? [] : diffStates(record.state, state);
+    record.state = state;
+    if (changes.length > 0) record.lastChangeStep = this.#addEffect(member, { type: 'changed', changes });
     const leads = status.leads === true;
     const { term } = (state ?? {}) as { readonly term?: Json };
-    const inTerm = leads && typeof term === 'number' ? { term } : {};
-    if (leads !== track.leads) track.changed = this.#addEffect(member, { type: 'leads', leads, ...inTerm });
-    track.leads = leads;
+    const termField = leads && typeof term === 'number' ? { term } : {};
+    if (leads !== record.leads) record.lastChangeStep = this.#addEffect(member, { type: 'leads', leads, ...termField });
+    record.leads = leads;
   }
 
   // ── Faults and clients, which the run itself records ────────────────────────────────────────────────────────────
@@ -344,15 +344,15 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   #catchUp(): void {
     const { faultTimes, clients, isHealed } = this.#run;
     // The end of the fault phase starts with a `heal`. Earlier faults may have the same timestamp.
-    const healing = isHealed && !this.#isHealed ? faultTimes.findLastIndex(({ fault }) => fault.type === 'heal') : -1;
+    const healIndex = isHealed && !this.#isHealed ? faultTimes.findLastIndex(({ fault }) => fault.type === 'heal') : -1;
     this.#isHealed = isHealed;
     for (; this.#nextFault < faultTimes.length; this.#nextFault++) {
       const { fault } = faultTimes[this.#nextFault] as (typeof faultTimes)[number];
-      if (this.#nextFault === healing) this.#add(0, [], { type: 'healed' });
+      if (this.#nextFault === healIndex) this.#add(0, [], { type: 'healed' });
       const member = 'member' in fault ? fault.member : 0;
       const step = this.#add(member, [], { type: 'fault', fault });
       if (fault.type === 'crash' || fault.type === 'wipe') this.#resetTrack(member);
-      if (member !== 0) this.#track(member).triggers = [step];
+      if (member !== 0) this.#getRecord(member).triggers = [step];
       for (const loss of this.#losses.get(member) ?? []) this.#add(member, [step], loss);
       this.#losses.delete(member);
     }
@@ -374,26 +374,32 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       this.#operations.set(position, step);
       return;
     }
-    const { step: asked, position: invoked } = this.#invocations.get(client) ?? { step: -1, position: -1 };
-    const invocation = this.steps[asked]?.event;
+    const { step: invocationStep, position: invocationPosition } = this.#invocations.get(client) ?? {
+      step: -1,
+      position: -1,
+    };
+    const invocation = this.steps[invocationStep]?.event;
     const operation = invocation?.type === 'asked' ? invocation.operation : ({ f, key, value } as Intent);
     const isAlive = this.#run.simulation.member(member).alive;
     if (isAlive && this.#currentEvent?.event.type !== 'timer') {
       this.#takeInbox(member);
-      const { triggers, changed } = this.#track(member);
+      const { triggers, lastChangeStep } = this.#getRecord(member);
       const answered = { type: 'answered', client, operation, completion: type, value: value as Json } as const;
-      this.#operations.set(invoked, this.#add(member, [asked, ...triggers], answered, changed));
+      this.#operations.set(
+        invocationPosition,
+        this.#add(member, [invocationStep, ...triggers], answered, lastChangeStep),
+      );
       return;
     }
     const reason = isAlive ? 'timeout' : 'down';
     const unanswered = { type: 'unanswered', client, operation, reason, completion: type } as const;
-    this.#operations.set(invoked, this.#add(member, [asked], unanswered));
+    this.#operations.set(invocationPosition, this.#add(member, [invocationStep], unanswered));
   }
 
   /** Resets a member's volatile state after a crash or a stop. */
   #resetTrack(member: number): void {
-    const { storing } = this.#track(member);
-    this.#tracks[member - 1] = { ...newMemberTrack(), storing };
+    const { pendingWrites } = this.#getRecord(member);
+    this.#memberRecords[member - 1] = { ...newMemberRecord(), pendingWrites };
   }
 
   /**
@@ -402,9 +408,9 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
    */
   #onViolation({ rule, sentence, atUs }: TracedViolation): void {
     const { timeUs, event } = this.#currentEvent ?? { timeUs: -1, event: { member: 0 } };
-    const triggers = timeUs === atUs && event.member > 0 ? this.#track(event.member).triggers : [];
-    const answers = this.#findCulpritSteps();
-    const causes = answers ?? [...triggers, ...this.#tracks.map(({ changed }) => changed)];
+    const triggers = timeUs === atUs && event.member > 0 ? this.#getRecord(event.member).triggers : [];
+    const culpritSteps = this.#findCulpritSteps();
+    const causes = culpritSteps ?? [...triggers, ...this.#memberRecords.map(({ lastChangeStep }) => lastChangeStep)];
     const isExact = (this.#run.culprits ?? []).length > 0;
     this.#add(0, causes, { type: 'violation', rule, sentence, ...(isExact && { isExact }) });
   }
@@ -415,32 +421,32 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   #findCulpritSteps(): number[] | null {
     const { spec, clients, culprits = [] } = this.#run;
     const history = clients?.history ?? [];
-    const needed =
+    const culpritPositions =
       culprits.length > 0
         ? findInvocations(history, culprits)
         : minimizeHistory(history, spec.checks, spec.workload?.model ?? '');
-    if (needed === null) return null;
-    return [...this.#operations].flatMap(([position, step]) => (needed.has(position) ? step : []));
+    if (culpritPositions === null) return null;
+    return [...this.#operations].flatMap(([position, step]) => (culpritPositions.has(position) ? step : []));
   }
 
   // ── Steps ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Adds a step caused by whatever the member is handling now. */
   #addEffect(member: number, event: StoryEvent): number {
-    const { triggers, changed } = this.#track(member);
-    return this.#add(member, triggers, event, changed);
+    const { triggers, lastChangeStep } = this.#getRecord(member);
+    return this.#add(member, triggers, event, lastChangeStep);
   }
 
   /** Adds a step. `triggers` caused it, and it may also depend on the state change `lastChangeStep`. */
-  #add(member: number, triggers: readonly number[], event: StoryEvent, changed = -1): number {
+  #add(member: number, triggers: readonly number[], event: StoryEvent, lastChangeStep = -1): number {
     const id = this.steps.length;
-    const causes = [...new Set([...triggers, changed])].filter((cause) => cause >= 0);
+    const causes = [...new Set([...triggers, lastChangeStep])].filter((cause) => cause >= 0);
     const origins = event.type === 'violation' ? [] : triggers.map((trigger) => this.steps[trigger]?.asked ?? -1);
     const asked = event.type === 'asked' ? id : (origins.find((origin) => origin >= 0) ?? -1);
     this.steps.push({ id, atUs: this.#run.simulation.nowUs, member, causes, asked, event });
     // If a member has no readable state, anything that it has done may have changed that state.
-    const track = this.#tracks[member - 1];
-    if (track?.state === null && ['received', 'sent', 'answered'].includes(event.type)) track.changed = id;
+    const record = this.#memberRecords[member - 1];
+    if (record?.state === null && ['received', 'sent', 'answered'].includes(event.type)) record.lastChangeStep = id;
     return id;
   }
 
@@ -455,18 +461,26 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     }
   }
 
-  #track(member: number): MemberTrack {
-    return this.#tracks[member - 1] as MemberTrack;
+  #getRecord(member: number): MemberRecord {
+    return this.#memberRecords[member - 1] as MemberRecord;
   }
 }
 
-function newMemberTrack(): MemberTrack {
-  return { inbox: [], triggers: [], changed: -1, state: undefined, leads: false, storing: [], hasCallbacks: false };
+function newMemberRecord(): MemberRecord {
+  return {
+    inbox: [],
+    triggers: [],
+    lastChangeStep: -1,
+    state: undefined,
+    leads: false,
+    pendingWrites: [],
+    hasCallbacks: false,
+  };
 }
 
-function takeArrival(track: MemberTrack, wanted: (event: WorldEvent) => boolean): Arrival | undefined {
-  const at = track.inbox.findIndex(({ event }) => wanted(event));
-  return at < 0 ? undefined : track.inbox.splice(at, 1)[0];
+function takeArrival(record: MemberRecord, matches: (event: WorldEvent) => boolean): Arrival | undefined {
+  const index = record.inbox.findIndex(({ event }) => matches(event));
+  return index < 0 ? undefined : record.inbox.splice(index, 1)[0];
 }
 
 /** Returns a deep copy, because the member may mutate its object later. */

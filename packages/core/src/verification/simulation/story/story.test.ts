@@ -96,8 +96,8 @@ const format = (steps: readonly StoryStep[]): string => formatStory(steps, { mem
 describe('a story (the report of a failed run)', () => {
   it('traces a request through messages, state changes and writes to its response', () => {
     const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', 7)]) });
-    const asked = steps.findIndex(({ event }) => event.type === 'asked');
-    const operationSteps = steps.filter((step) => step.asked === asked);
+    const invocationId = steps.findIndex(({ event }) => event.type === 'asked');
+    const operationSteps = steps.filter((step) => step.asked === invocationId);
     expect(operationSteps.map(({ member, event }) => [member, event.type])).toEqual([
       [2, 'asked'],
       [2, 'sent'],
@@ -117,7 +117,10 @@ describe('a story (the report of a failed run)', () => {
       type: 'changed',
       changes: [{ field: 'value', before: null, after: 7 }],
     });
-    expect(operationSteps[7]).toMatchObject({ causes: [asked, operationSteps[6]?.id], event: { client: 0, value: 7 } });
+    expect(operationSteps[7]).toMatchObject({
+      causes: [invocationId, operationSteps[6]?.id],
+      event: { client: 0, value: 7 },
+    });
   });
 
   it('shows what a crash lost, and which operations and messages it left unanswered', () => {

@@ -65,7 +65,7 @@ const FIRST_PROBE_VALUE = 1_000_000_000;
 export class Clients<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: ClientsOptions<Types['request']>;
-  readonly #owner: number;
+  readonly #actorId: number;
   #clients: Client[];
   #history: HistoryEvent[] = [];
   #lastValue = 0;
@@ -79,7 +79,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     super();
     this.#simulation = simulation;
     this.#options = options;
-    this.#owner = simulation.attach(this);
+    this.#actorId = simulation.attach(this);
     this.#clients = Array.from({ length: options.clients }, (_, process) => ({
       process,
       intent: null,
@@ -122,10 +122,10 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
    * Starts generating operations. The `prober` role uses a separate random stream and value range, so that probes
    * behave the same in a run and in its replay.
    */
-  begin(as: 'client' | 'prober' = 'client'): void {
+  begin(role: 'client' | 'prober' = 'client'): void {
     this.#isActive = true;
-    this.#randomStream = as === 'client' ? CONCERN.client : CONCERN.prober;
-    if (as === 'prober') this.#lastValue = Math.max(this.#lastValue, FIRST_PROBE_VALUE);
+    this.#randomStream = role === 'client' ? CONCERN.client : CONCERN.prober;
+    if (role === 'prober') this.#lastValue = Math.max(this.#lastValue, FIRST_PROBE_VALUE);
     for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#scheduleNext(i);
   }
 
@@ -194,14 +194,14 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     const draw = (bound: number): number => this.#simulation.decisions.below(this.#randomStream, i, bound);
     // Most requests go to the member that handled the previous request, as with a real connection.
     const size = this.#frontendMembers;
-    const elsewhere = client.leaves ? 1 + (client.member % size) : 1 + draw(size);
-    const member = draw(4) > 0 && !client.leaves ? client.member : elsewhere;
+    const alternativeMember = client.leaves ? 1 + (client.member % size) : 1 + draw(size);
+    const member = draw(4) > 0 && !client.leaves ? client.member : alternativeMember;
     const { timeoutUs: maxTimeoutUs } = this.#options;
     const timeoutUs = (maxTimeoutUs >> 2) + draw(maxTimeoutUs - (maxTimeoutUs >> 2));
     const intent = this.#options.workload.begin({
       draw,
       fresh: () => ++this.#lastValue,
-      known: (key) => client.known.find((done) => done.key === key) ?? null,
+      known: (key) => client.known.find((operation) => operation.key === key) ?? null,
       last: () => client.known.at(-1) ?? null,
     });
     const { f, key, value } = intent;
@@ -218,7 +218,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     client.changes = false;
     client.turn++;
     this.#record(client, 'invoke', value);
-    this.#simulation.timer(this.#owner, this.#simulation.nowUs + timeoutUs, this.#token(i, client));
+    this.#simulation.timer(this.#actorId, this.#simulation.nowUs + timeoutUs, this.#token(i, client));
     this.#continue(i, client);
   }
 
@@ -246,7 +246,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   #remember(client: Client, { f, key }: Intent, value: Json): void {
-    client.known = client.known.filter((done) => done.key !== key);
+    client.known = client.known.filter((operation) => operation.key !== key);
     client.known.push({ key, f, value });
   }
 
@@ -254,7 +254,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     const client = this.#client(i);
     client.turn++;
     const thinkUs = 1 + this.#simulation.decisions.below(this.#randomStream, i, this.#options.thinkUs);
-    this.#simulation.timer(this.#owner, this.#simulation.nowUs + thinkUs, this.#token(i, client));
+    this.#simulation.timer(this.#actorId, this.#simulation.nowUs + thinkUs, this.#token(i, client));
   }
 
   #token(i: number, client: Client): number {

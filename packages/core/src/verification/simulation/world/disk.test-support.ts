@@ -4,9 +4,9 @@ import type { DiskResult } from '../../../world/world.ts';
 import { type RandomBelow, SimulatedDisk } from './disk.ts';
 
 /** Returns a random source that yields one stream of one seed. */
-export function createSeededRandom(seed: number, concern: number): RandomBelow {
+export function createSeededRandom(seed: number, streamId: number): RandomBelow {
   let n = 0;
-  return (bound) => scaled(draw(seed, concern, 0, n++), bound);
+  return (bound) => scaled(draw(seed, streamId, 0, n++), bound);
 }
 
 export function append(disk: SimulatedDisk, file: string, value: string): DiskResult {

@@ -85,18 +85,18 @@ export class SimulatedDisk extends Archived {
    * Applies an operation and returns its result. Call it when the operation completes, in order for each file. With
    * `openFile`, a data operation applies to that open file, even if it was renamed or removed.
    */
-  execute(operation: DiskOperation | Write, opened?: DiskFile): DiskResult {
+  execute(operation: DiskOperation | Write, openFile?: DiskFile): DiskResult {
     const type = operation.type === 'write' ? 'append' : operation.type;
-    const failure = this.#failures.findIndex((planned) => planned.type === type);
-    if (failure >= 0) {
-      const [planned] = this.#failures.splice(failure, 1);
-      return this.#fail(operation, defined(planned, 'the failure was found').code, opened);
+    const failureIndex = this.#failures.findIndex((planned) => planned.type === type);
+    if (failureIndex >= 0) {
+      const [planned] = this.#failures.splice(failureIndex, 1);
+      return this.#fail(operation, defined(planned, 'the failure was found').code, openFile);
     }
     switch (operation.type) {
       case 'append':
-        return this.#append(operation.file, operation.bytes, opened);
+        return this.#append(operation.file, operation.bytes, openFile);
       case 'write':
-        return this.#write(operation, opened ?? this.#open(operation.file));
+        return this.#write(operation, openFile ?? this.#open(operation.file));
       case 'syncDirectory':
         this.#durableNames = new Map(this.#names);
         this.#nameChanges = [];
@@ -107,7 +107,7 @@ export class SimulatedDisk extends Archived {
       case 'remove':
         return this.#unlink(operation.file, operation.type === 'rename' ? operation.to : null);
       default:
-        return this.#executeOnContent(operation, opened);
+        return this.#executeOnContent(operation, openFile);
     }
   }
 
@@ -250,16 +250,16 @@ export class SimulatedDisk extends Archived {
   archive(field: Archive): void {
     // Several names may link to one content, so each content is saved once, under an index.
     const contents: Content[] = [];
-    const numbered: Codec<Content> = {
+    const contentByIndex: Codec<Content> = {
       encode: (writer, content) => {
         if (!contents.includes(content)) contents.push(content);
         writer.varint(contents.indexOf(content));
       },
       decode: (reader) => (contents[reader.varint()] ??= new Content()),
     };
-    this.#names = field(map(string, numbered), this.#names);
-    this.#durableNames = field(map(string, numbered), this.#durableNames);
-    const change = record<NameChange>({ file: string, to: orNull(string), content: orNull(numbered) });
+    this.#names = field(map(string, contentByIndex), this.#names);
+    this.#durableNames = field(map(string, contentByIndex), this.#durableNames);
+    const change = record<NameChange>({ file: string, to: orNull(string), content: orNull(contentByIndex) });
     this.#nameChanges = field(list(change), this.#nameChanges);
     this.#failures = field(list(FAILURE), this.#failures);
     this.#full = field(bool, this.#full);
@@ -269,16 +269,16 @@ export class SimulatedDisk extends Archived {
 
   #write({ file, offset, bytes }: Write, content: Content): DiskResult {
     const { length } = content.visible;
-    const inside = bytes.subarray(0, Math.max(0, length - offset));
-    if (inside.length > 0) content.overwrite(offset, inside);
-    if (inside.length === bytes.length) return DONE;
+    const overlappingBytes = bytes.subarray(0, Math.max(0, length - offset));
+    if (overlappingBytes.length > 0) content.overwrite(offset, overlappingBytes);
+    if (overlappingBytes.length === bytes.length) return DONE;
     if (offset > length && !this.#full) content.truncate(offset);
-    return this.#append(file, bytes.subarray(inside.length), content);
+    return this.#append(file, bytes.subarray(overlappingBytes.length), content);
   }
 
-  #append(file: string, bytes: Uint8Array, opened?: Content): DiskResult {
+  #append(file: string, bytes: Uint8Array, openFile?: Content): DiskResult {
     if (this.#full) return { type: 'error', code: 'ENOSPC', message: 'simulated: no space is left' };
-    const content = opened ?? this.#open(file);
+    const content = openFile ?? this.#open(file);
     const offset = this.#misdirected.get(file);
     if (offset === undefined) content.append(bytes);
     else content.appendAt(offset, bytes);
@@ -288,9 +288,9 @@ export class SimulatedDisk extends Archived {
 
   #executeOnContent(
     operation: Extract<DiskOperation, { type: 'sync' | 'read' | 'size' | 'truncate' }>,
-    opened?: Content,
+    openFile?: Content,
   ): DiskResult {
-    const content = opened ?? this.#names.get(operation.file);
+    const content = openFile ?? this.#names.get(operation.file);
     if (content === undefined) return notFoundError(operation.file);
     switch (operation.type) {
       case 'sync':
@@ -312,15 +312,15 @@ export class SimulatedDisk extends Archived {
    * Applies a failed operation. A failed write may leave a part of its bytes, a failed sync loses what it should have
    * written, and any other operation has no effect.
    */
-  #fail(operation: DiskOperation | Write, code: string, opened?: Content): DiskResult {
+  #fail(operation: DiskOperation | Write, code: string, openFile?: Content): DiskResult {
     if (operation.type === 'append') {
-      (opened ?? this.#open(operation.file)).append(operation.bytes.subarray(0, operation.bytes.length >> 1));
+      (openFile ?? this.#open(operation.file)).append(operation.bytes.subarray(0, operation.bytes.length >> 1));
     }
     if (operation.type === 'write') {
       const bytes = operation.bytes.subarray(0, operation.bytes.length >> 1);
-      this.#write({ ...operation, bytes }, opened ?? this.#open(operation.file));
+      this.#write({ ...operation, bytes }, openFile ?? this.#open(operation.file));
     }
-    if (operation.type === 'sync') (opened ?? this.#names.get(operation.file))?.loseChanges();
+    if (operation.type === 'sync') (openFile ?? this.#names.get(operation.file))?.loseChanges();
     return { type: 'error', code, message: `simulated ${code} in ${operation.type}` };
   }
 
@@ -376,9 +376,9 @@ class Content extends Archived {
   /** Performs a misdirected append: writes the bytes at `offset`, and extends the file with zeros. */
   appendAt(offset: number, bytes: Uint8Array): void {
     this.append(new Uint8Array(bytes.length));
-    const inside = bytes.slice(0, Math.max(0, this.visible.length - offset));
-    this.visible.write(offset, inside);
-    this.#changes.push({ type: 'write', offset, bytes: inside });
+    const overlappingBytes = bytes.slice(0, Math.max(0, this.visible.length - offset));
+    this.visible.write(offset, overlappingBytes);
+    this.#changes.push({ type: 'write', offset, bytes: overlappingBytes });
   }
 
   truncate(length: number): void {
@@ -406,11 +406,11 @@ class Content extends Archived {
    * in part, because the kernel writes sectors in any order.
    */
   crash(random: RandomBelow): void {
-    const survivors = random(this.#changes.length + 1);
-    for (const change of this.#changes.slice(0, survivors)) this.#persist(change);
-    const torn = this.#changes[survivors];
+    const survivorCount = random(this.#changes.length + 1);
+    for (const change of this.#changes.slice(0, survivorCount)) this.#persist(change);
+    const torn = this.#changes[survivorCount];
     if (torn?.type === 'write') this.#tear(torn.offset, torn.bytes, random);
-    for (const change of this.#changes.slice(survivors)) {
+    for (const change of this.#changes.slice(survivorCount)) {
       if (change.type === 'truncate') break;
       if (change.type === 'overwrite') this.#persistSomeSectors(change.offset, change.bytes, random);
     }
@@ -432,10 +432,10 @@ class Content extends Archived {
   #persistSomeSectors(offset: number, bytes: Uint8Array, random: RandomBelow): void {
     if (random(2) === 0) return;
     const end = Math.min(offset + bytes.length, this.#durable.length);
-    for (let at = offset; at < end; ) {
-      const next = Math.min(end, at + SECTOR_BYTES - (at % SECTOR_BYTES));
-      if (random(2) === 1) this.#durable.write(at, bytes.subarray(at - offset, next - offset));
-      at = next;
+    for (let position = offset; position < end; ) {
+      const next = Math.min(end, position + SECTOR_BYTES - (position % SECTOR_BYTES));
+      if (random(2) === 1) this.#durable.write(position, bytes.subarray(position - offset, next - offset));
+      position = next;
     }
   }
 
@@ -443,19 +443,19 @@ class Content extends Archived {
     const mode = random(4);
     if (mode === 0) return;
     const torn = bytes.slice();
-    const cut = random(bytes.length + 1);
-    if (mode === 1) return this.#durable.write(offset, torn.subarray(0, cut));
+    const tearOffset = random(bytes.length + 1);
+    if (mode === 1) return this.#durable.write(offset, torn.subarray(0, tearOffset));
     if (mode === 2) {
       // The sector in which the write stopped contains garbage.
-      const end = Math.min(bytes.length, cut + SECTOR_BYTES - ((offset + cut) % SECTOR_BYTES));
-      for (let i = cut; i < end; i++) torn[i] = random(256);
+      const end = Math.min(bytes.length, tearOffset + SECTOR_BYTES - ((offset + tearOffset) % SECTOR_BYTES));
+      for (let i = tearOffset; i < end; i++) torn[i] = random(256);
       return this.#durable.write(offset, torn.subarray(0, end));
     }
     // The new length reached the disk before some of the sectors did.
-    let hole = false;
+    let isHole = false;
     for (let i = 0; i < torn.length; i++) {
-      if (i === 0 || (offset + i) % SECTOR_BYTES === 0) hole = random(2) === 0;
-      if (hole) torn[i] = 0;
+      if (i === 0 || (offset + i) % SECTOR_BYTES === 0) isHole = random(2) === 0;
+      if (isHole) torn[i] = 0;
     }
     this.#durable.write(offset, torn);
   }

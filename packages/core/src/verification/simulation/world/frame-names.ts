@@ -77,7 +77,7 @@ interface PlannedStream {
   /** The frames, sorted by `sinceUs`. */
   readonly frames: readonly PlannedFrame[];
   /** How many of the frames have been assigned a `number`. */
-  counting: number;
+  numberedCount: number;
   readonly byNumber: Map<number, PlannedFrame>;
 }
 
@@ -110,8 +110,8 @@ export class PlannedFrames extends Archived {
   delaysOf(stream: number, number: number, nowUs: number, isCut: boolean): readonly number[] | null {
     const planned = this.#streams.get(stream);
     if (planned === undefined) return null;
-    for (; (planned.frames[planned.counting]?.sinceUs ?? Infinity) <= nowUs; planned.counting++) {
-      const dueFrame = planned.frames[planned.counting] as PlannedFrame;
+    for (; (planned.frames[planned.numberedCount]?.sinceUs ?? Infinity) <= nowUs; planned.numberedCount++) {
+      const dueFrame = planned.frames[planned.numberedCount] as PlannedFrame;
       dueFrame.number = number + dueFrame.nth;
       planned.byNumber.set(dueFrame.number, dueFrame);
     }
@@ -132,16 +132,16 @@ export class PlannedFrames extends Archived {
     const byStream = new Map<number, PlannedFrame[]>();
     for (const [i, frame] of this.#frames.entries()) {
       const stream = this.#getStream(this.#overrides[i] as FrameOverride);
-      const others = byStream.get(stream);
-      if (others === undefined) byStream.set(stream, [frame]);
-      else others.push(frame);
+      const streamFrames = byStream.get(stream);
+      if (streamFrames === undefined) byStream.set(stream, [frame]);
+      else streamFrames.push(frame);
     }
     return new Map(
       [...byStream].map(([stream, unsorted]) => {
         const frames = unsorted.sort((a, b) => a.sinceUs - b.sinceUs);
         const numberedFrames = frames.filter(({ number }) => number !== null);
         const byNumber = new Map(numberedFrames.map((frame) => [frame.number as number, frame]));
-        return [stream, { frames, counting: numberedFrames.length, byNumber }];
+        return [stream, { frames, numberedCount: numberedFrames.length, byNumber }];
       }),
     );
   }

@@ -18,9 +18,9 @@ describe('logarithms and exponentials computed by arithmetic', () => {
 
   it('the logarithm and the exponential have a relative error below 1e-8', () => {
     fc.assert(
-      fc.property(word, (drawn) => {
-        const exact = -Math.log((drawn + 1) / 0x100000000);
-        expect(Math.abs(negativeLog(drawn) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
+      fc.property(word, (randomBits) => {
+        const exact = -Math.log((randomBits + 1) / 0x100000000);
+        expect(Math.abs(negativeLog(randomBits) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
       }),
     );
     fc.assert(
@@ -145,10 +145,10 @@ describe('latencies', () => {
       }),
     );
     fc.assert(
-      fc.property(latency, fc.integer({ min: 0, max: 0xffffffff }), (drawn, word) => {
-        const us = sampleUs(drawn, 1, 2, word);
-        expect(Number.isSafeInteger(us) && us >= drawn.minUs).toBe(true);
-        expect(sampleUs(drawn, 1, 2, word)).toBe(us);
+      fc.property(latency, fc.integer({ min: 0, max: 0xffffffff }), (distribution, word) => {
+        const us = sampleUs(distribution, 1, 2, word);
+        expect(Number.isSafeInteger(us) && us >= distribution.minUs).toBe(true);
+        expect(sampleUs(distribution, 1, 2, word)).toBe(us);
       }),
     );
   });

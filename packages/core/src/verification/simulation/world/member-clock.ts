@@ -12,7 +12,7 @@ const MILLION = 1_000_000;
  */
 export class MemberClock extends Archived {
   #anchorUs = 0;
-  #localUs = 0;
+  #anchorLocalUs = 0;
   #driftPpm = 0;
   #skewMs = 0;
 
@@ -23,7 +23,7 @@ export class MemberClock extends Archived {
   /** Changes the clock's speed from `nowUs` on. Time that has already passed does not change. */
   setDrift(nowUs: number, driftPpm: number): void {
     assert(Math.abs(driftPpm) <= MAX_DRIFT_PPM, 'a clock runs at most 90 % faster or slower');
-    this.#localUs = this.monotonicUs(nowUs);
+    this.#anchorLocalUs = this.monotonicUs(nowUs);
     this.#anchorUs = nowUs;
     this.#driftPpm = driftPpm;
   }
@@ -40,8 +40,8 @@ export class MemberClock extends Archived {
 
   monotonicUs(nowUs: number): number {
     const elapsedUs = nowUs - this.#anchorUs;
-    if (this.#driftPpm === 0) return this.#localUs + elapsedUs;
-    return this.#localUs + elapsedUs + Math.floor((elapsedUs * this.#driftPpm) / MILLION);
+    if (this.#driftPpm === 0) return this.#anchorLocalUs + elapsedUs;
+    return this.#anchorLocalUs + elapsedUs + Math.floor((elapsedUs * this.#driftPpm) / MILLION);
   }
 
   wallMs(nowUs: number): number {
@@ -50,7 +50,7 @@ export class MemberClock extends Archived {
 
   /** Returns the earliest simulation time at which this clock reads at least `localUs`. */
   whenUs(localUs: number): number {
-    const sinceAnchorUs = localUs - this.#localUs;
+    const sinceAnchorUs = localUs - this.#anchorLocalUs;
     if (this.#driftPpm === 0) return this.#anchorUs + sinceAnchorUs;
     let atUs = this.#anchorUs + Math.floor((sinceAnchorUs * MILLION) / (MILLION + this.#driftPpm));
     while (this.monotonicUs(atUs) < localUs) atUs++;
@@ -60,7 +60,7 @@ export class MemberClock extends Archived {
 
   archive(field: Archive): void {
     this.#anchorUs = field(varint, this.#anchorUs);
-    this.#localUs = field(varint, this.#localUs);
+    this.#anchorLocalUs = field(varint, this.#anchorLocalUs);
     this.#driftPpm = field(signed, this.#driftPpm);
     this.#skewMs = field(signed, this.#skewMs);
   }

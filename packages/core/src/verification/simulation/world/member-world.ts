@@ -75,7 +75,7 @@ export class MemberWorld extends Archived implements World {
   /** Operations on files with this prefix hang; null if the disk is not stalled. */
   #stalledPrefix: string | null = null;
   /** Operations that were due during a stall, in order. */
-  #held: InFlight[] = [];
+  #stalledOperations: InFlight[] = [];
   /** When the member wants to wake up, by its own clock. */
   #wakeLocalUs = Number.POSITIVE_INFINITY;
   /**
@@ -121,10 +121,10 @@ export class MemberWorld extends Archived implements World {
     this.#slowness = times;
     if (this.#shared.faultRules !== 2 || ratio === 1 || this.#inFlight.length === 0) return;
     const nowUs = this.#shared.nowUs();
-    const scaled = (atUs: number): number => nowUs + Math.ceil(Math.max(0, atUs - nowUs) * ratio);
-    this.#diskFreeAtUs = scaled(this.#diskFreeAtUs);
+    const rescale = (atUs: number): number => nowUs + Math.ceil(Math.max(0, atUs - nowUs) * ratio);
+    this.#diskFreeAtUs = rescale(this.#diskFreeAtUs);
     this.#shared.queue.reschedule(({ timeUs, event }) =>
-      event.type === 'disk' && event.member === this.#member ? scaled(timeUs) : timeUs,
+      event.type === 'disk' && event.member === this.#member ? rescale(timeUs) : timeUs,
     );
   }
 
@@ -135,9 +135,9 @@ export class MemberWorld extends Archived implements World {
   setDiskStall(prefix: string | null): void {
     this.#stalledPrefix = prefix;
     const nowUs = this.#shared.nowUs();
-    for (const _ of this.#held)
+    for (const _ of this.#stalledOperations)
       this.#shared.queue.push(nowUs, { type: 'disk', member: this.#member, epoch: this.#epoch });
-    this.#releaseHeld();
+    this.#releaseStalled();
   }
 
   get isDiskStalled(): boolean {
@@ -149,14 +149,14 @@ export class MemberWorld extends Archived implements World {
     const next = this.#inFlight[0];
     if (this.#stalledPrefix === null || next === undefined) return false;
     if (!('file' in next.operation ? next.operation.file : '').startsWith(this.#stalledPrefix)) return false;
-    this.#held.push(next);
+    this.#stalledOperations.push(next);
     this.#inFlight.shift();
     return true;
   }
 
-  #releaseHeld(): void {
-    this.#inFlight.unshift(...this.#held);
-    this.#held = [];
+  #releaseStalled(): void {
+    this.#inFlight.unshift(...this.#stalledOperations);
+    this.#stalledOperations = [];
   }
 
   /** Ends all disk and clock faults. Lost or corrupted data is not restored. */
@@ -194,7 +194,7 @@ export class MemberWorld extends Archived implements World {
 
   /** Completes all disk operations in flight, as a process does before a graceful exit. */
   finishWrites(): void {
-    this.#releaseHeld();
+    this.#releaseStalled();
     while (this.#inFlight.length > 0) this.completeDisk();
   }
 
@@ -203,11 +203,11 @@ export class MemberWorld extends Archived implements World {
    * machine also loses power, so unsynced bytes may be lost.
    */
   crash(power = true): void {
-    const draws = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);
-    this.#releaseHeld();
-    while (this.#inFlight.length > 0 && draws(2) === 0) this.completeDisk();
+    const randomBelow = (bound: number): number => this.#shared.random.below(CONCERN.diskCrash, this.#member, bound);
+    this.#releaseStalled();
+    while (this.#inFlight.length > 0 && randomBelow(2) === 0) this.completeDisk();
     this.#inFlight = [];
-    if (power) this.#files.crash(draws);
+    if (power) this.#files.crash(randomBelow);
     this.#forgetProcess();
   }
 
@@ -227,7 +227,7 @@ export class MemberWorld extends Archived implements World {
     this.#files.archive(field);
     this.#inFlight = field(list(IN_FLIGHT), this.#inFlight);
     this.#stalledPrefix = field(orNull(string), this.#stalledPrefix);
-    this.#held = field(list(IN_FLIGHT), this.#held);
+    this.#stalledOperations = field(list(IN_FLIGHT), this.#stalledOperations);
   }
 
   #forgetProcess(): void {
@@ -258,8 +258,8 @@ export class MemberWorld extends Archived implements World {
   #submit(token: number, operation: DiskOperation): void {
     const { minLatencyUs, maxLatencyUs } = this.#speed;
     const range = maxLatencyUs - minLatencyUs + 1;
-    const drawnUs = minLatencyUs + this.#shared.random.below(CONCERN.diskLatency, this.#member, range);
-    const latencyUs = drawnUs * this.#slowness;
+    const baseLatencyUs = minLatencyUs + this.#shared.random.below(CONCERN.diskLatency, this.#member, range);
+    const latencyUs = baseLatencyUs * this.#slowness;
     this.#diskFreeAtUs = Math.max(this.#diskFreeAtUs, this.#shared.nowUs()) + latencyUs;
     this.#inFlight.push({ token, operation });
     this.#shared.queue.push(this.#diskFreeAtUs, { type: 'disk', member: this.#member, epoch: this.#epoch });

@@ -163,22 +163,22 @@ describe('a replay of network faults', () => {
     recorded.sendFrames(1_000, 20_000);
     recorded.network.setWeather(NORMAL_NETWORK);
     recorded.sendFrames(200, 120_000);
-    const played = new TestNetwork(baseLatency, seed);
-    played.network.playBack(overrides);
-    played.sendFrames(200);
-    played.sendFrames(1_000, 20_000);
-    played.sendFrames(200, 120_000);
+    const replayed = new TestNetwork(baseLatency, seed);
+    replayed.network.playBack(overrides);
+    replayed.sendFrames(200);
+    replayed.sendFrames(1_000, 20_000);
+    replayed.sendFrames(200, 120_000);
     expect(overrides.length).toBeGreaterThan(300);
-    expect(played.arrivals()).toEqual(recorded.arrivals());
+    expect(replayed.arrivals()).toEqual(recorded.arrivals());
     // A trace records corrupted frames only as lost.
     const { damaged: _, ...counts } = recorded.network.counts;
-    expect(played.network.counts).toMatchObject(counts);
+    expect(replayed.network.counts).toMatchObject(counts);
   });
 
   it('affects only the frames listed in the trace', () => {
-    const plain = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
-    plain.sendFrames(60);
-    const before = plain.arrivals();
+    const baseline = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
+    baseline.sendFrames(60);
+    const before = baseline.arrivals();
     const changed = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     changed.network.playBack([{ from: 1, to: 2, kind: 0, nth: 0, delaysUs: [] }]);
     changed.sendFrames(60);

@@ -67,7 +67,7 @@ export interface NetworkOptions {
   readonly random: RandomStreams;
   readonly kindOf: (frame: Uint8Array) => number;
   /** Corrupts a frame. Returns what the receiver reads, or null if it detects the corruption. */
-  readonly damage: (frame: Uint8Array, word: number) => Uint8Array | null;
+  readonly damage: (frame: Uint8Array, randomBits: number) => Uint8Array | null;
   /** The latency in the absence of faults. */
   readonly calm: Latency;
 }
@@ -140,8 +140,8 @@ export class SimulatedNetwork extends Archived {
     this.#queue.reschedule(({ timeUs, sequence, event }) => {
       if (event.type !== 'frame') return timeUs;
       const { from, member } = event;
-      const word = this.#random.word(CONCERN.networkRepair, this.#link(from, member), sequence);
-      return Math.min(timeUs, nowUs + sampleUs(this.#options.calm, from, member, word));
+      const randomBits = this.#random.word(CONCERN.networkRepair, this.#link(from, member), sequence);
+      return Math.min(timeUs, nowUs + sampleUs(this.#options.calm, from, member, randomBits));
     });
   }
 
@@ -184,12 +184,12 @@ export class SimulatedNetwork extends Archived {
   }
 
   /** Sends `copies` copies of every frame that a filter held. Returns the number of held frames. */
-  releaseHeld(nowUs: number, times: number): number {
+  releaseHeld(nowUs: number, copies: number): number {
     const held = this.#held;
     this.#held = [];
     for (const { from, to, frame } of held) {
       this.observer?.onReleased?.(frame);
-      for (let i = 0; i < times; i++) this.#transmit(nowUs, from, to, frame);
+      for (let i = 0; i < copies; i++) this.#transmit(nowUs, from, to, frame);
     }
     return held.length;
   }
@@ -236,20 +236,20 @@ export class SimulatedNetwork extends Archived {
     this.#sentOfKind[stream] = nth + 1;
     const isCut = this.#blocked[link] === 1;
     const name = this.record === null ? null : this.names.next(stream, nowUs);
-    const planned = this.#planned?.delaysOf(stream, nth, nowUs, isCut) ?? null;
+    const plannedDelaysUs = this.#planned?.delaysOf(stream, nth, nowUs, isCut) ?? null;
     if (isCut) {
       this.#lost++;
       return;
     }
-    if (planned !== null) {
-      if (name !== null) this.record?.push({ from, to, kind, ...name, delaysUs: planned });
-      return this.#deliverPlanned(nowUs, from, to, frame, planned);
+    if (plannedDelaysUs !== null) {
+      if (name !== null) this.record?.push({ from, to, kind, ...name, delaysUs: plannedDelaysUs });
+      return this.#deliverPlanned(nowUs, from, to, frame, plannedDelaysUs);
     }
     const normalUs = sampleUs(this.#options.calm, from, to, this.#random.word(CONCERN.networkLatency, stream, nth));
     if (this.#planned !== null) return this.#scheduleArrival(nowUs + normalUs, from, to, frame);
-    const arrived = this.#applyConditions(nowUs, from, to, frame, stream, nth);
-    if (name === null || (arrived.length === 1 && arrived[0] === normalUs)) return;
-    this.record?.push({ from, to, kind, ...name, delaysUs: arrived });
+    const arrivalDelaysUs = this.#applyConditions(nowUs, from, to, frame, stream, nth);
+    if (name === null || (arrivalDelaysUs.length === 1 && arrivalDelaysUs[0] === normalUs)) return;
+    this.record?.push({ from, to, kind, ...name, delaysUs: arrivalDelaysUs });
   }
 
   #deliverPlanned(nowUs: number, from: number, to: number, frame: Uint8Array, delaysUs: readonly number[]): void {
@@ -325,9 +325,9 @@ export class SimulatedNetwork extends Archived {
 
 /** Saves only the nonzero values, because most are 0. */
 function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void {
-  const used = field(map(varint, varint), new Map([...values.entries()].filter(([, value]) => value !== 0)));
+  const nonzeroValues = field(map(varint, varint), new Map([...values.entries()].filter(([, value]) => value !== 0)));
   values.fill(0);
-  for (const [i, value] of used) values[i] = value;
+  for (const [i, value] of nonzeroValues) values[i] = value;
 }
 
 /**
@@ -335,8 +335,8 @@ function archiveSparse(field: Archive, values: Uint32Array | Float64Array): void
  * if the checksum or length reveals the corruption. A real transport would then close the connection and lose the
  * frame.
  */
-export function damageFrame(frame: Uint8Array, word: number): Uint8Array | null {
-  const wire = flipBit(wrapFrame(0, frame), word);
+export function damageFrame(frame: Uint8Array, randomBits: number): Uint8Array | null {
+  const wire = flipBit(wrapFrame(0, frame), randomBits);
   let payload: Uint8Array | null = null;
   new FrameReader(MAX_FRAME_BYTES).push(wire, (result) => {
     if (result.type === 'frame') payload = result.payload;

@@ -16,18 +16,18 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 const toTheEnd: Part = { type: 'run', untilS: 18 };
 
 /** Returns the simulation that the question asks about. */
-const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
 const countAnswered = (seen: ShownFrames<Frame>): number =>
-  countAt(askedWorld(seen), seen.end.atMs, 'call', 'answered');
+  countAt(worldInQuestion(seen), seen.end.atMs, 'call', 'answered');
 /** Counts the service's crashes after the first one. */
 const countCrashes = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
 const recovers = (seen: ShownFrames<Frame>): boolean =>
-  countCrashes(askedWorld(seen)) === 0 && countAnswered(seen) === 40;
+  countCrashes(worldInQuestion(seen)) === 0 && countAnswered(seen) === 40;
 const staysDown = (seen: ShownFrames<Frame>): boolean =>
-  countCrashes(askedWorld(seen)) > 1 && countAnswered(seen) === 0;
+  countCrashes(worldInQuestion(seen)) > 1 && countAnswered(seen) === 0;
 const partlyRecovers = (seen: ShownFrames<Frame>): boolean => !recovers(seen) && countAnswered(seen) > 0;
 /** The distinct times of all calls in seconds, comma-separated. */
 const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
@@ -47,10 +47,10 @@ export const backoff: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Every second',
-      before: begin(FIXED),
-      says: say`A service stops, and the calls of 40 clients fail: each row is a client, and tries again every second. The service breaks down if it has more than ten calls at once.`,
+      introCues: begin(FIXED),
+      caption: say`A service stops, and the calls of 40 clients fail: each row is a client, and tries again every second. The service breaks down if it has more than ten calls at once.`,
       question: {
-        asks: 'The service starts again. What happens?',
+        prompt: 'The service starts again. What happens?',
         options: [
           ['It answers all of them', recovers, 'It could do 40 calls in a second, but not 40 in the same moment.'],
           [
@@ -61,19 +61,19 @@ export const backoff: PictureLesson<'calls'> = {
           ['It breaks down again and again', staysDown],
         ],
       },
-      shows: [toTheEnd],
-      because: say`All have failed in the same moment and wait equally long, so all return in the same moment. This is called a thundering herd.`,
+      answerCues: [toTheEnd],
+      explanation: say`All have failed in the same moment and wait equally long, so all return in the same moment. This is called a thundering herd.`,
       claims: {
         'all 40 call in each whole second, and at no other time': (seen) =>
-          callTimes(askedWorld(seen)).startsWith('1,2,3,4,5,') && askedWorld(seen).calls.length === 40 * 18,
+          callTimes(worldInQuestion(seen)).startsWith('1,2,3,4,5,') && worldInQuestion(seen).calls.length === 40 * 18,
       },
     },
     {
       name: 'Wait longer',
-      before: begin(FIXED, EXPONENTIAL),
-      says: say`In the lower picture, each client doubles its wait after a failure: 1, 2, 4, then 8 seconds. This is exponential back-off.`,
+      introCues: begin(FIXED, EXPONENTIAL),
+      caption: say`In the lower picture, each client doubles its wait after a failure: 1, 2, 4, then 8 seconds. This is exponential back-off.`,
       question: {
-        asks: 'Does the lower service come back, and stay up?',
+        prompt: 'Does the lower service come back, and stay up?',
         options: [
           [
             'Yes, it has time to recover',
@@ -88,19 +88,19 @@ export const backoff: PictureLesson<'calls'> = {
           ['No, it still breaks down', staysDown],
         ],
       },
-      shows: [toTheEnd],
-      because: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
+      answerCues: [toTheEnd],
+      explanation: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
       claims: {
-        'they wait 1, 2, 4 and 8 seconds': (seen) => callTimes(askedWorld(seen)) === '1,2,4,8,16',
-        'each wave has 40 calls': (seen) => askedWorld(seen).calls.length === 5 * 40,
+        'they wait 1, 2, 4 and 8 seconds': (seen) => callTimes(worldInQuestion(seen)) === '1,2,4,8,16',
+        'each wave has 40 calls': (seen) => worldInQuestion(seen).calls.length === 5 * 40,
       },
     },
     {
       name: 'Spread out',
-      before: begin(EXPONENTIAL, JITTERED),
-      says: say`In the lower picture, each client draws its wait at random: up to 1, 2, 4, then 8 seconds. This chance is called jitter.`,
+      introCues: begin(EXPONENTIAL, JITTERED),
+      caption: say`In the lower picture, each client draws its wait at random: up to 1, 2, 4, then 8 seconds. This chance is called jitter.`,
       question: {
-        asks: 'The clients now wait less on average. Does the lower service come back?',
+        prompt: 'The clients now wait less on average. Does the lower service come back?',
         options: [
           ['Yes, and it answers all', recovers],
           [
@@ -111,20 +111,20 @@ export const backoff: PictureLesson<'calls'> = {
           ['No, it gets even more calls', staysDown, 'What breaks it is the calls at one moment, not their total.'],
         ],
       },
-      shows: [toTheEnd],
-      because: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
+      answerCues: [toTheEnd],
+      explanation: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
         'without jitter it breaks down': ({ end }) => countCrashes(end.worlds[0]) > 1,
         'no two retries come in the same moment': (seen) =>
-          callTimes(askedWorld(seen)).split(',').length === askedWorld(seen).calls.length - 39,
+          callTimes(worldInQuestion(seen)).split(',').length === worldInQuestion(seen).calls.length - 39,
       },
     },
     {
       name: 'Chance alone',
-      before: begin(JITTERED, RANDOM),
-      says: say`Perhaps chance is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
+      introCues: begin(JITTERED, RANDOM),
+      caption: say`Perhaps chance is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
       question: {
-        asks: 'Does the lower service come back?',
+        prompt: 'Does the lower service come back?',
         options: [
           ['Yes, the calls are spread out', recovers, 'They are spread evenly, but over too short a time.'],
           [
@@ -135,16 +135,16 @@ export const backoff: PictureLesson<'calls'> = {
           ['No, it breaks down each time', staysDown],
         ],
       },
-      shows: [toTheEnd],
-      because: say`The clients send about 80 calls a second, twice what the service can do. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
+      answerCues: [toTheEnd],
+      explanation: say`The clients send about 80 calls a second, twice what the service can do. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
         'there are about 80 calls a second': (seen) =>
-          Math.abs(askedWorld(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
+          Math.abs(worldInQuestion(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
         'with growing waits it stays up': ({ end }) => countCrashes(end.worlds[0]) === 0,
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Clients that fail together come back together, and can bring a recovering service down.',
     'Back-off makes each wait longer than the last. That means fewer calls, but still in step.',
     'Jitter makes each wait random. Use both, as Polder’s retries do by default.',

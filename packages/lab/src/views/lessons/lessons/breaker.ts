@@ -2,28 +2,28 @@ import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
 import { type Call, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
-const NONE: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
-const CLOSES: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
-const PROBES: Setting = { type: 'caller', title: 'With Polder’s breaker', breaker: 'probes' };
+const NO_BREAKER: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
+const NAIVE_BREAKER: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
+const PROBING_BREAKER: Setting = { type: 'caller', title: 'With Polder’s breaker', breaker: 'probes' };
 
 const run = (untilS: number): Part => ({ type: 'run', untilS });
 
-const [ABOVE, BELOW] = [0, 1] as const;
+const [UPPER_WORLD, LOWER_WORLD] = [0, 1] as const;
 const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
 /** The calls that begin while the answer is shown. */
 const shownCalls = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
   getWorld(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
 const countSent = (seen: ShownFrames<Frame>, world: number): number =>
   shownCalls(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
-const allAre = (seen: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
+const allHaveOutcome = (seen: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
   shownCalls(seen, world).length > 0 && shownCalls(seen, world).every((call) => call.outcome === outcome);
 const breakerStates = (seen: ShownFrames<Frame>): string =>
-  statesAt(getWorld(seen, BELOW), 'breaker', seen.end.atMs)
+  statesAt(getWorld(seen, LOWER_WORLD), 'breaker', seen.end.atMs)
     .map(({ state }) => state)
     .join();
 /** The duration of each of the breaker's open periods, in seconds. */
 const openDurations = (seen: ShownFrames<Frame>): number[] =>
-  statesAt(getWorld(seen, BELOW), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
+  statesAt(getWorld(seen, LOWER_WORLD), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
     state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
   );
 
@@ -42,100 +42,102 @@ export const breaker: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Open',
-      before: [{ type: 'begin', worlds: [NONE, PROBES], atS: 0 }, run(3.5)],
-      says: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 0 }, run(3.5)],
+      caption: say`A service hangs, so each call waits for a second and times out. The lower caller has a breaker: after three such failures it opens, like a switch that cuts the current.`,
       question: {
-        asks: 'The breaker is open. What happens to the next calls?',
+        prompt: 'The breaker is open. What happens to the next calls?',
         options: [
           [
             'They wait until it closes',
-            (seen) => allAre(seen, BELOW, 'answered'),
+            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'answered'),
             'Waiting calls would pile up, and all reach the service at once.',
           ],
           [
             'They time out, too',
-            (seen) => allAre(seen, BELOW, 'failed'),
+            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'failed'),
             'Open does not mean that calls pass: an open switch lets nothing through.',
           ],
-          ['They fail at once', (seen) => allAre(seen, BELOW, 'refused')],
+          ['They fail at once', (seen) => allHaveOutcome(seen, LOWER_WORLD, 'refused')],
         ],
       },
-      shows: [run(6.3)],
-      because: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
+      answerCues: [run(6.3)],
+      explanation: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
       claims: {
         'the breaker has opened after three failures': (seen) =>
           breakerStates(seen) === 'closed,open' &&
-          getWorld(seen, BELOW).calls.filter(({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs)
-            .length === 3,
+          getWorld(seen, LOWER_WORLD).calls.filter(
+            ({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs,
+          ).length === 3,
         'without a breaker, each call takes a second and fails': (seen) =>
-          allAre(seen, ABOVE, 'failed') && shownCalls(seen, ABOVE).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
+          allHaveOutcome(seen, UPPER_WORLD, 'failed') &&
+          shownCalls(seen, UPPER_WORLD).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
       },
     },
     {
       name: 'Half-open',
-      before: [{ type: 'begin', worlds: [CLOSES, PROBES], atS: 6.3 }],
-      says: say`After three seconds the pause is over, but the service still hangs. The upper breaker just closes again, and the lower one becomes half-open.`,
+      introCues: [{ type: 'begin', worlds: [NAIVE_BREAKER, PROBING_BREAKER], atS: 6.3 }],
+      caption: say`After three seconds the pause is over, but the service still hangs. The upper breaker just closes again, and the lower one becomes half-open.`,
       question: {
-        asks: 'How many calls does the half-open breaker let through?',
+        prompt: 'How many calls does the half-open breaker let through?',
         options: [
           [
             'None',
-            (seen) => countSent(seen, BELOW) === 0,
+            (seen) => countSent(seen, LOWER_WORLD) === 0,
             'Without a call, it could never learn that the service is back.',
           ],
-          ['One', (seen) => countSent(seen, BELOW) === 1],
+          ['One', (seen) => countSent(seen, LOWER_WORLD) === 1],
           [
             'Every second one',
-            (seen) => countSent(seen, BELOW) > 1,
+            (seen) => countSent(seen, LOWER_WORLD) > 1,
             'Half-open is a state between open and closed, not a share of the calls.',
           ],
         ],
       },
-      shows: [run(8.6)],
-      because: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the timeout to learn the same.`,
+      answerCues: [run(8.6)],
+      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the timeout to learn the same.`,
       claims: {
         'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
-        'the upper breaker sends six calls': (seen) => countSent(seen, ABOVE) === 6,
+        'the upper breaker sends six calls': (seen) => countSent(seen, UPPER_WORLD) === 6,
         'the probe fails': (seen) => breakerStates(seen) === 'closed,open,half-open,open',
       },
     },
     {
       name: 'The price',
-      before: [{ type: 'begin', worlds: [NONE, PROBES], atS: 8.6 }, run(10.1)],
-      says: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
+      introCues: [{ type: 'begin', worlds: [NO_BREAKER, PROBING_BREAKER], atS: 8.6 }, run(10.1)],
+      caption: say`The probe has failed, so the breaker is open again, for twice as long. Now the service recovers.`,
       question: {
-        asks: 'What happens to the next calls of the caller with the breaker?',
+        prompt: 'What happens to the next calls of the caller with the breaker?',
         options: [
           [
             'They are answered',
-            (seen) => allAre(seen, BELOW, 'answered'),
+            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'answered'),
             'Nobody tells the breaker that the service is back.',
           ],
-          ['They are still refused', (seen) => allAre(seen, BELOW, 'refused')],
+          ['They are still refused', (seen) => allHaveOutcome(seen, LOWER_WORLD, 'refused')],
           [
             'They time out',
-            (seen) => allAre(seen, BELOW, 'failed'),
+            (seen) => allHaveOutcome(seen, LOWER_WORLD, 'failed'),
             'Only calls that are sent can time out, and an open breaker sends none.',
           ],
         ],
       },
-      shows: [run(13.6)],
-      because: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
+      answerCues: [run(13.6)],
+      explanation: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
         'the second pause is twice as long': (seen) => openDurations(seen).join() === '3,6',
-        'without a breaker the calls are answered': (seen) => allAre(seen, ABOVE, 'answered'),
+        'without a breaker the calls are answered': (seen) => allHaveOutcome(seen, UPPER_WORLD, 'answered'),
       },
     },
     {
       name: 'Closed',
-      before: [],
-      says: say`The second pause is over. The next call is a probe again, and this time the service answers it.`,
+      introCues: [],
+      caption: say`The second pause is over. The next call is a probe again, and this time the service answers it.`,
       question: {
-        asks: 'What does the breaker do then?',
+        prompt: 'What does the breaker do then?',
         options: [
           [
             'It closes, and all calls pass',
-            (seen) => breakerStates(seen).endsWith('half-open,closed') && allAre(seen, BELOW, 'answered'),
+            (seen) => breakerStates(seen).endsWith('half-open,closed') && allHaveOutcome(seen, LOWER_WORLD, 'answered'),
           ],
           [
             'It stays half-open',
@@ -149,8 +151,8 @@ export const breaker: PictureLesson<'calls'> = {
           ],
         ],
       },
-      shows: [run(16)],
-      because: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a timeout than without it.`,
+      answerCues: [run(16)],
+      explanation: say`A good probe closes the breaker, and it counts failures from zero again. All in all, far fewer calls have waited for a timeout than without it.`,
       claims: {
         'less than a third as many calls have timed out': ({ end }) => {
           const [above = 0, below = 0] = end.worlds.map(
@@ -161,7 +163,7 @@ export const breaker: PictureLesson<'calls'> = {
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Closed: calls pass, and the breaker counts failures. Open: calls fail at once.',
     'Half-open: after a pause, a probe tests the service. Success closes the breaker, and failure opens it for longer.',
     'A breaker makes no call succeed. It makes failing cheap, and notices a recovery late.',

@@ -2,8 +2,8 @@ import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
 import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts';
 
-const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, trouble: 'hangs' };
-const MORE: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
+const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, fault: 'hangs' };
+const MORE_WORKERS: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
 const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', reviewLimit: 3 };
 
 const begin = (...worlds: readonly Setting[]): readonly Part[] => [
@@ -13,17 +13,18 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 const toTheEnd: Part = { type: 'run', untilS: 12 };
 
 /** Returns the simulation that the question asks about. */
-const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const worldInQuestion = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
 const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
 const count = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
 /** Returns the time in seconds from which all payments are refused, or Infinity. */
-function stopsAtS({ calls }: World): number {
+function paymentsStopAtS({ calls }: World): number {
   const payments = calls.filter(({ kind }) => kind === 'payment');
   const last = payments.findLastIndex(({ outcome }) => outcome === 'answered');
   return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
 }
-const paymentsContinue = (seen: ShownFrames<Frame>): boolean => count(askedWorld(seen), 'payment', 'refused') === 0;
+const paymentsContinue = (seen: ShownFrames<Frame>): boolean =>
+  count(worldInQuestion(seen), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
@@ -40,105 +41,110 @@ export const bulkheads: PictureLesson<'calls'> = {
   steps: [
     {
       name: 'Shared',
-      before: begin(SHARED),
-      says: say`A shop has eight workers, one in each row, which call two services: payments and reviews. Now the service for reviews hangs.`,
+      introCues: begin(SHARED),
+      caption: say`A shop has eight workers, one in each row, which call two services: payments and reviews. Now the service for reviews hangs.`,
       question: {
-        asks: 'The service for payments is healthy. What happens to payments?',
+        prompt: 'The service for payments is healthy. What happens to payments?',
         options: [
           ['They go on', paymentsContinue, 'They do not need the reviews, but they need a free worker.'],
           [
             'They stop at once',
-            (seen) => stopsAtS(askedWorld(seen)) < 3,
+            (seen) => paymentsStopAtS(worldInQuestion(seen)) < 3,
             'At first most workers are free, so the trouble shows only later.',
           ],
-          ['They stop after some seconds', (seen) => stopsAtS(askedWorld(seen)) >= 3 && !paymentsContinue(seen)],
+          [
+            'They stop after some seconds',
+            (seen) => paymentsStopAtS(worldInQuestion(seen)) >= 3 && !paymentsContinue(seen),
+          ],
         ],
       },
-      shows: [toTheEnd],
-      because: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
+      answerCues: [toTheEnd],
+      explanation: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
       claims: {
-        'all eight wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 8,
+        'all eight wait for reviews': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 8,
       },
     },
     {
       name: 'More workers',
-      before: begin(SHARED, MORE),
-      says: say`The lower shop has twice as many workers. The service for reviews hangs again.`,
+      introCues: begin(SHARED, MORE_WORKERS),
+      caption: say`The lower shop has twice as many workers. The service for reviews hangs again.`,
       question: {
-        asks: 'What happens to payments there?',
+        prompt: 'What happens to payments there?',
         options: [
           ['They go on', paymentsContinue, 'Nothing keeps the new workers free for payments.'],
           [
             'They stop a little later',
-            (seen) => !paymentsContinue(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen)),
+            (seen) =>
+              !paymentsContinue(seen) && paymentsStopAtS(worldInQuestion(seen)) > paymentsStopAtS(upperWorld(seen)),
           ],
           [
             'They stop at the same time',
-            (seen) => stopsAtS(askedWorld(seen)) === stopsAtS(upperWorld(seen)),
+            (seen) => paymentsStopAtS(worldInQuestion(seen)) === paymentsStopAtS(upperWorld(seen)),
             'Calls for reviews come no faster than before, so they need longer to take 16 workers.',
           ],
         ],
       },
-      shows: [toTheEnd],
-      because: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
+      answerCues: [toTheEnd],
+      explanation: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
       claims: {
         'payments stop three seconds later': (seen) =>
-          Math.round(stopsAtS(askedWorld(seen)) - stopsAtS(upperWorld(seen))) === 3,
-        'all 16 wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 16,
+          Math.round(paymentsStopAtS(worldInQuestion(seen)) - paymentsStopAtS(upperWorld(seen))) === 3,
+        'all 16 wait for reviews': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 16,
       },
     },
     {
       name: 'A bulkhead',
-      before: begin(SHARED, BULKHEAD),
-      says: say`The lower shop has eight workers again, but at most three may wait for reviews. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
+      introCues: begin(SHARED, BULKHEAD),
+      caption: say`The lower shop has eight workers again, but at most three may wait for reviews. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
       question: {
-        asks: 'What happens to payments there?',
+        prompt: 'What happens to payments there?',
         options: [
           ['They go on', paymentsContinue],
           [
             'They stop sooner',
-            (seen) => stopsAtS(askedWorld(seen)) < stopsAtS(upperWorld(seen)),
+            (seen) => paymentsStopAtS(worldInQuestion(seen)) < paymentsStopAtS(upperWorld(seen)),
             'The limit counts only calls for reviews.',
           ],
           [
             'They stop later',
-            (seen) => !paymentsContinue(seen) && stopsAtS(askedWorld(seen)) >= stopsAtS(upperWorld(seen)),
+            (seen) =>
+              !paymentsContinue(seen) && paymentsStopAtS(worldInQuestion(seen)) >= paymentsStopAtS(upperWorld(seen)),
             'The fourth call for reviews is refused at once, so it never takes a worker.',
           ],
         ],
       },
-      shows: [toTheEnd],
-      because: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
+      answerCues: [toTheEnd],
+      explanation: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
       claims: {
-        'three workers are stuck': (seen) => count(askedWorld(seen), 'review', 'waiting') === 3,
-        'further reviews are refused': (seen) => count(askedWorld(seen), 'review', 'refused') > 15,
+        'three workers are stuck': (seen) => count(worldInQuestion(seen), 'review', 'waiting') === 3,
+        'further reviews are refused': (seen) => count(worldInQuestion(seen), 'review', 'refused') > 15,
       },
     },
     {
       name: 'The price',
-      before: begin({ ...SHARED, trouble: 'rush' }, { ...BULKHEAD, trouble: 'rush' }),
-      says: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
+      introCues: begin({ ...SHARED, fault: 'rush' }, { ...BULKHEAD, fault: 'rush' }),
+      caption: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
       question: {
-        asks: 'Which shop refuses reviews?',
+        prompt: 'Which shop refuses reviews?',
         options: [
           [
             'Neither',
-            (seen) => !rejectsReviews(upperWorld(seen)) && !rejectsReviews(askedWorld(seen)),
+            (seen) => !rejectsReviews(upperWorld(seen)) && !rejectsReviews(worldInQuestion(seen)),
             'A bulkhead cannot tell a busy service from one that hangs: it only counts.',
           ],
           [
             'The one with the bulkhead',
-            (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen)),
+            (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(worldInQuestion(seen)),
           ],
           [
             'Both',
-            (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen)),
+            (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(worldInQuestion(seen)),
             'Without one, reviews may use every free worker, and eight are enough.',
           ],
         ],
       },
-      shows: [toTheEnd],
-      because: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the number of all workers.`,
+      answerCues: [toTheEnd],
+      explanation: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the number of all workers.`,
       claims: {
         'reviews need five workers': (seen) =>
           new Set(upperWorld(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
@@ -146,7 +152,7 @@ export const bulkheads: PictureLesson<'calls'> = {
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A service that hangs holds on to the workers, connections or memory of its callers. That stops other work, too.',
     'A bulkhead limits how many calls to one service run at once, so that the rest goes on.',
     'Doing without one part is called graceful degradation. Add a timeout, so that stuck workers come back.',

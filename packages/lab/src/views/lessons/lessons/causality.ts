@@ -5,11 +5,11 @@ import type { Frame, Part } from '../pictures/clocks/recording.ts';
 const [A, B, C] = [1, 2, 3] as const;
 
 const CUSTOMER = { type: 'send', at: A, text: 'customer', minute: 4 } as const;
-const AT_B = { type: 'receive', at: B, text: 'customer', minute: 5 } as const;
+const CUSTOMER_AT_B = { type: 'receive', at: B, text: 'customer', minute: 5 } as const;
 const BACKUP = { type: 'event', at: A, text: 'backup', minute: 7 } as const;
 const ORDER = { type: 'send', at: B, text: 'order', minute: 6 } as const;
 const ORDER_AT_C = { type: 'receive', at: C, text: 'order', minute: 8 } as const;
-const AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
+const CUSTOMER_AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
 
 const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
 
@@ -20,8 +20,9 @@ function findLine(seen: ShownFrames<Frame>, { at, text }: { readonly at: number;
   const line = shownLog(seen).findIndex(({ event }) => event.at === at && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
-const countEarly = (seen: ShownFrames<Frame>): number => shownLog(seen).filter(({ isEarly }) => isEarly).length;
-const isOrderFirst = (seen: ShownFrames<Frame>): boolean => findLine(seen, ORDER_AT_C) < findLine(seen, AT_C);
+const countEarly = (seen: ShownFrames<Frame>): number =>
+  shownLog(seen).filter(({ precedesCause }) => precedesCause).length;
+const isOrderFirst = (seen: ShownFrames<Frame>): boolean => findLine(seen, ORDER_AT_C) < findLine(seen, CUSTOMER_AT_C);
 
 export const causality: PictureLesson<'clocks'> = {
   id: 'causality',
@@ -38,10 +39,10 @@ export const causality: PictureLesson<'clocks'> = {
   steps: [
     {
       name: 'Too early',
-      before: [{ type: 'begin', clock: 'wall' }, sort('computer'), CUSTOMER, AT_B, ORDER, BACKUP],
-      says: say`${A} creates a customer, and sends the news to ${B} and ${C}. ${B} takes her first order, and sends it to ${C}, which writes the bills.`,
+      introCues: [{ type: 'begin', clock: 'wall' }, sort('computer'), CUSTOMER, CUSTOMER_AT_B, ORDER, BACKUP],
+      caption: say`${A} creates a customer, and sends the news to ${B} and ${C}. ${B} takes her first order, and sends it to ${C}, which writes the bills.`,
       question: {
-        asks: 'No message is lost. Can the order reach C before its customer?',
+        prompt: 'No message is lost. Can the order reach C before its customer?',
         options: [
           [
             'No, it was sent later',
@@ -50,14 +51,14 @@ export const causality: PictureLesson<'clocks'> = {
           ],
           [
             'No, C gets both together',
-            (seen) => Number.isNaN(findLine(seen, AT_C)),
+            (seen) => Number.isNaN(findLine(seen, CUSTOMER_AT_C)),
             'The network does not know that the two belong together.',
           ],
           ['Yes', isOrderFirst],
         ],
       },
-      shows: [ORDER_AT_C, AT_C],
-      because: say`Here the message from ${A} is slow, and the order overtakes it. ${C} must write a bill for a customer that it does not know.`,
+      answerCues: [ORDER_AT_C, CUSTOMER_AT_C],
+      explanation: say`Here the message from ${A} is slow, and the order overtakes it. ${C} must write a bill for a customer that it does not know.`,
       claims: {
         'the order was sent after the customer': ({ end }) =>
           end.events[0]?.text === 'customer' && end.events[2]?.text === 'order',
@@ -65,17 +66,17 @@ export const causality: PictureLesson<'clocks'> = {
     },
     {
       name: 'By the time',
-      before: [],
-      says: say`To find out what went wrong, you join the logs of the three computers. Each line has the time on the clock of its computer.`,
+      introCues: [],
+      caption: say`To find out what went wrong, you join the logs of the three computers. Each line has the time on the clock of its computer.`,
       question: {
-        asks: 'You sort the log by time. Which line comes first?',
+        prompt: 'You sort the log by time. Which line comes first?',
         options: [
           [
             'A sends the customer',
             (seen) => findLine(seen, CUSTOMER) === 0,
             'That did happen first, but sorting believes the clocks.',
           ],
-          ['B gets the customer', (seen) => findLine(seen, AT_B) === 0],
+          ['B gets the customer', (seen) => findLine(seen, CUSTOMER_AT_B) === 0],
           [
             'C gets the order',
             (seen) => findLine(seen, ORDER_AT_C) === 0,
@@ -83,8 +84,8 @@ export const causality: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      shows: [sort('wall')],
-      because: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
+      answerCues: [sort('wall')],
+      explanation: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
       claims: {
         'the order is listed above the creation of its customer': (seen) =>
           findLine(seen, ORDER) < findLine(seen, CUSTOMER),
@@ -93,10 +94,10 @@ export const causality: PictureLesson<'clocks'> = {
     },
     {
       name: 'By counting',
-      before: [{ type: 'clock', clock: 'lamport' }],
-      says: say`Now each line has a Lamport clock, too: a number that is higher than all that its computer has seen.`,
+      introCues: [{ type: 'clock', clock: 'lamport' }],
+      caption: say`Now each line has a Lamport clock, too: a number that is higher than all that its computer has seen.`,
       question: {
-        asks: 'You sort by that number. What does C get first in the log?',
+        prompt: 'You sort by that number. What does C get first in the log?',
         options: [
           [
             'The customer, as it should',
@@ -111,8 +112,8 @@ export const causality: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      shows: [sort('lamport')],
-      because: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
+      answerCues: [sort('lamport')],
+      explanation: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
         'no line is listed above its cause': (seen) =>
           countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
@@ -120,13 +121,13 @@ export const causality: PictureLesson<'clocks'> = {
     },
     {
       name: 'The causes',
-      before: [
+      introCues: [
         { type: 'clock', clock: 'vector' },
-        { type: 'mark', events: [ORDER_AT_C, BACKUP], pasts: false },
+        { type: 'mark', events: [ORDER_AT_C, BACKUP], showsHistory: false },
       ],
-      says: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
+      caption: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
       question: {
-        asks: 'The backup stands above the order. Can it have affected the order?',
+        prompt: 'The backup stands above the order. Can it have affected the order?',
         options: [
           [
             'Yes, it stands above it',
@@ -141,17 +142,17 @@ export const causality: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      shows: [{ type: 'mark', events: [ORDER_AT_C], pasts: true }],
-      because: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
+      answerCues: [{ type: 'mark', events: [ORDER_AT_C], showsHistory: true }],
+      explanation: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
       claims: {
         'the backup is listed above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
           end.events[3]?.vector.join() === '2,0,0' && end.events[4]?.vector.join() === '1,2,1',
-        'its history is the customer at A and B, and the order': ({ end }) => end.known.join() === '0,1,2,4',
+        'its history is the customer at A and B, and the order': ({ end }) => end.causalHistory.join() === '0,1,2,4',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'An effect can arrive before its cause. A store with causal consistency holds it back until the cause is there.',
     'A log that is sorted by time can lie, if clocks differ by more than a message takes. Sorted by Lamport clocks, each cause stands above its effects.',
     'The causal history of an event is all that can have led to it, and a vector clock names it.',

@@ -1,6 +1,6 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Test } from '../pictures/seeds/recording.ts';
-import { type Call, lostAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
+import { type Call, lostWritesAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
@@ -8,11 +8,11 @@ const QUORUM_BUG = 's1-half-commits';
 const DISK_BUG = 'r2-acknowledged-before-durable';
 const SEED = 11;
 
-const NO_FAULTS: Test = { title: 'With the bug, and nothing breaks', bug: QUORUM_BUG, trouble: 'none' };
-const CUTS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, trouble: 'cuts' };
-const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, trouble: 'cuts' };
-const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, trouble: 'cuts' };
-const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, trouble: 'power' };
+const NO_FAULTS: Test = { title: 'With the bug, and nothing breaks', bug: QUORUM_BUG, faults: 'none' };
+const CUTS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, faults: 'cuts' };
+const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, faults: 'cuts' };
+const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, faults: 'cuts' };
+const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, faults: 'power' };
 const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
 /** Counts the failing runs of this search. Returns NaN unless all 20 have finished. */
@@ -21,18 +21,18 @@ function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
 }
 
-const isSome = (count: number): boolean => count > 0 && count < 20;
+const isSomeButNotAll = (count: number): boolean => count > 0 && count < 20;
 const getVerdict = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
-const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.isBroken === true;
+const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.hasViolation === true;
 const isSameMoment = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
 
-function markedLost({ timeline }: Frame, run: number): Call[] {
+function writesMarkedLost({ timeline }: Frame, run: number): Call[] {
   const world = timeline?.worlds[run];
-  return timeline === null || world === undefined ? [] : lostAt(world, timeline.atMs);
+  return timeline === null || world === undefined ? [] : lostWritesAt(world, timeline.atMs);
 }
 
 /** Whether a leader receives and commits a write while it is partitioned off. `calls` restricts which writes count. */
-function commitsIsolated({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
+function commitsWhileIsolated({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
   const world = end.timeline?.worlds[run];
   if (world === undefined) return false;
   const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
@@ -57,18 +57,18 @@ export const chaos: PictureLesson<'seeds'> = {
   steps: [
     {
       name: 'A calm test',
-      before: [
+      introCues: [
         { type: 'searches', tests: [NO_FAULTS] },
         { type: 'runs', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
       ],
-      says: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs it 20 times, and checks that nothing saved is lost.`,
+      caption: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs it 20 times, and checks that nothing saved is lost.`,
       question: {
-        asks: 'No replica stops, and the network works. How many runs fail?',
+        prompt: 'No replica stops, and the network works. How many runs fail?',
         options: [
           ['None', (seen) => countFailures(seen, NO_FAULTS) === 0],
           [
             'Some',
-            (seen) => isSome(countFailures(seen, NO_FAULTS)),
+            (seen) => isSomeButNotAll(countFailures(seen, NO_FAULTS)),
             'Luck with delays is not enough: the leader must be replaced.',
           ],
           [
@@ -78,8 +78,8 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
         ],
       },
-      shows: [{ type: 'run' }, { type: 'search' }],
-      because: say`While nothing breaks, the leader stays and every write reaches all five. Code for bad days is not tested on good ones.`,
+      answerCues: [{ type: 'run' }, { type: 'search' }],
+      explanation: say`While nothing breaks, the leader stays and every write reaches all five. Code for bad days is not tested on good ones.`,
       claims: {
         'one replica leads all the time, and writes are saved': ({ end }) =>
           end.timeline?.worlds.every(
@@ -89,13 +89,13 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'At random',
-      before: [{ type: 'searches', tests: [NO_FAULTS, CUTS] }],
-      says: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
+      introCues: [{ type: 'searches', tests: [NO_FAULTS, CUTS] }],
+      caption: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
       question: {
-        asks: 'How many of the 20 runs fail now?',
+        prompt: 'How many of the 20 runs fail now?',
         options: [
           ['None', (seen) => countFailures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
-          ['Some', (seen) => isSome(countFailures(seen, CUTS))],
+          ['Some', (seen) => isSomeButNotAll(countFailures(seen, CUTS))],
           [
             'All',
             (seen) => countFailures(seen, CUTS) === 20,
@@ -103,13 +103,13 @@ export const chaos: PictureLesson<'seeds'> = {
           ],
         ],
       },
-      shows: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
-      because: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of it.`,
+      answerCues: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
+      explanation: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of it.`,
       claims: {
         'run 11 fails': (seen) =>
-          seen.end.searches[1]?.failed[SEED - 1] === true && getVerdict(seen, 0)?.isBroken === true,
-        'a leader that is cut off calls a write saved': (seen) => commitsIsolated(seen, 0),
-        'that write is marked as lost': (seen) => commitsIsolated(seen, 0, markedLost(seen.end, 0)),
+          seen.end.searches[1]?.failed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
+        'a leader that is cut off calls a write saved': (seen) => commitsWhileIsolated(seen, 0),
+        'that write is marked as lost': (seen) => commitsWhileIsolated(seen, 0, writesMarkedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
           end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
           'cut off,cut off,leads,follows,follows',
@@ -117,13 +117,13 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'The seed',
-      before: [
+      introCues: [
         { type: 'searches', tests: [] },
         { type: 'runs', runs: [FAILING, { ...FAILING, title: `Seed ${SEED} once more` }] },
       ],
-      says: say`The test runs in a simulator. All its randomness, each cut and each delay, is computed from one number: the seed, here 11.`,
+      caption: say`The test runs in a simulator. All its randomness, each cut and each delay, is computed from one number: the seed, here 11.`,
       question: {
-        asks: 'You run seed 11 twice. What does the second run do?',
+        prompt: 'You run seed 11 twice. What does the second run do?',
         options: [
           [
             'It passes, as most runs do',
@@ -138,23 +138,23 @@ export const chaos: PictureLesson<'seeds'> = {
           ['It fails at the same moment', (seen) => failsAgain(seen) && isSameMoment(seen)],
         ],
       },
-      shows: [{ type: 'run' }],
-      because: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
+      answerCues: [{ type: 'run' }],
+      explanation: say`The same code with the same seed gives the same run, message for message. So one number is a whole bug report, and you can replay it in a debugger.`,
       claims: {
         'both runs mark the loss, but not before it happens': ({ start, end }) =>
-          [0, 1].every((run) => markedLost(start, run).length === 0 && markedLost(end, run).length > 0),
+          [0, 1].every((run) => writesMarkedLost(start, run).length === 0 && writesMarkedLost(end, run).length > 0),
         'the two runs are the same': ({ end }) => end.hashes.length === 2 && end.hashes[0] === end.hashes[1],
       },
     },
     {
       name: 'The repair',
-      before: [
+      introCues: [
         { type: 'searches', tests: [] },
         { type: 'runs', runs: [FAILING, { ...REPAIRED, title: `Seed ${SEED}, repaired`, seed: SEED }] },
       ],
-      says: say`In the lower picture, the bug is repaired: a write is saved only when three of five have it. The seed is 11 again.`,
+      caption: say`In the lower picture, the bug is repaired: a write is saved only when three of five have it. The seed is 11 again.`,
       question: {
-        asks: 'What does the lower run do?',
+        prompt: 'What does the lower run do?',
         options: [
           [
             'It fails at the same moment',
@@ -169,28 +169,29 @@ export const chaos: PictureLesson<'seeds'> = {
           ['It passes', (seen) => !failsAgain(seen)],
         ],
       },
-      shows: [{ type: 'run' }],
-      because: say`A leader that is cut off now saves nothing. Changed code can take another path with the same seed, so run all seeds again after a repair.`,
+      answerCues: [{ type: 'run' }],
+      explanation: say`A leader that is cut off now saves nothing. Changed code can take another path with the same seed, so run all seeds again after a repair.`,
       claims: {
-        'no leader that is cut off saves a write': (seen) => commitsIsolated(seen, 0) && !commitsIsolated(seen, 1),
+        'no leader that is cut off saves a write': (seen) =>
+          commitsWhileIsolated(seen, 0) && !commitsWhileIsolated(seen, 1),
         'the repaired run has cuts, too': ({ end }) =>
           end.timeline?.worlds[1]?.bands.some(({ states }) =>
             states.some(({ state }) => state === 'leads, cut off'),
           ) === true,
-        'the repaired run marks no loss': ({ end }) => markedLost(end, 1).length === 0,
+        'the repaired run marks no loss': ({ end }) => writesMarkedLost(end, 1).length === 0,
         'the runs differ': ({ end }) => end.hashes[0] !== end.hashes[1],
       },
     },
     {
       name: 'No proof',
-      before: [{ type: 'searches', tests: [REPAIRED, DISK_CUTS] }],
-      says: say`The repaired code passes all 20 seeds. Here is another bug: a replica says that it has a write before its disk has it.`,
+      introCues: [{ type: 'searches', tests: [REPAIRED, DISK_CUTS] }],
+      caption: say`The repaired code passes all 20 seeds. Here is another bug: a replica says that it has a write before its disk has it.`,
       question: {
-        asks: 'Do the random cuts find the disk bug?',
+        prompt: 'Do the random cuts find the disk bug?',
         options: [
           [
             'Yes, in some runs',
-            (seen) => isSome(countFailures(seen, DISK_CUTS)),
+            (seen) => isSomeButNotAll(countFailures(seen, DISK_CUTS)),
             'A replica that is cut off keeps its memory, and its disk catches up.',
           ],
           [
@@ -201,15 +202,19 @@ export const chaos: PictureLesson<'seeds'> = {
           ['No', (seen) => countFailures(seen, DISK_CUTS) === 0],
         ],
       },
-      shows: [{ type: 'search' }, { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] }, { type: 'search' }],
-      because: say`This bug shows only when the power fails, as in the third test. A chaos test finds only what its kinds of trouble can reach, so passing it is no proof.`,
+      answerCues: [
+        { type: 'search' },
+        { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] },
+        { type: 'search' },
+      ],
+      explanation: say`This bug shows only when the power fails, as in the third test. A chaos test finds only what its kinds of trouble can reach, so passing it is no proof.`,
       claims: {
         'the repaired code passes all seeds': (seen) => countFailures(seen, REPAIRED) === 0,
-        'power failures find the bug': (seen) => isSome(countFailures(seen, DISK_POWER)),
+        'power failures find the bug': (seen) => isSomeButNotAll(countFailures(seen, DISK_POWER)),
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Bugs in the handling of failures hide from calm tests. So break things at random, and check a guarantee in each run.',
     'In a simulator, a seed repeats a run exactly. Always print the seed of a failure.',
     'Runs that pass prove nothing about other runs. Use many seeds, and many kinds of trouble.',

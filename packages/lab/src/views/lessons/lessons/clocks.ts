@@ -12,12 +12,12 @@ const noteAtC = { type: 'event', at: C, text: 'note', minute: 20 } as const;
 
 const findEvent = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
   events.find((event) => event.at === at && event.text === text);
-const last = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
+const lastEvent = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
 const vector = (frame: Frame, at: number, text: string): string | undefined =>
   findEvent(frame, at, text)?.vector.join(' ');
 
 /** Returns which of the two messages sorts first by wall clock time. */
-function firstByWall({ end }: ShownFrames<Frame>): string {
+function firstByWallClock({ end }: ShownFrames<Frame>): string {
   const [question = '', answer = ''] = [findEvent(end, A, 'Lunch?')?.wall, findEvent(end, B, 'Yes')?.wall];
   return question === answer ? 'none' : question < answer ? 'question' : 'answer';
 }
@@ -37,26 +37,26 @@ export const clocks: PictureLesson<'clocks'> = {
   steps: [
     {
       name: 'Wrong clocks',
-      before: [{ type: 'begin', clock: 'wall' }, typing, sendLunch, receiveLunch],
-      says: say`${A}, ${B} and ${C} are computers. Each dot is an event, with the time on the clock of its computer.`,
+      introCues: [{ type: 'begin', clock: 'wall' }, typing, sendLunch, receiveLunch],
+      caption: say`${A}, ${B} and ${C} are computers. Each dot is an event, with the time on the clock of its computer.`,
       question: {
-        asks: 'B answers “Yes”. A sorts both messages by their time. Which one comes first?',
+        prompt: 'B answers “Yes”. A sorts both messages by their time. Which one comes first?',
         options: [
           [
             '“Lunch?”',
-            (seen) => firstByWall(seen) === 'question',
+            (seen) => firstByWallClock(seen) === 'question',
             'It did happen first, but the two times come from different clocks.',
           ],
-          ['“Yes”', (seen) => firstByWall(seen) === 'answer'],
+          ['“Yes”', (seen) => firstByWallClock(seen) === 'answer'],
           [
             'They have the same time',
-            (seen) => firstByWall(seen) === 'none',
+            (seen) => firstByWallClock(seen) === 'none',
             'Each message has the time on its sender’s clock, and these differ.',
           ],
         ],
       },
-      shows: [sendYes, receiveYes],
-      because: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
+      answerCues: [sendYes, receiveYes],
+      explanation: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
       claims: {
         'the message reaches B before the time at which it was sent': ({ start }) =>
           findEvent(start, A, 'Lunch?')?.wall === '12:05' && findEvent(start, B, 'Lunch?')?.wall === '12:02',
@@ -64,62 +64,62 @@ export const clocks: PictureLesson<'clocks'> = {
     },
     {
       name: 'Count instead',
-      before: [{ type: 'begin', clock: 'lamport' }, typing, sendLunch, { ...receiveLunch, isAsked: true }],
-      says: say`The same again, but now each computer counts its events. A message carries the number of its sender, here 2.`,
+      introCues: [{ type: 'begin', clock: 'lamport' }, typing, sendLunch, { ...receiveLunch, hidesTimestamp: true }],
+      caption: say`The same again, but now each computer counts its events. A message carries the number of its sender, here 2.`,
       question: {
-        asks: 'For B this is the first event. Which number does it get?',
+        prompt: 'For B this is the first event. Which number does it get?',
         options: [
           [
             '1, because it is the first of B',
-            (seen) => last(seen)?.lamport === 1,
+            (seen) => lastEvent(seen)?.lamport === 1,
             'Then the message would seem to arrive before it was sent.',
           ],
           [
             '2, like the message',
-            (seen) => last(seen)?.lamport === 2,
+            (seen) => lastEvent(seen)?.lamport === 2,
             'With the same number, sending and receiving would have no order.',
           ],
-          ['3, one more than the message', (seen) => last(seen)?.lamport === 3],
+          ['3, one more than the message', (seen) => lastEvent(seen)?.lamport === 3],
         ],
       },
-      shows: [{ type: 'mark', events: [receiveLunch], pasts: false }],
-      because: say`${B} takes the higher number, and adds one. This is a Lamport clock: an answer always has a higher number than its question.`,
+      answerCues: [{ type: 'mark', events: [receiveLunch], showsHistory: false }],
+      explanation: say`${B} takes the higher number, and adds one. This is a Lamport clock: an answer always has a higher number than its question.`,
       claims: {
         'the message has the number 2': ({ start }) => findEvent(start, A, 'Lunch?')?.lamport === 2,
       },
     },
     {
       name: 'Low numbers',
-      before: [sendYes, receiveYes, { ...noteAtC, isAsked: true }],
-      says: say`Much later, ${C} makes a note. It has not heard from the others.`,
+      introCues: [sendYes, receiveYes, { ...noteAtC, hidesTimestamp: true }],
+      caption: say`Much later, ${C} makes a note. It has not heard from the others.`,
       question: {
-        asks: 'Which number does the note get?',
+        prompt: 'Which number does the note get?',
         options: [
           [
             '6, because it is the last event',
-            (seen) => last(seen)?.lamport === 6,
+            (seen) => lastEvent(seen)?.lamport === 6,
             'Only you see all events: there is no counter that all computers share.',
           ],
           [
             '5, like the last event of A',
-            (seen) => last(seen)?.lamport === 5,
+            (seen) => lastEvent(seen)?.lamport === 5,
             'Numbers travel only with messages, and C has got none.',
           ],
-          ['1, because C has heard of nothing', (seen) => last(seen)?.lamport === 1],
+          ['1, because C has heard of nothing', (seen) => lastEvent(seen)?.lamport === 1],
         ],
       },
-      shows: [{ type: 'mark', events: [noteAtC], pasts: false }],
-      because: say`${C} can count only what it knows. So a lower number does not mean that something happened earlier.`,
+      answerCues: [{ type: 'mark', events: [noteAtC], showsHistory: false }],
+      explanation: say`${C} can count only what it knows. So a lower number does not mean that something happened earlier.`,
       claims: {
         'the last event of A has the number 5': ({ end }) => findEvent(end, A, 'Yes')?.lamport === 5,
       },
     },
     {
       name: 'Who knows what',
-      before: [{ type: 'clock', clock: 'vector' }],
-      says: say`Now each event has three numbers: how many events of ${A}, of ${B} and of ${C} are known there. This is a vector clock.`,
+      introCues: [{ type: 'clock', clock: 'vector' }],
+      caption: say`Now each event has three numbers: how many events of ${A}, of ${B} and of ${C} are known there. This is a vector clock.`,
       question: {
-        asks: 'The last event of A has 3\u00a02\u00a00. What does A know of C?',
+        prompt: 'The last event of A has 3\u00a02\u00a00. What does A know of C?',
         options: [
           ['Nothing', ({ end }) => findEvent(end, A, 'Yes')?.vector[C - 1] === 0],
           [
@@ -134,20 +134,20 @@ export const clocks: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      shows: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], pasts: true }],
-      because: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
+      answerCues: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
+      explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
       claims: {
         'the last event of A has 3 2 0': ({ start }) => vector(start, A, 'Yes') === '3 2 0',
         'it knows two earlier events of A, and two of B': ({ end }) =>
-          end.known.map((i) => end.events[i]?.at).join() === '1,1,2,2,1',
+          end.causalHistory.map((i) => end.events[i]?.at).join() === '1,1,2,2,1',
       },
     },
     {
       name: 'Neither first',
-      before: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], pasts: false }],
-      says: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
+      introCues: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: false }],
+      caption: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
       question: {
-        asks: 'What do these numbers say about the two?',
+        prompt: 'What do these numbers say about the two?',
         options: [
           [
             'The answer came first',
@@ -162,15 +162,15 @@ export const clocks: PictureLesson<'clocks'> = {
           ['Neither knew of the other', ({ end }) => end.relation === 'concurrent'],
         ],
       },
-      shows: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], pasts: true }],
-      because: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
+      answerCues: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: true }],
+      explanation: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>
           vector(start, B, 'Yes') === '2 2 0' && vector(start, C, 'note') === '0 0 1',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Clocks of computers differ. So their times do not tell what came first.',
     'With Lamport clocks, what follows from an event has a higher number. But a higher number does not mean that it follows.',
     'Vector clocks also show which events knew nothing of each other. So a store notices when two people change the same thing.',

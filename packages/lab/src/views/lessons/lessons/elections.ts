@@ -1,17 +1,17 @@
 import {
-  allFollow,
   candidateIds,
   cutOff,
-  differ,
   heal,
   leaderIds,
   member,
-  running,
-  someoneCampaigns,
-  someoneLeads,
+  runningIds,
   start,
   stop,
   until,
+  untilAllFollow,
+  untilAnyCampaigns,
+  untilAnyElected,
+  untilWorldsDiverge,
   wait,
 } from '../cues.ts';
 import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
@@ -31,10 +31,10 @@ export const elections: Lesson = {
   steps: [
     {
       name: 'Patience',
-      before: [allFollow, wait(30)],
-      says: say`${C} leads. Its messages keep the others patient: the arc around each one shows how much patience is left.`,
+      introCues: [untilAllFollow, wait(30)],
+      caption: say`${C} leads. Its messages keep the others patient: the arc around each one shows how much patience is left.`,
       question: {
-        asks: 'C stops. What happens?',
+        prompt: 'C stops. What happens?',
         options: [
           [
             'The others elect one at once',
@@ -49,8 +49,8 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [stop(C), someoneCampaigns, wait(6)],
-      because: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask at once.`,
+      answerCues: [stop(C), untilAnyCampaigns, wait(6)],
+      explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask at once.`,
       claims: {
         'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
         'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
@@ -58,10 +58,10 @@ export const elections: Lesson = {
     },
     {
       name: 'Votes',
-      before: [],
-      says: say`${A} asks whether it may lead, and then asks for votes. It votes for itself.`,
+      introCues: [],
+      caption: say`${A} asks whether it may lead, and then asks for votes. It votes for itself.`,
       question: {
-        asks: 'How many votes does A need to lead?',
+        prompt: 'How many votes does A need to lead?',
         options: [
           [
             'Two, more than anyone else',
@@ -76,19 +76,19 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [someoneLeads, allFollow, wait(20)],
-      because: say`Three of five are a majority, even if ${C} has stopped. Nobody votes twice in a term, so there can be no second majority.`,
+      answerCues: [untilAnyElected, untilAllFollow, wait(20)],
+      explanation: say`Three of five are a majority, even if ${C} has stopped. Nobody votes twice in a term, so there can be no second majority.`,
       claims: {
         'A leads': ({ end }) => leaderIds(end).join() === '1',
-        'C has stopped': ({ end }) => running(end).join() === '1,2,4,5',
+        'C has stopped': ({ end }) => runningIds(end).join() === '1,2,4,5',
       },
     },
     {
       name: 'The return',
-      before: [start(C), wait(2)],
-      says: say`${C} starts again. It led in term 1, and ${A} leads in term 2.`,
+      introCues: [start(C), wait(2)],
+      caption: say`${C} starts again. It led in term 1, and ${A} leads in term 2.`,
       question: {
-        asks: 'Who leads now?',
+        prompt: 'Who leads now?',
         options: [
           [
             'C, because it was first',
@@ -103,8 +103,8 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [until('C follows A', (scene) => member(scene, C).leader === A), wait(45)],
-      because: say`Each election begins a new term, and the highest term counts. ${C} hears of term 2 and follows.`,
+      answerCues: [until('C follows A', (scene) => member(scene, C).leader === A), wait(45)],
+      explanation: say`Each election begins a new term, and the highest term counts. ${C} hears of term 2 and follows.`,
       claims: {
         'C was in term 1': ({ start: scene }) => member(scene, C).term === 1,
         'A leads in term 2': ({ start: scene }) => member(scene, A).term === 2,
@@ -117,10 +117,10 @@ export const elections: Lesson = {
         withRule: { setup: SETUP, note: 'a leader needs a majority' },
         withoutRule: { setup: { ...SETUP, bug: 's1-half-elects' }, note: 'two votes are enough' },
       },
-      before: [cutOff([D, E], 5), wait(25)],
-      says: say`The network is cut: no message crosses the water. ${D} and ${E} do not hear ${A} any more.`,
+      introCues: [cutOff([D, E], 5), wait(25)],
+      caption: say`The network is cut: no message crosses the water. ${D} and ${E} do not hear ${A} any more.`,
       question: {
-        asks: 'Can D and E elect a leader of their own?',
+        prompt: 'Can D and E elect a leader of their own?',
         options: [
           [
             'Yes, for their side',
@@ -138,8 +138,8 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [someoneCampaigns, differ],
-      because: say`One asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
+      answerCues: [untilAnyCampaigns, untilWorldsDiverge],
+      explanation: say`One asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,
         'A leads': ({ end }) => leaderIds(end).join() === '1',
@@ -147,10 +147,10 @@ export const elections: Lesson = {
     },
     {
       name: 'Leader alone',
-      before: [heal, allFollow, wait(30), cutOff([A, B], 5), wait(25)],
-      says: say`Now the leader is on the small side. Only ${B} can hear ${A}.`,
+      introCues: [heal, untilAllFollow, wait(30), cutOff([A, B], 5), wait(25)],
+      caption: say`Now the leader is on the small side. Only ${B} can hear ${A}.`,
       question: {
-        asks: 'What do the other three do?',
+        prompt: 'What do the other three do?',
         options: [
           ['They elect a new leader', ({ end }) => leaderIds(end).some((id) => id >= C)],
           [
@@ -165,14 +165,14 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [someoneLeads, wait(40)],
-      because: say`Three votes are enough. ${A} has noticed that it reaches no majority, and leads no more.`,
+      answerCues: [untilAnyElected, wait(40)],
+      explanation: say`Three votes are enough. ${A} has noticed that it reaches no majority, and leads no more.`,
       claims: {
         'A no longer leads': ({ end }) => member(end, A).role !== 'leader',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A replica that hears no leader for a while asks for votes.',
     'A majority of votes makes a leader. Each replica has one vote per term.',
     'The highest term counts, so an old leader steps back.',

@@ -1,21 +1,21 @@
 import {
-  allFollow,
-  confirmed,
   cutOff,
-  differ,
   heal,
   isSaved,
   leaderIds,
-  leads,
   logText,
   member,
   replicasWith,
-  running,
-  saved,
+  runningIds,
   savedAtUs,
   start,
   stop,
   until,
+  untilAcknowledged,
+  untilAllFollow,
+  untilElected,
+  untilSaved,
+  untilWorldsDiverge,
   votesFor,
   wait,
   write,
@@ -25,15 +25,15 @@ import { type Check, type Cue, type Lesson, RAFT_PAPER, say } from '../lesson.ts
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 941, course: 'calm', variant: 'full-messages' } as const;
-const COUNTING = { ...SETUP, bug: 'r1-commits-by-counting' } as const;
+const BUGGY = { ...SETUP, bug: 'r1-commits-by-counting' } as const;
 const WORLDS = {
   withRule: { setup: SETUP, note: 'B counts only its own term' },
-  withoutRule: { setup: COUNTING, note: 'B counts all copies' },
+  withoutRule: { setup: BUGGY, note: 'B counts all copies' },
 };
 
 /** Replica A replicates x = 1 only to B, and crashes. */
 const A_WRITES: readonly Cue[] = [
-  allFollow,
+  untilAllFollow,
   wait(30),
   cutOff([A, B], 5),
   wait(10),
@@ -43,13 +43,13 @@ const A_WRITES: readonly Cue[] = [
   heal,
   wait(15),
 ];
-const E_LEADS: readonly Cue[] = [leads(E), wait(5)];
+const E_LEADS: readonly Cue[] = [untilElected(E), wait(5)];
 /** E appends x = 2 and crashes. The brief partition drops its messages in flight. */
 const E_WRITES: readonly Cue[] = [write(E, 2), wait(2), cutOff([E], 5), stop(E), heal, wait(15)];
-const B_WRITES: readonly Cue[] = [leads(B), wait(5), write(B, 3)];
+const B_WRITES: readonly Cue[] = [untilElected(B), wait(5), write(B, 3)];
 /** Ends after B has processed the acknowledgements of C and D. */
-const B_REPLICATES: readonly Cue[] = [...B_WRITES, confirmed(B, [C, D]), wait(1)];
-const E_RETURNS: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), leads(E)];
+const B_REPLICATES: readonly Cue[] = [...B_WRITES, untilAcknowledged(B, [C, D]), wait(1)];
+const E_RETURNS: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), untilElected(E)];
 const E_OVERWRITES: readonly Cue[] = [
   until('C and D have x = 2', (scene) => [C, D].every((id) => replicasWith(scene, 2).includes(id))),
   wait(40),
@@ -70,10 +70,10 @@ export const figure8: Lesson = {
   steps: [
     {
       name: 'Begun',
-      before: A_WRITES,
-      says: say`${A} led and got x = 1. It could copy that only to ${B}, and then it stopped.`,
+      introCues: A_WRITES,
+      caption: say`${A} led and got x = 1. It could copy that only to ${B}, and then it stopped.`,
       question: {
-        asks: 'Can E lead, although it lacks x = 1?',
+        prompt: 'Can E lead, although it lacks x = 1?',
         options: [
           ['Yes, C and D vote for it', ({ end }) => member(end, E).role === 'leader'],
           [
@@ -88,8 +88,8 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: E_LEADS,
-      because: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
+      answerCues: E_LEADS,
+      explanation: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
       claims: {
         'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
@@ -97,10 +97,10 @@ export const figure8: Lesson = {
     },
     {
       name: 'Copied',
-      before: E_WRITES,
-      says: say`${E} got x = 2, and stopped before it could copy it. So ${B}, ${C} and ${D} elect ${B}.`,
+      introCues: E_WRITES,
+      caption: say`${E} got x = 2, and stopped before it could copy it. So ${B}, ${C} and ${D} elect ${B}.`,
       question: {
-        asks: 'What does B do with x = 1?',
+        prompt: 'What does B do with x = 1?',
         options: [
           ['It copies x = 1 to C and D', ({ end }) => replicasWith(end, 1).join() === '1,2,3,4'],
           [
@@ -115,8 +115,8 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: [...B_WRITES, until('C and D have x = 1', (scene) => replicasWith(scene, 1).length === 4)],
-      because: say`A new leader copies its whole log. Next comes x = 3, which has just arrived.`,
+      answerCues: [...B_WRITES, until('C and D have x = 1', (scene) => replicasWith(scene, 1).length === 4)],
+      explanation: say`A new leader copies its whole log. Next comes x = 3, which has just arrived.`,
       claims: {
         'only E has x = 2': ({ start: before }) => replicasWith(before, 2).join() === '5',
         'B leads': ({ end }) => leaderIds(end).join() === '2',
@@ -126,10 +126,10 @@ export const figure8: Lesson = {
     {
       name: 'Still hollow',
       worlds: WORLDS,
-      before: [],
-      says: say`${B}, ${C} and ${D} have x = 1, a majority. But it is from term 2, the second election, and ${B} leads in term 4.`,
+      introCues: [],
+      caption: say`${B}, ${C} and ${D} have x = 1, a majority. But it is from term 2, the second election, and ${B} leads in term 4.`,
       question: {
-        asks: 'Does B call x = 1 saved?',
+        prompt: 'Does B call x = 1 saved?',
         options: [
           [
             'Yes, three of five have it',
@@ -144,8 +144,8 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: [differ],
-      because: say`${B} counts copies only of writes from its own term, such as x = 3. Next, you will see why.`,
+      answerCues: [untilWorldsDiverge],
+      explanation: say`${B} counts copies only of writes from its own term, such as x = 3. Next, you will see why.`,
       claims: {
         'x = 1 is from term 2': ({ start: before }) => member(before, B).log[0]?.term === 2,
         'B leads in term 4, the term of x = 3': ({ start: before }) =>
@@ -154,18 +154,18 @@ export const figure8: Lesson = {
     },
     {
       name: 'Replaced',
-      before: E_RETURNS,
-      says: say`${B} stopped, and ${E} returned. ${C} and ${D} elected it, because its last write is from term 3, and theirs from term 2.`,
+      introCues: E_RETURNS,
+      caption: say`${B} stopped, and ${E} returned. ${C} and ${D} elected it, because its last write is from term 3, and theirs from term 2.`,
       question: {
-        asks: 'What happens to x = 1 on C and D?',
+        prompt: 'What happens to x = 1 on C and D?',
         options: [
           ['It stays', isKept, 'Three copies do not protect it: C and D have voted for a leader that lacks it.'],
           ['E replaces it with x = 2', isReplaced],
           ['They keep both writes', haveBoth, 'Each place in the log holds one write, and both want the first place.'],
         ],
       },
-      shows: E_OVERWRITES,
-      because: say`Followers copy the log of their leader. No harm is done, because ${B} had not called x = 1 saved.`,
+      answerCues: E_OVERWRITES,
+      explanation: say`Followers copy the log of their leader. No harm is done, because ${B} had not called x = 1 saved.`,
       claims: {
         'C and D have voted for E': ({ start: before }) => votesFor(before, E) === '3,4,5',
         'C and D have x = 1 from term 2': ({ start: before }) =>
@@ -176,12 +176,12 @@ export const figure8: Lesson = {
     },
     {
       name: 'The mistake',
-      setup: COUNTING,
+      setup: BUGGY,
       worlds: WORLDS,
-      before: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES, ...E_RETURNS],
-      says: say`Both worlds again. Without the rule, ${B} counted the copies and called x = 1 saved, so its boxes are solid.`,
+      introCues: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES, ...E_RETURNS],
+      caption: say`Both worlds again. Without the rule, ${B} counted the copies and called x = 1 saved, so its boxes are solid.`,
       question: {
-        asks: 'E leads again. Is x = 1 safe where B has called it saved?',
+        prompt: 'E leads again. Is x = 1 safe where B has called it saved?',
         options: [
           ['Yes, as it is saved', isKept, 'Calling it saved changes no vote, and E has still never heard of x = 1.'],
           ['No, E replaces it again', isReplaced],
@@ -192,21 +192,21 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: E_OVERWRITES,
-      loses: 1,
-      because: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With it, x = 1 is replaced, too, but nobody has relied on it.`,
+      answerCues: E_OVERWRITES,
+      lostValue: 1,
+      explanation: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With it, x = 1 is replaced, too, but nobody has relied on it.`,
       claims: {
         'x = 1 is saved at first': ({ start: before }) => isSaved(before, 1),
-        'A and B have stopped': ({ end }) => running(end).join() === '3,4,5',
+        'A and B have stopped': ({ end }) => runningIds(end).join() === '3,4,5',
       },
     },
     {
       name: 'The rule',
       setup: SETUP,
-      before: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES],
-      says: say`With the rule again. But this time ${B} does not stop, and sends x = 3, a write from its own term.`,
+      introCues: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES],
+      caption: say`With the rule again. But this time ${B} does not stop, and sends x = 3, a write from its own term.`,
       question: {
-        asks: 'Which write is saved first?',
+        prompt: 'Which write is saved first?',
         options: [
           [
             'x = 1, as it is older',
@@ -221,21 +221,21 @@ export const figure8: Lesson = {
           ['Both at the same time', ({ recording }) => savedAtUs(recording, 1) === savedAtUs(recording, 3)],
         ],
       },
-      shows: [
-        saved(3),
+      answerCues: [
+        untilSaved(3),
         wait(20),
         start(E),
         until('E has x = 3', (scene) => replicasWith(scene, 3).includes(E)),
         wait(20),
       ],
-      because: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and with it all that comes before it.`,
+      explanation: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and with it all that comes before it.`,
       claims: {
         'E follows B': ({ end }) => member(end, E).leader === B,
         'E has x = 1 and x = 3, but no x = 2': ({ end }) => logText(end, E) === 'x=1 x=3',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A leader counts copies only of writes from its own term.',
     'Once such a write is saved, so is all that comes before it in the log.',
     'This is Figure 8 of the Raft paper. Without the rule, a cluster loses saved writes, though rarely.',

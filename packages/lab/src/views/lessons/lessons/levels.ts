@@ -20,10 +20,10 @@ const storedValues = ({ moment }: Frame): string => moment.versions.map(({ value
 
 /** The value that a read returns, or null if it is rejected. */
 const readValue = ({ moment }: Frame, member: number, level: Level): string | null =>
-  moment.answers[level][member - 1]?.value ?? null;
+  moment.readResults[level][member - 1]?.value ?? null;
 /** How long a read takes, in whole milliseconds, as in the picture. */
 const latencyMs = ({ moment }: Frame, member: number, level: Level): number =>
-  Math.round((moment.answers[level][member - 1]?.afterUs ?? 0) / 1_000);
+  Math.round((moment.readResults[level][member - 1]?.afterUs ?? 0) / 1_000);
 
 /** Returns the result of this step's read. */
 function readResult({ end }: ShownFrames<Frame>): string | null {
@@ -45,10 +45,10 @@ export const levels: PictureLesson<'registers'> = {
   steps: [
     {
       name: 'At once',
-      before: [cut, write(D, 'strong')],
-      says: say`Five replicas keep a copy of x. The network is cut, so x = 2 has reached only ${C}, ${D} and ${E}.`,
+      introCues: [cut, write(D, 'strong')],
+      caption: say`Five replicas keep a copy of x. The network is cut, so x = 2 has reached only ${C}, ${D} and ${E}.`,
       question: {
-        asks: 'A client reads x at A, and wants an answer at once. What does it get?',
+        prompt: 'A client reads x at A, and wants an answer at once. What does it get?',
         options: [
           ['1, the old value', (seen) => readResult(seen) === '1'],
           [
@@ -63,8 +63,8 @@ export const levels: PictureLesson<'registers'> = {
           ],
         ],
       },
-      shows: [read(A, 'eventual')],
-      because: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value comes in the end.`,
+      answerCues: [read(A, 'eventual')],
+      explanation: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value comes in the end.`,
       claims: {
         'C, D and E have x = 2': ({ start }) => storedValues(start) === '11222',
         'A answers at once': ({ end }) => latencyMs(end, A, 'eventual') === 0,
@@ -72,10 +72,10 @@ export const levels: PictureLesson<'registers'> = {
     },
     {
       name: 'Ask the others',
-      before: [],
-      says: say`The client can also ask for a strong read. Then ${A} first asks a majority, three of the five, for the newest value.`,
+      introCues: [],
+      caption: say`The client can also ask for a strong read. Then ${A} first asks a majority, three of the five, for the newest value.`,
       question: {
-        asks: 'What does a strong read at A get?',
+        prompt: 'What does a strong read at A get?',
         options: [
           [
             '1, the old value',
@@ -86,8 +86,8 @@ export const levels: PictureLesson<'registers'> = {
           ['No answer', (seen) => readResult(seen) === null],
         ],
       },
-      shows: [read(A, 'strong', 'eventual')],
-      because: say`${A} reaches only ${B}, and two are no majority. A strong read gets no answer rather than an old one.`,
+      answerCues: [read(A, 'strong', 'eventual')],
+      explanation: say`${A} reaches only ${B}, and two are no majority. A strong read gets no answer rather than an old one.`,
       claims: {
         'strong reads at A and B are refused': ({ end }) =>
           readValue(end, A, 'strong') === null && readValue(end, B, 'strong') === null,
@@ -96,10 +96,10 @@ export const levels: PictureLesson<'registers'> = {
     },
     {
       name: 'Your own write',
-      before: [heal, { ...write(D, 'eventual'), moments: 1 }],
-      says: say`The network works again. A client has just written x = 3 at ${D}, and the others do not have it yet.`,
+      introCues: [heal, { ...write(D, 'eventual'), moments: 1 }],
+      caption: say`The network works again. A client has just written x = 3 at ${D}, and the others do not have it yet.`,
       question: {
-        asks: 'The same client reads at A, with the level causal. What does it get?',
+        prompt: 'The same client reads at A, with the level causal. What does it get?',
         options: [
           [
             '2, because A has nothing newer',
@@ -110,8 +110,8 @@ export const levels: PictureLesson<'registers'> = {
           ['No answer', (seen) => readResult(seen) === null, 'The network works, so the 3 is already on its way to A.'],
         ],
       },
-      shows: [read(A, 'causal', 'eventual')],
-      because: say`With causal, you always find what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
+      answerCues: [read(A, 'causal', 'eventual')],
+      explanation: say`With causal, you always find what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
       claims: {
         'only D has x = 3': ({ start }) => storedValues(start) === '22232',
         'an eventual read gets 2': ({ end }) => readValue(end, A, 'eventual') === '2',
@@ -119,22 +119,26 @@ export const levels: PictureLesson<'registers'> = {
     },
     {
       name: 'The price',
-      before: [{ type: 'continue' }],
-      says: say`Now all replicas have x = 3, so all levels give the same answer.`,
+      introCues: [{ type: 'continue' }],
+      caption: say`Now all replicas have x = 3, so all levels give the same answer.`,
       question: {
-        asks: 'Which read takes longest?',
+        prompt: 'Which read takes longest?',
         options: [
-          ['Eventual', ({ end }) => slowest(end) === 'eventual', 'An eventual read never waits for another replica.'],
+          [
+            'Eventual',
+            ({ end }) => slowestLevel(end) === 'eventual',
+            'An eventual read never waits for another replica.',
+          ],
           [
             'Causal',
-            ({ end }) => slowest(end) === 'causal',
+            ({ end }) => slowestLevel(end) === 'causal',
             'A causal read waits only if A lacks something that the client knows.',
           ],
-          ['Strong', ({ end }) => slowest(end) === 'strong'],
+          ['Strong', ({ end }) => slowestLevel(end) === 'strong'],
         ],
       },
-      shows: [read(A, 'strong', 'eventual', 'causal')],
-      because: say`A strong read asks a majority each time, even if nothing has changed. The others find all they need at ${A}.`,
+      answerCues: [read(A, 'strong', 'eventual', 'causal')],
+      explanation: say`A strong read asks a majority each time, even if nothing has changed. The others find all they need at ${A}.`,
       claims: {
         'all have x = 3': ({ start }) => storedValues(start) === '33333',
         'the others are answered at once': ({ end }) =>
@@ -143,10 +147,10 @@ export const levels: PictureLesson<'registers'> = {
     },
     {
       name: 'Weaker writes',
-      before: [cut, write(A, 'eventual')],
-      says: say`The network is cut once more. ${A} accepts x = 4 with the level eventual, which needs no majority.`,
+      introCues: [cut, write(A, 'eventual')],
+      caption: say`The network is cut once more. ${A} accepts x = 4 with the level eventual, which needs no majority.`,
       question: {
-        asks: 'What does a strong read at D get?',
+        prompt: 'What does a strong read at D get?',
         options: [
           ['3', (seen) => readResult(seen) === '3'],
           [
@@ -157,14 +161,14 @@ export const levels: PictureLesson<'registers'> = {
           ['No answer', (seen) => readResult(seen) === null, 'D reaches C and E, and three are a majority.'],
         ],
       },
-      shows: [read(D, 'strong', 'eventual')],
-      because: say`Strong reads are sure to find only strong writes, because both ask a majority. ${D} hears of x = 4 when the network works again.`,
+      answerCues: [read(D, 'strong', 'eventual')],
+      explanation: say`Strong reads are sure to find only strong writes, because both ask a majority. ${D} hears of x = 4 when the network works again.`,
       claims: {
         'only A and B have x = 4': ({ start }) => storedValues(start) === '44333',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Eventual: an answer at once, which may be old.',
     'Causal: never older than what you have seen yourself.',
     'Strong: the newest strong write, or no answer. It needs a majority, and takes longer.',
@@ -172,6 +176,6 @@ export const levels: PictureLesson<'registers'> = {
   ],
 };
 
-function slowest(frame: Frame): Level {
+function slowestLevel(frame: Frame): Level {
   return frame.levels.reduce((max, level) => (latencyMs(frame, A, level) > latencyMs(frame, A, max) ? level : max));
 }

@@ -1,17 +1,17 @@
 import {
+  changeMembers,
   cutOff,
-  differ,
   isSaved,
   leaderIds,
-  leads,
   member,
-  members,
   replicasWith,
-  running,
-  saved,
+  runningIds,
   stop,
   until,
-  votersFor,
+  untilElected,
+  untilSaved,
+  untilWorldsDiverge,
+  votersKnownTo,
   wait,
   write,
 } from '../cues.ts';
@@ -27,15 +27,15 @@ const untilHas = (id: number, value: number): Cue =>
   until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
 /** Waits until each of these members sees exactly this set as the voters. */
 const untilVoters = (ids: readonly number[]): Cue =>
-  until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersFor(scene, id) === ids.join()));
+  until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersKnownTo(scene, id) === ids.join()));
 
-const FIRST_WRITE: readonly Cue[] = [untilFollowing, wait(20), write(C, 1), saved(1), wait(40)];
+const FIRST_WRITE: readonly Cue[] = [untilFollowing, wait(20), write(C, 1), untilSaved(1), wait(40)];
 const TWO_LEARNERS: readonly Cue[] = [
   ...FIRST_WRITE,
-  members(C, { add: [D] }),
+  changeMembers(C, { add: [D] }),
   untilHas(D, 1),
   wait(30),
-  members(C, { add: [E] }),
+  changeMembers(C, { add: [E] }),
 ];
 /** D and E are promoted during a partition, so only C's side learns of it. */
 const PROMOTION: readonly Cue[] = [
@@ -43,10 +43,10 @@ const PROMOTION: readonly Cue[] = [
   wait(40),
   cutOff([A, B], 5),
   wait(10),
-  members(C, { promote: [D, E] }),
+  changeMembers(C, { promote: [D, E] }),
 ];
 /** The side with the old configuration elects A. */
-const SPLIT: readonly Cue[] = [...PROMOTION, leads(A), wait(25)];
+const SPLIT: readonly Cue[] = [...PROMOTION, untilElected(A), wait(25)];
 const WRITES: readonly Cue[] = [
   write(A, 2),
   write(C, 3),
@@ -54,12 +54,12 @@ const WRITES: readonly Cue[] = [
   wait(30),
 ];
 
-const savesLeft: Check = ({ end }) => isSaved(end, 2);
-const savesRight: Check = ({ end }) => isSaved(end, 3);
+const leftSideSaves: Check = ({ end }) => isSaved(end, 2);
+const rightSideSaves: Check = ({ end }) => isSaved(end, 3);
 const whoSavesOptions = (whyNot: { left?: string; right?: string; both?: string }): Question['options'] => [
-  ['Only A and B', (seen) => savesLeft(seen) && !savesRight(seen), whyNot.left],
-  ['Only C, D and E', (seen) => !savesLeft(seen) && savesRight(seen), whyNot.right],
-  ['Both sides', (seen) => savesLeft(seen) && savesRight(seen), whyNot.both],
+  ['Only A and B', (seen) => leftSideSaves(seen) && !rightSideSaves(seen), whyNot.left],
+  ['Only C, D and E', (seen) => !leftSideSaves(seen) && rightSideSaves(seen), whyNot.right],
+  ['Both sides', (seen) => leftSideSaves(seen) && rightSideSaves(seen), whyNot.both],
 ];
 
 export const membership: Lesson = {
@@ -72,17 +72,17 @@ export const membership: Lesson = {
   steps: [
     {
       name: 'A newcomer',
-      before: FIRST_WRITE,
-      says: say`${A}, ${B} and ${C} are a cluster, and ${C} leads. ${D} and ${E} run, too, but do not belong to it and have no data.`,
+      introCues: FIRST_WRITE,
+      caption: say`${A}, ${B} and ${C} are a cluster, and ${C} leads. ${D} and ${E} run, too, but do not belong to it and have no data.`,
       question: {
-        asks: 'D joins the cluster. What does it get first?',
+        prompt: 'D joins the cluster. What does it get first?',
         options: [
           [
             'A vote',
-            ({ end }) => votersFor(end, C).includes('4'),
+            ({ end }) => votersKnownTo(end, C).includes('4'),
             'With a vote and no data, D would raise the majority to three before it can help to save anything.',
           ],
-          ['A copy of the data', ({ end }) => replicasWith(end, 1).includes(D) && votersFor(end, C) === '1,2,3'],
+          ['A copy of the data', ({ end }) => replicasWith(end, 1).includes(D) && votersKnownTo(end, C) === '1,2,3'],
           [
             'Nothing, until the next write',
             ({ end }) => !replicasWith(end, 1).includes(D),
@@ -90,20 +90,20 @@ export const membership: Lesson = {
           ],
         ],
       },
-      shows: [members(C, { add: [D] }), untilHas(D, 1), wait(40)],
-      because: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
+      answerCues: [changeMembers(C, { add: [D] }), untilHas(D, 1), wait(40)],
+      explanation: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
       claims: {
-        'A, B and C vote': ({ start: before }) => votersFor(before, C) === '1,2,3',
+        'A, B and C vote': ({ start: before }) => votersKnownTo(before, C) === '1,2,3',
         'D and E have nothing': ({ start: before }) => replicasWith(before, 1).join() === '1,2,3',
         'D knows that it is a learner': ({ end }) => member(end, D).membership?.learners.join() === '4',
       },
     },
     {
       name: 'Four votes',
-      before: [members(C, { promote: [D] }), untilVoters([A, B, C, D]), wait(30), stop(A), stop(B), wait(10)],
-      says: say`${D} has all data now, and got a vote: the fourth. Then ${A} and ${B} stopped.`,
+      introCues: [changeMembers(C, { promote: [D] }), untilVoters([A, B, C, D]), wait(30), stop(A), stop(B), wait(10)],
+      caption: say`${D} has all data now, and got a vote: the fourth. Then ${A} and ${B} stopped.`,
       question: {
-        asks: 'Can C and D save x = 2?',
+        prompt: 'Can C and D save x = 2?',
         options: [
           [
             'Yes, half of the votes is enough',
@@ -118,31 +118,31 @@ export const membership: Lesson = {
           ],
         ],
       },
-      shows: [write(C, 2), wait(55)],
-      because: say`A majority is more than half. Four replicas can lose only one, the same as three, so most clusters have three or five.`,
+      answerCues: [write(C, 2), wait(55)],
+      explanation: say`A majority is more than half. Four replicas can lose only one, the same as three, so most clusters have three or five.`,
       claims: {
-        'there are four voters': ({ end }) => votersFor(end, C) === '1,2,3,4',
-        'C and D run': ({ end }) => running(end).join() === '3,4,5',
+        'there are four voters': ({ end }) => votersKnownTo(end, C) === '1,2,3,4',
+        'C and D run': ({ end }) => runningIds(end).join() === '3,4,5',
       },
     },
     {
       name: 'Two at once',
       setup: BUGGY,
-      before: [...TWO_LEARNERS, ...SPLIT],
-      says: say`A new run, with a mistake: ${C} gave votes to ${D} and ${E} in a single step, and now counts five. ${A} and ${B} were cut off, and still count three.`,
+      introCues: [...TWO_LEARNERS, ...SPLIT],
+      caption: say`A new run, with a mistake: ${C} gave votes to ${D} and ${E} in a single step, and now counts five. ${A} and ${B} were cut off, and still count three.`,
       question: {
-        asks: 'Each side gets a write. Who can save it?',
+        prompt: 'Each side gets a write. Who can save it?',
         options: whoSavesOptions({
           left: 'C counts by the new list, in which C, D and E are enough.',
           right: 'A and B count by the old list, in which two are enough.',
         }),
       },
-      shows: WRITES,
-      because: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
+      answerCues: WRITES,
+      explanation: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
       claims: {
         'there are two leaders': ({ end }) => leaderIds(end).length === 2,
-        'A and B know of three voters': ({ end }) => votersFor(end, A) === '1,2,3',
-        'C knows of five': ({ end }) => votersFor(end, C) === '1,2,3,4,5',
+        'A and B know of three voters': ({ end }) => votersKnownTo(end, A) === '1,2,3',
+        'C knows of five': ({ end }) => votersKnownTo(end, C) === '1,2,3,4,5',
       },
     },
     {
@@ -152,17 +152,17 @@ export const membership: Lesson = {
         withRule: { setup: SETUP, note: 'old and new votes count' },
         withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
-      before: [...TWO_LEARNERS, ...PROMOTION, differ],
-      says: say`Now compare a run that has a rule. To change the votes, ${C} needs a majority of the old three and a majority of the new five.`,
+      introCues: [...TWO_LEARNERS, ...PROMOTION, untilWorldsDiverge],
+      caption: say`Now compare a run that has a rule. To change the votes, ${C} needs a majority of the old three and a majority of the new five.`,
       question: {
-        asks: 'Each side gets a write. Who can save it with the rule?',
+        prompt: 'Each side gets a write. Who can save it with the rule?',
         options: whoSavesOptions({
           right: 'That side is larger, but it also needs a majority of the old three.',
           both: 'Both sides now need two of the old three, and only one side can have them.',
         }),
       },
-      shows: [leads(A), wait(5), ...WRITES],
-      because: say`${C} had three of the new five, but only itself of the old three. So the votes did not change, and only one side can save writes.`,
+      answerCues: [untilElected(A), wait(5), ...WRITES],
+      explanation: say`${C} had three of the new five, but only itself of the old three. So the votes did not change, and only one side can save writes.`,
       claims: {
         'exactly one leader is active': ({ end }) => leaderIds(end).length === 1,
       },
@@ -170,32 +170,32 @@ export const membership: Lesson = {
     {
       name: 'Replaced',
       setup: SETUP,
-      before: [...FIRST_WRITE, stop(B), wait(20), members(C, { add: [D] }), untilHas(D, 1), wait(40)],
-      says: say`Again, ${A}, ${B} and ${C} vote. ${B} is broken for good, and ${D} has copied the data to take its place.`,
+      introCues: [...FIRST_WRITE, stop(B), wait(20), changeMembers(C, { add: [D] }), untilHas(D, 1), wait(40)],
+      caption: say`Again, ${A}, ${B} and ${C} vote. ${B} is broken for good, and ${D} has copied the data to take its place.`,
       question: {
-        asks: 'B cannot answer. Can D still replace it?',
+        prompt: 'B cannot answer. Can D still replace it?',
         options: [
-          ['Yes, A and C are enough', ({ end }) => votersFor(end, C) === '1,3,4'],
+          ['Yes, A and C are enough', ({ end }) => votersKnownTo(end, C) === '1,3,4'],
           [
             'No, B has to agree',
-            ({ end }) => votersFor(end, C) === '1,2,3',
+            ({ end }) => votersKnownTo(end, C) === '1,2,3',
             'If everybody had to agree, a broken replica could never be replaced.',
           ],
           [
             'D can only join as a fourth',
-            ({ end }) => votersFor(end, C) === '1,2,3,4',
+            ({ end }) => votersKnownTo(end, C) === '1,2,3,4',
             'That would leave four votes, of which one never answers; one change can add and remove.',
           ],
         ],
       },
-      shows: [members(C, { promote: [D], remove: [B] }), untilVoters([A, C, D]), wait(40)],
-      because: say`${A} and ${C} are two of the old three, and also of the new three. ${B} lost its vote when ${D} got one, so there are three again.`,
+      answerCues: [changeMembers(C, { promote: [D], remove: [B] }), untilVoters([A, C, D]), wait(40)],
+      explanation: say`${A} and ${C} are two of the old three, and also of the new three. ${B} lost its vote when ${D} got one, so there are three again.`,
       claims: {
-        'A, C and D run': ({ end }) => running(end).join() === '1,3,4,5',
+        'A, C and D run': ({ end }) => runningIds(end).join() === '1,3,4,5',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A new member copies the data first. Only then does it get a vote.',
     'If members count by different lists, two majorities may have no replica in common, and save different writes.',
     'Changing one member at a time prevents that, but only if each new leader first saves a write of its own term.',

@@ -1,5 +1,4 @@
 import {
-  allFollow,
   cutOff,
   heal,
   isAnswered,
@@ -8,10 +7,11 @@ import {
   logText,
   member,
   replicasWith,
-  running,
-  saved,
-  someoneLeads,
+  runningIds,
   stop,
+  untilAllFollow,
+  untilAnyElected,
+  untilSaved,
   wait,
   write,
 } from '../cues.ts';
@@ -35,10 +35,10 @@ export const partition: Lesson = {
   steps: [
     {
       name: 'Small side',
-      before: [allFollow, wait(30), cutOff([B, C], 5), wait(20)],
-      says: say`The water cuts the network, and each side has a client. ${C} still thinks it leads, but only ${B} can hear it.`,
+      introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(20)],
+      caption: say`The water cuts the network, and each side has a client. ${C} still thinks it leads, but only ${B} can hear it.`,
       question: {
-        asks: 'A client asks C to write x = 1. What does it hear?',
+        prompt: 'A client asks C to write x = 1. What does it hear?',
         options: [
           [
             '“Saved”',
@@ -53,8 +53,8 @@ export const partition: Lesson = {
           ],
         ],
       },
-      shows: [write(C, 1), wait(60)],
-      because: say`Two of five are no majority. ${C} cannot know what the other side does, so it promises nothing.`,
+      answerCues: [write(C, 1), wait(60)],
+      explanation: say`Two of five are no majority. ${C} cannot know what the other side does, so it promises nothing.`,
       claims: {
         'C thinks that it leads': ({ start: scene }) =>
           member(scene, C).role === 'leader' && leaderIds(scene).length === 0,
@@ -63,10 +63,10 @@ export const partition: Lesson = {
     },
     {
       name: 'Large side',
-      before: [],
-      says: say`The other client is on the side of ${A}, ${D} and ${E}. Nobody leads there.`,
+      introCues: [],
+      caption: say`The other client is on the side of ${A}, ${D} and ${E}. Nobody leads there.`,
       question: {
-        asks: 'Can that client write x = 2?',
+        prompt: 'Can that client write x = 2?',
         options: [
           [
             'Yes, after an election',
@@ -84,8 +84,8 @@ export const partition: Lesson = {
           ],
         ],
       },
-      shows: [someoneLeads, wait(15), write(A, 2), saved(2), wait(30)],
-      because: say`Three replicas elect ${A} and save the write. This side works on as if nothing had happened.`,
+      answerCues: [untilAnyElected, wait(15), write(A, 2), untilSaved(2), wait(30)],
+      explanation: say`Three replicas elect ${A} and save the write. This side works on as if nothing had happened.`,
       claims: {
         'A leads': ({ end }) => leaderIds(end).join() === '1',
         'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
@@ -93,10 +93,10 @@ export const partition: Lesson = {
     },
     {
       name: 'No majority',
-      before: [stop(E), wait(25)],
-      says: say`${E} stops. Now there are two replicas on either side.`,
+      introCues: [stop(E), wait(25)],
+      caption: say`${E} stops. Now there are two replicas on either side.`,
       question: {
-        asks: 'Where can clients write x = 3?',
+        prompt: 'Where can clients write x = 3?',
         options: [
           [
             'On the side of A',
@@ -111,19 +111,19 @@ export const partition: Lesson = {
           ['Nowhere', ({ end }) => replicasWith(end, 3).length > 0 && !isSaved(end, 3) && !isSaved(end, 1)],
         ],
       },
-      shows: [write(A, 3), wait(60)],
-      because: say`No side has three. Raft would rather stand still than let two sides save different things.`,
+      answerCues: [write(A, 3), wait(60)],
+      explanation: say`No side has three. Raft would rather stand still than let two sides save different things.`,
       claims: {
-        'four replicas are running': ({ end }) => running(end).length === 4,
+        'four replicas are running': ({ end }) => runningIds(end).length === 4,
         'nobody is answered': ({ recording, end }) => !isAnswered(recording, end, 3) && !isAnswered(recording, end, 1),
       },
     },
     {
       name: 'Healed',
-      before: [heal, wait(2)],
-      says: say`The water is gone, and four replicas hear each other. The clients of x = 1 and x = 3 still wait.`,
+      introCues: [heal, wait(2)],
+      caption: say`The water is gone, and four replicas hear each other. The clients of x = 1 and x = 3 still wait.`,
       question: {
-        asks: 'What do these two clients hear?',
+        prompt: 'What do these two clients hear?',
         options: [
           ['Both hear “saved”', ({ recording, end }) => isAnswered(recording, end, 1) && isAnswered(recording, end, 3)],
           [
@@ -138,16 +138,16 @@ export const partition: Lesson = {
           ],
         ],
       },
-      shows: [saved(1), wait(60)],
-      because: say`There is a majority again, and ${C} passes x = 1 on to the leader. The writes were late, but nobody was told anything wrong.`,
+      answerCues: [untilSaved(1), wait(60)],
+      explanation: say`There is a majority again, and ${C} passes x = 1 on to the leader. The writes were late, but nobody was told anything wrong.`,
       claims: {
         'each write is in the log once': ({ end }) => logText(end, A).split(' ').length === 3,
         'all running replicas have both writes': ({ end }) =>
-          running(end).every((id) => replicasWith(end, 1).includes(id) && replicasWith(end, 3).includes(id)),
+          runningIds(end).every((id) => replicasWith(end, 1).includes(id) && replicasWith(end, 3).includes(id)),
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Only a side with a majority can save writes.',
     'The other side gives no answer rather than a wrong one.',
     'This is the choice of CAP. During a cut, a store can answer everywhere or stay consistent, not both.',

@@ -1,16 +1,16 @@
 import {
-  allFollow,
   cutOff,
   heal,
   isSaved,
   leaderIds,
   member,
   replicasWith,
-  running,
-  someoneLeads,
+  runningIds,
   start,
   stop,
   until,
+  untilAllFollow,
+  untilAnyElected,
   wait,
   write,
 } from '../cues.ts';
@@ -33,10 +33,10 @@ export const paxos: Lesson = {
   steps: [
     {
       name: 'Promises',
-      before: [allFollow, wait(30)],
-      says: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is shown as its term.`,
+      introCues: [untilAllFollow, wait(30)],
+      caption: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is shown as its term.`,
       question: {
-        asks: 'C stops. Which number does the next leader take?',
+        prompt: 'C stops. Which number does the next leader take?',
         options: [
           [
             'The same',
@@ -54,8 +54,8 @@ export const paxos: Lesson = {
           ],
         ],
       },
-      shows: [stop(C), someoneLeads, allFollow, wait(20)],
-      because: say`${A} asks for promises with a higher number. A replica that promises ignores all lower numbers from then on.`,
+      answerCues: [stop(C), untilAnyElected, untilAllFollow, wait(20)],
+      explanation: say`${A} asks for promises with a higher number. A replica that promises ignores all lower numbers from then on.`,
       claims: {
         'C leads at first': ({ start: before }) => leaderIds(before).join() === '3',
         'A leads': ({ end }) => leaderIds(end).join() === '1',
@@ -65,10 +65,10 @@ export const paxos: Lesson = {
     },
     {
       name: 'Half done',
-      before: [cutOff([A, B], 5), wait(10), write(A, 1), wait(30), stop(A), heal, wait(15)],
-      says: say`${A} got x = 1, copied it to ${B} only, and stopped. ${B}, ${D} and ${E} still run.`,
+      introCues: [cutOff([A, B], 5), wait(10), write(A, 1), wait(30), stop(A), heal, wait(15)],
+      caption: say`${A} got x = 1, copied it to ${B} only, and stopped. ${B}, ${D} and ${E} still run.`,
       question: {
-        asks: 'What happens to x = 1?',
+        prompt: 'What happens to x = 1?',
         options: [
           [
             'It is lost',
@@ -79,12 +79,14 @@ export const paxos: Lesson = {
           ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leaderIds(end).length === 1],
         ],
       },
-      shows: [
-        someoneLeads,
-        until('all running replicas have x = 1', (scene) => [B, D, E].every((id) => replicasWith(scene, 1).includes(id))),
+      answerCues: [
+        untilAnyElected,
+        until('all running replicas have x = 1', (scene) =>
+          [B, D, E].every((id) => replicasWith(scene, 1).includes(id)),
+        ),
         wait(50),
       ],
-      because: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} tells what it has accepted, and ${D} finishes that first.`,
+      explanation: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} tells what it has accepted, and ${D} finishes that first.`,
       claims: {
         'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'D leads, with a promise from B': ({ recording, start: { atUs }, end }) =>
@@ -92,15 +94,15 @@ export const paxos: Lesson = {
           recording.flights.some(
             ({ from, to, kind, sentUs }) => from === B && to === D && kind === 'promise' && sentUs > atUs,
           ),
-        'B, D and E run': ({ end }) => running(end).join() === '2,4,5',
+        'B, D and E run': ({ end }) => runningIds(end).join() === '2,4,5',
       },
     },
     {
       name: 'The old number',
-      before: [start(A), wait(2)],
-      says: say`${A} returns. It led once, with a lower number.`,
+      introCues: [start(A), wait(2)],
+      caption: say`${A} returns. It led once, with a lower number.`,
       question: {
-        asks: 'Does it lead again?',
+        prompt: 'Does it lead again?',
         options: [
           [
             'Yes, the others know it',
@@ -115,15 +117,15 @@ export const paxos: Lesson = {
           ],
         ],
       },
-      shows: [until('A follows', (scene) => leaderIds(scene).includes(member(scene, A).leader)), wait(45)],
-      because: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
+      answerCues: [until('A follows', (scene) => leaderIds(scene).includes(member(scene, A).leader)), wait(45)],
+      explanation: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
       claims: {
         'A had a lower number': ({ start: before }) =>
           leaderIds(before).some((id) => member(before, id).term > member(before, A).term),
       },
     },
   ],
-  learned: [
+  takeaways: [
     'To lead, a replica needs promises from a majority, for a number higher than all before.',
     'A promise says what was accepted before. The new leader finishes that first.',
     'Lower numbers are ignored, so old leaders do no harm.',

@@ -1,7 +1,6 @@
 import type { Recording } from '../../../run/recording.ts';
 import type { Scene } from '../../../run/scene.ts';
 import {
-  differ,
   isSaved,
   leaderIds,
   logText,
@@ -9,8 +8,9 @@ import {
   read,
   readResultAt,
   replicasWith,
-  someoneLeads,
   until,
+  untilAnyElected,
+  untilWorldsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -18,13 +18,13 @@ import { type Cue, type Lesson, type Observation, say } from '../lesson.ts';
 
 const [A, B, C, D] = [1, 2, 3, 4] as const;
 
-const THREE = { protocol: 'pbft', members: 3, seed: 12, course: 'calm' } as const;
-const FOUR = { ...THREE, members: 4 } as const;
+const THREE_REPLICAS = { protocol: 'pbft', members: 3, seed: 12, course: 'calm' } as const;
+const FOUR_REPLICAS = { ...THREE_REPLICAS, members: 4 } as const;
 
 const lie = (liar: number): Cue => ({ type: 'change', change: { type: 'lie', member: liar } });
 
 /** The simulator ends a run when two honest replicas contradict each other. */
-const contradiction: Cue = {
+const untilContradiction: Cue = {
   type: 'event',
   name: 'two replicas contradict each other',
   find: ({ ending, endUs }) => (ending?.violation?.rule === 'Agreement' ? endUs : null),
@@ -74,17 +74,18 @@ export const pbft: Lesson = {
     section: '§4.2',
     file: 'packages/core/src/consensus/pbft/ordering.ts',
   },
-  setup: THREE,
+  setup: THREE_REPLICAS,
   hasClients: true,
   // The last step's run has ended, so the link opens a fresh one.
   view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a cluster of PBFT yourself' },
   steps: [
     {
       name: 'Three replicas',
-      before: [wait(60), lie(A), wait(30)],
-      says: say`Three replicas keep the same data, and two of them are a majority. But ${A}, which leads, lies.`,
+      introCues: [wait(60), lie(A), wait(30)],
+      caption: say`Three replicas keep the same data, and two of them are a majority. But ${A}, which leads, lies.`,
       question: {
-        asks: 'Two clients write x = 1 and x = 2. A tells B only of the first, and C only of the second. What do B and C save?',
+        prompt:
+          'Two clients write x = 1 and x = 2. A tells B only of the first, and C only of the second. What do B and C save?',
         options: [
           [
             'Nothing',
@@ -99,23 +100,23 @@ export const pbft: Lesson = {
           ['Each what it has heard', ({ end }) => savedBy(end, B) === 'x=1' && savedBy(end, C) === 'x=2'],
         ],
       },
-      shows: [write(A, 1), write(A, 2), contradiction],
-      because: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} one for x = 2.`,
+      answerCues: [write(A, 1), write(A, 2), untilContradiction],
+      explanation: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} one for x = 2.`,
       claims: {
         'A leads': ({ start }) => leaderIds(start).join() === '1',
       },
     },
     {
       name: 'A fourth',
-      setup: FOUR,
+      setup: FOUR_REPLICAS,
       worlds: {
-        withRule: { setup: FOUR, note: 'three of four must agree' },
-        withoutRule: { setup: THREE, note: 'two of three are enough' },
+        withRule: { setup: FOUR_REPLICAS, note: 'three of four must agree' },
+        withoutRule: { setup: THREE_REPLICAS, note: 'two of three are enough' },
       },
-      before: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), differ],
-      says: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of a different write.`,
+      introCues: [wait(60), lie(A), wait(31), write(A, 1), write(A, 2), write(A, 3), untilWorldsDiverge],
+      caption: say`PBFT, a protocol against liars, takes four replicas: a write counts once three say the same. In both worlds, ${A} tells each replica of a different write.`,
       question: {
-        asks: 'The three replicas go wrong again. What do the four save?',
+        prompt: 'The three replicas go wrong again. What do the four save?',
         options: [
           ['Nothing', ({ end }) => [B, C, D].every((id) => savedBy(end, id) === '')],
           [
@@ -130,8 +131,8 @@ export const pbft: Lesson = {
           ],
         ],
       },
-      shows: [wait(30)],
-      because: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and it takes three.`,
+      answerCues: [wait(30)],
+      explanation: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and it takes three.`,
       claims: {
         'B, C and D have heard of different writes': ({ end }) =>
           [B, C, D].map((id) => logText(end, id)).join() === 'x=1,x=2,x=3',
@@ -139,10 +140,10 @@ export const pbft: Lesson = {
     },
     {
       name: 'Caught',
-      before: [wait(200)],
-      says: say`The clients still wait for an answer. They have now asked all four replicas.`,
+      introCues: [wait(200)],
+      caption: say`The clients still wait for an answer. They have now asked all four replicas.`,
       question: {
-        asks: 'What do B, C and D do?',
+        prompt: 'What do B, C and D do?',
         options: [
           [
             'They wait until A tells the truth',
@@ -157,12 +158,12 @@ export const pbft: Lesson = {
           ],
         ],
       },
-      shows: [
-        someoneLeads,
+      answerCues: [
+        untilAnyElected,
         until('all writes are saved', (scene) => [1, 2, 3].every((value) => isSaved(scene, value))),
         wait(45),
       ],
-      because: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
+      explanation: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
       claims: {
         'B leads': ({ end }) => leaderIds(end).join() === '2',
         'all have the three writes in one order': ({ end }) =>
@@ -172,10 +173,10 @@ export const pbft: Lesson = {
     },
     {
       name: 'Two answers',
-      before: [wait(5)],
-      says: say`${A} still lies. A client at ${D} wants to know x, and all replicas answer it.`,
+      introCues: [wait(5)],
+      caption: say`${A} still lies. A client at ${D} wants to know x, and all replicas answer it.`,
       question: {
-        asks: 'A says that x is 0. Which answer does the client believe?',
+        prompt: 'A says that x is 0. Which answer does the client believe?',
         options: [
           ['The first', (seen) => countReplies(seen) === 1, 'The liar can be the quickest, and here it is.'],
           ['One that two replicas give', (seen) => countReplies(seen) === 2],
@@ -186,8 +187,8 @@ export const pbft: Lesson = {
           ],
         ],
       },
-      shows: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
-      because: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
+      answerCues: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
+      explanation: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
       claims: {
         'A says 0': (seen) => repliesTo(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
         'it is the first to answer': (seen) => repliesTo(D, seen)[0]?.from === A,
@@ -195,11 +196,11 @@ export const pbft: Lesson = {
     },
     {
       name: 'Two liars',
-      setup: FOUR,
-      before: [wait(60), lie(A), lie(B), wait(30)],
-      says: say`Four replicas again, but now two of them lie. ${A} leads, and ${B} agrees with whatever ${A} says.`,
+      setup: FOUR_REPLICAS,
+      introCues: [wait(60), lie(A), lie(B), wait(30)],
+      caption: say`Four replicas again, but now two of them lie. ${A} leads, and ${B} agrees with whatever ${A} says.`,
       question: {
-        asks: 'Clients write x = 1 and x = 2. What do C and D save?',
+        prompt: 'Clients write x = 1 and x = 2. What do C and D save?',
         options: [
           [
             'Nothing, as before',
@@ -214,15 +215,16 @@ export const pbft: Lesson = {
           ['Different values', ({ end }) => savedBy(end, C) === 'x=1' && savedBy(end, D) === 'x=2'],
         ],
       },
-      shows: [write(A, 1), write(A, 2), contradiction],
-      because: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
+      answerCues: [write(A, 1), write(A, 2), untilContradiction],
+      explanation: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
       claims: {
         'A leads': ({ start }) => leaderIds(start).join() === '1',
-        'A and B lie': ({ start }) => start.members.map(({ lies }) => lies).join() === 'true,true,false,false',
+        'A and B lie': ({ start }) =>
+          start.members.map(({ isByzantine }) => isByzantine).join() === 'true,true,false,false',
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Against one liar it takes four replicas, against two it takes seven: three for each liar, and one more.',
     'Any two groups of three share an honest replica, which never agrees with two different writes.',
     'A client believes what two replicas say if one can lie, and what three say if two can.',

@@ -1,19 +1,19 @@
 import {
-  allFollow,
   cutOff,
-  differ,
   isAnswered,
   isSaved,
   leaderIds,
-  leads,
   member,
   replicasWith,
-  running,
-  saved,
-  someoneLeads,
+  runningIds,
   start,
   stop,
   until,
+  untilAllFollow,
+  untilAnyElected,
+  untilElected,
+  untilSaved,
+  untilWorldsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -38,10 +38,10 @@ export const quorums: Lesson = {
   steps: [
     {
       name: 'Five copies',
-      before: [allFollow, wait(30)],
-      says: say`Five replicas keep the same data. ${C} leads them, so it takes the writes.`,
+      introCues: [untilAllFollow, wait(30)],
+      caption: say`Five replicas keep the same data. ${C} leads them, so it takes the writes.`,
       question: {
-        asks: 'A client writes x = 1. Who gets a copy?',
+        prompt: 'A client writes x = 1. Who gets a copy?',
         options: [
           [
             'Only C',
@@ -56,8 +56,8 @@ export const quorums: Lesson = {
           ['All five', ({ end }) => replicasWith(end, 1).length === 5],
         ],
       },
-      shows: [write(C, 1), until('all have x = 1', (scene) => replicasWith(scene, 1).length === 5), wait(20)],
-      because: say`${C} copies x = 1 to all others. The box is hollow at first, and solid once the write is saved.`,
+      answerCues: [write(C, 1), until('all have x = 1', (scene) => replicasWith(scene, 1).length === 5), wait(20)],
+      explanation: say`${C} copies x = 1 to all others. The box is hollow at first, and solid once the write is saved.`,
       claims: {
         'C leads': ({ start }) => leaderIds(start).join() === '3',
         'x = 1 is saved in the end': ({ end }) => isSaved(end, 1),
@@ -65,12 +65,12 @@ export const quorums: Lesson = {
     },
     {
       name: 'Two stop',
-      before: [stop(B), wait(25), stop(E), wait(25)],
-      says: say`${B} and ${E} stop. Three of the five replicas still run.`,
+      introCues: [stop(B), wait(25), stop(E), wait(25)],
+      caption: say`${B} and ${E} stop. Three of the five replicas still run.`,
       question: {
-        asks: 'Can the cluster save x = 2?',
+        prompt: 'Can the cluster save x = 2?',
         options: [
-          ['Yes, three are enough', ({ end }) => isSaved(end, 2) && running(end).length === 3],
+          ['Yes, three are enough', ({ end }) => isSaved(end, 2) && runningIds(end).length === 3],
           [
             'No, all five must have it',
             ({ end }) => !isSaved(end, 2),
@@ -78,13 +78,13 @@ export const quorums: Lesson = {
           ],
           [
             'Only after B and E return',
-            ({ end }) => isSaved(end, 2) && running(end).length === 5,
+            ({ end }) => isSaved(end, 2) && runningIds(end).length === 5,
             'B and E may never return, so the cluster does not wait for them.',
           ],
         ],
       },
-      shows: [write(C, 2), saved(2), wait(40)],
-      because: say`Three of five are a majority: more than half. ${C} waits for no more, and tells the client that x = 2 is saved.`,
+      answerCues: [write(C, 2), untilSaved(2), wait(40)],
+      explanation: say`Three of five are a majority: more than half. ${C} waits for no more, and tells the client that x = 2 is saved.`,
       claims: {
         'A, C and D have x = 2': ({ end }) => replicasWith(end, 2).join() === '1,3,4',
         'C leads': ({ end }) => leaderIds(end).join() === '3',
@@ -92,10 +92,10 @@ export const quorums: Lesson = {
     },
     {
       name: 'Three stop',
-      before: [stop(D), wait(25)],
-      says: say`${D} stops, too. Only ${A} and ${C} still run.`,
+      introCues: [stop(D), wait(25)],
+      caption: say`${D} stops, too. Only ${A} and ${C} still run.`,
       question: {
-        asks: 'C gets x = 3. What happens to it?',
+        prompt: 'C gets x = 3. What happens to it?',
         options: [
           [
             'C refuses it',
@@ -110,8 +110,8 @@ export const quorums: Lesson = {
           ['It waits for a third copy', ({ end }) => replicasWith(end, 3).length === 2 && !isSaved(end, 3)],
         ],
       },
-      shows: [write(C, 3), wait(60)],
-      because: say`Two of five are no majority. x = 3 stays hollow, and its client waits for an answer.`,
+      answerCues: [write(C, 3), wait(60)],
+      explanation: say`Two of five are no majority. x = 3 stays hollow, and its client waits for an answer.`,
       claims: {
         'A and C have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3',
         'the client has no answer': ({ recording, end }) => !isAnswered(recording, end, 3),
@@ -119,12 +119,12 @@ export const quorums: Lesson = {
     },
     {
       name: 'One returns',
-      before: [start(D), wait(2)],
-      says: say`${D} starts again. It has never heard of x = 3.`,
+      introCues: [start(D), wait(2)],
+      caption: say`${D} starts again. It has never heard of x = 3.`,
       question: {
-        asks: 'What becomes of x = 3?',
+        prompt: 'What becomes of x = 3?',
         options: [
-          ['It is saved after all', ({ end }) => isSaved(end, 3) && running(end).length === 3],
+          ['It is saved after all', ({ end }) => isSaved(end, 3) && runningIds(end).length === 3],
           [
             'It is lost',
             ({ end }) => replicasWith(end, 3).length === 0,
@@ -137,8 +137,8 @@ export const quorums: Lesson = {
           ],
         ],
       },
-      shows: [saved(3), wait(40)],
-      because: say`${D} gets the third copy. Now a majority has x = 3, and the client gets its answer.`,
+      answerCues: [untilSaved(3), wait(40)],
+      explanation: say`${D} gets the third copy. Now a majority has x = 3, and the client gets its answer.`,
       claims: {
         'A, C and D have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3,4',
         'the client has its answer': ({ recording, end }) => isAnswered(recording, end, 3),
@@ -146,10 +146,10 @@ export const quorums: Lesson = {
     },
     {
       name: 'The overlap',
-      before: [stop(A), stop(C), wait(20), start(B), start(E), wait(2)],
-      says: say`${A} and ${C} stop. ${B} and ${E} return, and have never heard of x = 3.`,
+      introCues: [stop(A), stop(C), wait(20), start(B), start(E), wait(2)],
+      caption: say`${A} and ${C} stop. ${B} and ${E} return, and have never heard of x = 3.`,
       question: {
-        asks: 'Is x = 3 lost?',
+        prompt: 'Is x = 3 lost?',
         options: [
           [
             'Yes, most of its copies are gone',
@@ -164,11 +164,11 @@ export const quorums: Lesson = {
           ],
         ],
       },
-      shows: [leads(D), until('all have x = 3', (scene) => replicasWith(scene, 3).length === 5), wait(40)],
-      because: say`Any three of the five include one that has x = 3. Here it is ${D}, and nobody votes for a leader that knows less than the voter.`,
+      answerCues: [untilElected(D), until('all have x = 3', (scene) => replicasWith(scene, 3).length === 5), wait(40)],
+      explanation: say`Any three of the five include one that has x = 3. Here it is ${D}, and nobody votes for a leader that knows less than the voter.`,
       claims: {
         'only D of the running replicas has x = 3': ({ start: scene }) =>
-          running(scene)
+          runningIds(scene)
             .filter((id) => replicasWith(scene, 3).includes(id))
             .join() === '4',
         'B and E vote for D': ({ end }) => [B, E].every((id) => member(end, D).votes.includes(id)),
@@ -181,10 +181,10 @@ export const quorums: Lesson = {
         withRule: { setup: CORRECT, note: 'it takes three copies' },
         withoutRule: { setup: BUGGY, note: 'two copies are enough' },
       },
-      before: [allFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), differ],
-      says: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,
+      introCues: [untilAllFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), untilWorldsDiverge],
+      caption: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,
       question: {
-        asks: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
+        prompt: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
         options: [
           [
             'Yes, where x = 1 is saved',
@@ -199,9 +199,9 @@ export const quorums: Lesson = {
           ],
         ],
       },
-      shows: [wait(20), stop(B), stop(C), someoneLeads],
-      loses: 1,
-      because: say`Two replicas and the other three have none in common, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
+      answerCues: [wait(20), stop(B), stop(C), untilAnyElected],
+      lostValue: 1,
+      explanation: say`Two replicas and the other three have none in common, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
       claims: {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
@@ -210,7 +210,7 @@ export const quorums: Lesson = {
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A write is saved once a majority, or quorum, has it: three of five.',
     'Five replicas can lose any two, and go on.',
     'Two majorities always share a replica. So what a majority has is never forgotten, but two copies can be.',

@@ -1,17 +1,17 @@
 import {
-  allFollow,
   cutOff,
-  differ,
   isSaved,
   leaderIds,
-  leads,
   member,
   messagesLabelled,
   read,
   readResultAt,
-  saved,
   slowClock,
   until,
+  untilAllFollow,
+  untilElected,
+  untilSaved,
+  untilWorldsDiverge,
   wait,
   write,
 } from '../cues.ts';
@@ -24,17 +24,17 @@ const CORRECT = { ...SETUP, seed: 19 } as const;
 const BUGGY = { ...CORRECT, bug: 'r9-any-member-answers-reads' } as const;
 const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
 
-const FIRST_WRITE: readonly Cue[] = [allFollow, wait(30), write(C, 1), saved(1), wait(45)];
+const FIRST_WRITE: readonly Cue[] = [untilAllFollow, wait(30), write(C, 1), untilSaved(1), wait(45)];
 /** C is partitioned off, and the others elect A and commit x = 2. */
-const DEPOSE_C: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
+const DEPOSE_C: readonly Cue[] = [cutOff([B, C], 5), untilElected(A), wait(5), write(A, 2), untilSaved(2), wait(15)];
 const READ_AT_C: readonly Cue[] = [read(C), wait(50)];
 const untilAnswered = until('C answers', (scene) => readResultAt(scene, C) !== null);
 
 const readReturns =
   (answer: string | null): Check =>
   ({ recording, start, end }) => {
-    const heard = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
-    return (heard !== undefined && heard.time <= end.atUs ? `x=${String(heard.value)}` : null) === answer;
+    const response = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
+    return (response !== undefined && response.time <= end.atUs ? `x=${String(response.value)}` : null) === answer;
   };
 const readResultOptions = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
   ['x = 1', readReturns('x=1'), whyNot.old],
@@ -42,7 +42,7 @@ const readResultOptions = (whyNot: { old?: string; fresh?: string; nothing?: str
   ['Nothing yet', readReturns(null), whyNot.nothing],
 ];
 
-const leadsAtFirst: Check = ({ start }) => leaderIds(start).join() === '3' && isSaved(start, 1);
+const isCInitialLeader: Check = ({ start }) => leaderIds(start).join() === '3' && isSaved(start, 1);
 const isCStale: Check = ({ start }) =>
   leaderIds(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
 
@@ -61,10 +61,10 @@ export const reads: Lesson = {
   steps: [
     {
       name: 'A read',
-      before: FIRST_WRITE,
-      says: say`${C} leads and has x = 1, which is saved. Now a client wants to read x.`,
+      introCues: FIRST_WRITE,
+      caption: say`${C} leads and has x = 1, which is saved. Now a client wants to read x.`,
       question: {
-        asks: 'The client asks C. What does C do first?',
+        prompt: 'The client asks C. What does C do first?',
         options: [
           [
             'It answers: it has x = 1',
@@ -82,27 +82,27 @@ export const reads: Lesson = {
           ],
         ],
       },
-      shows: [read(C), untilAnswered, wait(25)],
-      because: say`${C} asks whether it still leads, and waits for a majority to say yes. Next, you will see why.`,
+      answerCues: [read(C), untilAnswered, wait(25)],
+      explanation: say`${C} asks whether it still leads, and waits for a majority to say yes. Next, you will see why.`,
       claims: {
-        'C leads and x = 1 is saved': leadsAtFirst,
+        'C leads and x = 1 is saved': isCInitialLeader,
         'the client hears x = 1': readReturns('x=1'),
         'two others say yes': (seen) => messagesLabelled(seen, 'yes').length >= 2,
       },
     },
     {
       name: 'Cut off',
-      before: [cutOff([B, C], 5), wait(15)],
-      says: say`The network is cut, and only ${B} can hear ${C}. Yet ${C} still thinks that it leads.`,
+      introCues: [cutOff([B, C], 5), wait(15)],
+      caption: say`The network is cut, and only ${B} can hear ${C}. Yet ${C} still thinks that it leads.`,
       question: {
-        asks: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What does it hear?',
         options: readResultOptions({
           old: 'x = 1 is still the newest value, but C cannot know that.',
           fresh: 'Nobody has written x = 2, and no news would cross the water.',
         }),
       },
-      shows: READ_AT_C,
-      because: say`Only ${B} says yes, and two of five are no majority. Perhaps the others have a new leader by now, and newer data.`,
+      answerCues: READ_AT_C,
+      explanation: say`Only ${B} says yes, and two of five are no majority. Perhaps the others have a new leader by now, and newer data.`,
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
         'only B says yes': (seen) =>
@@ -116,17 +116,17 @@ export const reads: Lesson = {
         withRule: { setup: CORRECT, note: 'no answer without a majority' },
         withoutRule: { setup: BUGGY, note: 'C answers by itself' },
       },
-      before: [...FIRST_WRITE, ...DEPOSE_C],
-      says: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
+      introCues: [...FIRST_WRITE, ...DEPOSE_C],
+      caption: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
       question: {
-        asks: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What does it hear?',
         options: readResultOptions({
           fresh: 'x = 2 is saved, but only behind the water.',
           nothing: 'C would wait only if it asked a majority, and here it does not.',
         }),
       },
-      shows: [read(C), differ],
-      because: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
+      answerCues: [read(C), untilWorldsDiverge],
+      explanation: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
       claims: {
         'C asks nobody': (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
         'A leads, and C has not heard of x = 2, which is saved': isCStale,
@@ -135,10 +135,10 @@ export const reads: Lesson = {
     {
       name: 'A lease',
       setup: LEASES,
-      before: FIRST_WRITE,
-      says: say`Asking every time is slow. So here ${C} has a lease: a replica that has just heard ${C} elects nobody else for a while.`,
+      introCues: FIRST_WRITE,
+      caption: say`Asking every time is slow. So here ${C} has a lease: a replica that has just heard ${C} elects nobody else for a while.`,
       question: {
-        asks: 'A client asks C for x. How many replicas does C ask?',
+        prompt: 'A client asks C for x. How many replicas does C ask?',
         options: [
           [
             'All four',
@@ -153,33 +153,33 @@ export const reads: Lesson = {
           ['None', (seen) => messagesLabelled(seen, 'do I lead?').length === 0],
         ],
       },
-      shows: [read(C), untilAnswered, wait(30)],
-      because: say`Until the lease ends, nobody else can lead, so the copy of ${C} is up to date. Each majority that hears ${C} renews it.`,
+      answerCues: [read(C), untilAnswered, wait(30)],
+      explanation: say`Until the lease ends, nobody else can lead, so the copy of ${C} is up to date. Each majority that hears ${C} renews it.`,
       claims: {
-        'C leads and x = 1 is saved': leadsAtFirst,
+        'C leads and x = 1 is saved': isCInitialLeader,
         'the client hears x = 1': readReturns('x=1'),
       },
     },
     {
       name: 'A slow clock',
-      before: [slowClock(C, 20), ...DEPOSE_C],
-      says: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
+      introCues: [slowClock(C, 20), ...DEPOSE_C],
+      caption: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
       question: {
-        asks: 'A client asks C for x. What does it hear?',
+        prompt: 'A client asks C for x. What does it hear?',
         options: readResultOptions({
           fresh: 'x = 2 is saved, but only behind the water.',
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),
       },
-      shows: READ_AT_C,
-      because: say`By its own clock, the lease of ${C} has not ended, so it gives an old answer. Leases are safe only if all clocks run about equally fast.`,
+      answerCues: READ_AT_C,
+      explanation: say`By its own clock, the lease of ${C} has not ended, so it gives an old answer. Leases are safe only if all clocks run about equally fast.`,
       claims: {
         'C thinks that it leads': ({ end }) => member(end, C).role === 'leader',
         'A leads, and C has not heard of x = 2, which is saved': isCStale,
       },
     },
   ],
-  learned: [
+  takeaways: [
     'A leader can be replaced without noticing. So its own copy may be old.',
     'Before it answers a read, it asks a majority whether it still leads.',
     'A lease avoids this question, but trusts the clocks. Polder uses leases only if you switch them on.',

@@ -1,18 +1,18 @@
 import {
-  allFollow,
+  allReplicasHave,
   cutOff,
   entriesSent,
-  haveAll,
   heal,
   isSaved,
   leaderIds,
   logText,
   replicasWith,
-  saved,
-  someoneLeads,
   start,
   stop,
   until,
+  untilAllFollow,
+  untilAnyElected,
+  untilSaved,
   wait,
   write,
 } from '../cues.ts';
@@ -31,10 +31,10 @@ export const replication: Lesson = {
   steps: [
     {
       name: 'One order',
-      before: [allFollow, wait(30)],
-      says: say`Each replica keeps a log, its list of writes. ${C} leads.`,
+      introCues: [untilAllFollow, wait(30)],
+      caption: say`Each replica keeps a log, its list of writes. ${C} leads.`,
       question: {
-        asks: 'Two clients write at once: x = 1 to A, x = 2 to E. What do the logs say?',
+        prompt: 'Two clients write at once: x = 1 to A, x = 2 to E. What do the logs say?',
         options: [
           [
             'Each has its own order',
@@ -43,17 +43,18 @@ export const replication: Lesson = {
           ],
           [
             'All have the same order',
-            ({ end }) => haveAll(end, 1, 2) && new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
+            ({ end }) =>
+              allReplicasHave(end, 1, 2) && new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
           ],
           [
             'Only one of them is written',
-            ({ end }) => !haveAll(end, 1, 2),
+            ({ end }) => !allReplicasHave(end, 1, 2),
             'The writes do not compete for one place: the log has room for both.',
           ],
         ],
       },
-      shows: [write(A, 1), write(E, 2), until('all have both', (scene) => haveAll(scene, 1, 2)), wait(30)],
-      because: say`${A} and ${E} pass the writes on to ${C}. It puts them in order, and the others copy its log.`,
+      answerCues: [write(A, 1), write(E, 2), until('all have both', (scene) => allReplicasHave(scene, 1, 2)), wait(30)],
+      explanation: say`${A} and ${E} pass the writes on to ${C}. It puts them in order, and the others copy its log.`,
       claims: {
         'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
         'A and E pass the writes on to C': ({ recording, start: { atUs } }) =>
@@ -66,10 +67,10 @@ export const replication: Lesson = {
     },
     {
       name: 'The gap',
-      before: [stop(B), wait(5), write(C, 3), saved(3), wait(40), start(B), wait(2)],
-      says: say`${B} was stopped while the others saved x = 3. Now it runs again.`,
+      introCues: [stop(B), wait(5), write(C, 3), untilSaved(3), wait(40), start(B), wait(2)],
+      caption: say`${B} was stopped while the others saved x = 3. Now it runs again.`,
       question: {
-        asks: 'What does C send to B?',
+        prompt: 'What does C send to B?',
         options: [
           [
             'Its whole log',
@@ -87,8 +88,8 @@ export const replication: Lesson = {
           ],
         ],
       },
-      shows: [until('B has x = 3', (scene) => replicasWith(scene, 3).includes(B)), wait(30)],
-      because: say`${B} says that x = 3 is missing. ${C} goes back to where both logs agree, and sends the rest.`,
+      answerCues: [until('B has x = 3', (scene) => replicasWith(scene, 3).includes(B)), wait(30)],
+      explanation: say`${B} says that x = 3 is missing. ${C} goes back to where both logs agree, and sends the rest.`,
       claims: {
         'B tells C that its log does not match': ({ recording, start: { atUs } }) =>
           recording.flights.some(
@@ -98,10 +99,10 @@ export const replication: Lesson = {
     },
     {
       name: 'Two logs',
-      before: [cutOff([B, C], 5), wait(15), write(C, 4), wait(30)],
-      says: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so it stays hollow.`,
+      introCues: [cutOff([B, C], 5), wait(15), write(C, 4), wait(30)],
+      caption: say`The network is cut, and ${C} gets x = 4. Only ${B} can copy it, so it stays hollow.`,
       question: {
-        asks: 'Can the other side save x = 5?',
+        prompt: 'Can the other side save x = 5?',
         options: [
           ['Yes, with a leader of its own', ({ end }) => isSaved(end, 5)],
           [
@@ -116,8 +117,8 @@ export const replication: Lesson = {
           ],
         ],
       },
-      shows: [someoneLeads, wait(15), write(A, 5), saved(5), wait(30)],
-      because: say`${A}, ${D} and ${E} are a majority. Now there are two logs: one ends with x = 4, and the other with x = 5.`,
+      answerCues: [untilAnyElected, wait(15), write(A, 5), untilSaved(5), wait(30)],
+      explanation: say`${A}, ${D} and ${E} are a majority. Now there are two logs: one ends with x = 4, and the other with x = 5.`,
       claims: {
         'only B and C have x = 4, which is not saved': ({ end }) =>
           replicasWith(end, 4).join() === '2,3' && !isSaved(end, 4),
@@ -127,10 +128,10 @@ export const replication: Lesson = {
     },
     {
       name: 'One log again',
-      before: [heal, wait(2)],
-      says: say`The water is gone. One log goes on with x = 4 after x = 3, and the other with x = 5.`,
+      introCues: [heal, wait(2)],
+      caption: say`The water is gone. One log goes on with x = 4 after x = 3, and the other with x = 5.`,
       question: {
-        asks: 'Which one comes right after x = 3?',
+        prompt: 'Which one comes right after x = 3?',
         options: [
           [
             'x = 4, because it came first',
@@ -145,8 +146,8 @@ export const replication: Lesson = {
           ],
         ],
       },
-      shows: [until('all have both', (scene) => haveAll(scene, 4, 5)), wait(50)],
-      because: say`${B} and ${C} now follow ${A}, and copy its log. The client of x = 4 still waits, so ${C} passes it on, and it comes after x = 5.`,
+      answerCues: [until('all have both', (scene) => allReplicasHave(scene, 4, 5)), wait(50)],
+      explanation: say`${B} and ${C} now follow ${A}, and copy its log. The client of x = 4 still waits, so ${C} passes it on, and it comes after x = 5.`,
       claims: {
         'x = 4 comes after x = 5 everywhere': ({ end }) => end.members.every(({ log }) => log[4]?.text === 'x=4'),
         'C passes x = 4 on to A': ({ recording, start: { atUs } }) =>
@@ -158,7 +159,7 @@ export const replication: Lesson = {
       },
     },
   ],
-  learned: [
+  takeaways: [
     'The leader puts all writes in one order, and the others copy its log.',
     'A replica that missed something gets what it lacks.',
     'A saved write keeps its place. Any other can still move, or vanish.',

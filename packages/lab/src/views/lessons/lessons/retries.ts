@@ -38,18 +38,18 @@ export const retries: PictureLesson<'fleet'> = {
   steps: [
     {
       name: 'An outage',
-      before: begin({ retries: false }),
-      says: say`A service gets 800 calls a second, and can answer 1,000. During a short outage it manages only 300, so calls pile up.`,
+      introCues: begin({ retries: false }),
+      caption: say`A service gets 800 calls a second, and can answer 1,000. During a short outage it manages only 300, so calls pile up.`,
       question: {
-        asks: 'The outage is over. When are calls answered in time again?',
+        prompt: 'The outage is over. When are calls answered in time again?',
         options: [
           ['At once', (seen) => recoveryS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
           ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverRecovers(seen)],
           ['Never', neverRecovers, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
         ],
       },
-      shows: [toTheEnd],
-      because: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late: they are striped.`,
+      answerCues: [toTheEnd],
+      explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late: they are striped.`,
       claims: {
         'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
         'the service answers 300 during the outage, and 1,000 after it': ({ end }) =>
@@ -59,10 +59,10 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'Try again',
-      before: begin({ retries: true }),
-      says: say`The same outage, but now callers try again: each call that fails is repeated up to three times.`,
+      introCues: begin({ retries: true }),
+      caption: say`The same outage, but now callers try again: each call that fails is repeated up to three times.`,
       question: {
-        asks: 'When are calls answered in time again?',
+        prompt: 'When are calls answered in time again?',
         options: [
           [
             'Sooner than without retries',
@@ -77,8 +77,8 @@ export const retries: PictureLesson<'fleet'> = {
           ['Never', neverRecovers],
         ],
       },
-      shows: [toTheEnd],
-      because: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
+      answerCues: [toTheEnd],
+      explanation: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
       claims: {
         'there are four times as many calls': ({ end }) =>
           Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
@@ -88,10 +88,10 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'A budget',
-      before: begin({ budget: true }),
-      says: say`The service stayed down although its trouble was over: a metastable failure. Now callers have a budget, one retry for ten calls.`,
+      introCues: begin({ budget: true }),
+      caption: say`The service stayed down although its trouble was over: a metastable failure. Now callers have a budget, one retry for ten calls.`,
       question: {
-        asks: 'Does the service come back this time?',
+        prompt: 'Does the service come back this time?',
         options: [
           [
             'Yes, at once',
@@ -102,8 +102,8 @@ export const retries: PictureLesson<'fleet'> = {
           ['No', neverRecovers, 'Callers still retry, but too seldom to use up what the service has to spare.'],
         ],
       },
-      shows: [toTheEnd],
-      because: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
+      answerCues: [toTheEnd],
+      explanation: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
       claims: {
         'there are hardly more than 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
         'there are no retries in good times': ({ end }) => sampleAt(end, 50).retries < 10,
@@ -111,10 +111,10 @@ export const retries: PictureLesson<'fleet'> = {
     },
     {
       name: 'A breaker',
-      before: begin({ breaker: true }),
-      says: say`Another way is a breaker. While half of its calls fail, a caller sends nothing at all for a moment.`,
+      introCues: begin({ breaker: true }),
+      caption: say`Another way is a breaker. While half of its calls fail, a caller sends nothing at all for a moment.`,
       question: {
-        asks: 'With the budget, it took about ten seconds. And now?',
+        prompt: 'With the budget, it took about ten seconds. And now?',
         options: [
           ['Less', (seen) => recoveryS(seen) < 8],
           [
@@ -129,14 +129,14 @@ export const retries: PictureLesson<'fleet'> = {
           ],
         ],
       },
-      shows: [toTheEnd],
-      because: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
+      answerCues: [toTheEnd],
+      explanation: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
       claims: {
         'breakers hold back calls after the outage': ({ end }) => sampleAt(end, 16).refused > 700,
       },
     },
   ],
-  learned: [
+  takeaways: [
     'Retries multiply the calls just when a service can do least. That can keep it down for good.',
     'A budget limits retries to a small share of all calls. Use one wherever you repeat calls.',
     'A breaker gives the service a moment to recover, and fails quickly in the meantime.',

@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { PicturePosition } from '../position.ts';
-import { advanceFrame, currentFrame, picturePlayer } from './show.ts';
+import { advanceFrame, currentFrame, picturePlayer } from './playback.ts';
 import { STAGES } from './stages.ts';
 
 interface LoadedStage {

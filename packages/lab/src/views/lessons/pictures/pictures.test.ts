@@ -10,22 +10,26 @@ const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
 describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))('"%s" is accurate', async (_, step, i) => {
-    const { frames, asked } = await computeFrames(buildScript(lesson, i));
-    const seen: ShownFrames<unknown> = { start: frames[asked], frames: frames.slice(asked), end: frames.at(-1) };
-    const wrong = Object.entries(step.claims).filter(([, check]) => !check(seen as never));
-    expect(wrong.map(([claim]) => claim)).toEqual([]);
-    const right = step.question.options.filter(([, isRight]) => isRight(seen as never));
+    const { frames, questionFrame } = await computeFrames(buildScript(lesson, i));
+    const seen: ShownFrames<unknown> = {
+      start: frames[questionFrame],
+      frames: frames.slice(questionFrame),
+      end: frames.at(-1),
+    };
+    const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(seen as never));
+    expect(falseClaims.map(([claim]) => claim)).toEqual([]);
+    const correctOptions = step.question.options.filter(([, isRight]) => isRight(seen as never));
     expect(
-      right.map(([option]) => option),
+      correctOptions.map(([option]) => option),
       'Exactly one answer is right',
     ).toHaveLength(1);
     expect(
       step.question.options.filter(([, , whyNot]) => whyNot === undefined),
       'Each wrong answer needs an explanation',
-    ).toEqual(right);
+    ).toEqual(correctOptions);
     // The page gets the frames from a worker.
     expect(structuredClone(frames)).toEqual(frames);
     const { frameMs } = await STAGES[lesson.picture]();
-    expect((frames.length - asked) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
+    expect((frames.length - questionFrame) * frameMs, 'The step takes too long to play').toBeLessThan(12_000);
   });
 });

@@ -2,20 +2,23 @@
 import type { PictureId, RecordFrames } from './pictures.ts';
 import type { Frames, Script } from './script.ts';
 
-const RECORDINGS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> } = {
-  clocks: async () => (await import('./clocks/recording.ts')).recording,
-  registers: async () => (await import('./registers/recording.ts')).recording,
-  fleet: async () => (await import('./fleet/recording.ts')).recording,
-  calls: async () => (await import('./calls/recording.ts')).recording,
-  seeds: async () => (await import('./seeds/recording.ts')).recording,
+const RECORDERS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> } = {
+  clocks: async () => (await import('./clocks/recording.ts')).recordFrames,
+  registers: async () => (await import('./registers/recording.ts')).recordFrames,
+  fleet: async () => (await import('./fleet/recording.ts')).recordFrames,
+  calls: async () => (await import('./calls/recording.ts')).recordFrames,
+  seeds: async () => (await import('./seeds/recording.ts')).recordFrames,
 };
 
-export async function computeFrames({ picture, past, before, shows }: Script): Promise<Frames> {
+export async function computeFrames({ picture, past, introCues, answerCues }: Script): Promise<Frames> {
   // The cast is safe, because a lesson's type guarantees that its parts belong to its picture.
-  const recording = (await RECORDINGS[picture]()) as (
+  const recordFrames = (await RECORDERS[picture]()) as (
     past: readonly unknown[],
     next: readonly unknown[],
   ) => readonly unknown[];
-  const first = recording(past, before);
-  return { frames: [...first, ...recording([...past, ...before], shows)], asked: first.length - 1 };
+  const introFrames = recordFrames(past, introCues);
+  return {
+    frames: [...introFrames, ...recordFrames([...past, ...introCues], answerCues)],
+    questionFrame: introFrames.length - 1,
+  };
 }

@@ -8,14 +8,14 @@ export interface Script {
   /** The parts of all earlier steps. */
   readonly past: readonly unknown[];
   /** The parts that lead up to the question. `answerCues` holds the parts that reveal the answer. */
-  readonly before: readonly unknown[];
-  readonly shows: readonly unknown[];
+  readonly introCues: readonly unknown[];
+  readonly answerCues: readonly unknown[];
 }
 
 export interface Frames {
   readonly frames: readonly unknown[];
   /** The index of the frame shown at the question, which is also the first frame of the answer. */
-  readonly asked: number;
+  readonly questionFrame: number;
 }
 
 /** `id` identifies the step. */
@@ -29,7 +29,7 @@ export interface ToPage extends Frames {
 }
 
 export function buildScript({ picture, steps }: AnyPictureLesson, index: number): Script {
-  const { before = [], shows = [] } = steps[index] ?? {};
-  const past = steps.slice(0, index).flatMap((step) => [...step.before, ...step.shows]);
-  return { picture, past, before, shows };
+  const { introCues = [], answerCues = [] } = steps[index] ?? {};
+  const past = steps.slice(0, index).flatMap((step) => [...step.introCues, ...step.answerCues]);
+  return { picture, past, introCues, answerCues };
 }

@@ -8,7 +8,7 @@ import {
   type RunReport,
   scenario,
 } from '@polder/core/simulation';
-import { type AnyScenario, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
+import { type AnyScenario, LATENCY, type RecorderHook, TIMING } from '../../../engine/engine.ts';
 import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
@@ -37,7 +37,7 @@ function bugRules({ id }: ZooBug): Rules {
 /** The only invariant that is checked, because the picture cannot show violations of the others. */
 const INVARIANT = { rule: 'One value chosen' };
 
-function scenarioOf(bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean): AnyScenario {
+function createScenario(bug: ZooBug, tap: RecorderHook, writeIndexes: WriteIndexes, untilRead: boolean): AnyScenario {
   const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, writeIndexes);
   const sabotage = {
     ...noSabotage<PaxosMessage, Rules>(),
@@ -73,4 +73,4 @@ function lostWrites(report: RunReport, writeIndexes: WriteIndexes): unknown[] {
   return lostValues(report, writeIndexes, (index) => index === lostIndex);
 }
 
-export const bugScenario: BugScenario = { createScenario: scenarioOf, isVisible, lostWrites };
+export const bugScenario: BugScenario = { createScenario, isVisible, lostWrites };

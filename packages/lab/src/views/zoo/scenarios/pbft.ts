@@ -25,7 +25,7 @@ function bugOptions({ id }: ZooBug): PbftSimulationOptions {
   return PBFT_BUGS.find((bug) => bug.id === id)?.change ?? {};
 }
 
-function scenarioOf(bug: ZooBug): AnyScenario {
+function createScenario(bug: ZooBug): AnyScenario {
   return scenario({
     name: scenarioName(bug),
     replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...bugOptions(bug) }),
@@ -41,4 +41,4 @@ function scenarioOf(bug: ZooBug): AnyScenario {
     .check(linearizable()) as unknown as AnyScenario;
 }
 
-export const bugScenario: BugScenario = { createScenario: scenarioOf, isVisible: () => true };
+export const bugScenario: BugScenario = { createScenario, isVisible: () => true };

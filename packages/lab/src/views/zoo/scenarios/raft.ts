@@ -9,7 +9,7 @@ import {
   type Scenario,
   scenario,
 } from '@polder/core/simulation';
-import { type AnyScenario, type Instrumentation, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
+import { type AnyScenario, type Instrumentation, LATENCY, type RecorderHook, TIMING } from '../../../engine/engine.ts';
 import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
 import { splitAppendsByTerm } from '../../../engine/split-appends.ts';
@@ -34,7 +34,12 @@ function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
   return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
 
-function createScenario(bug: ZooBug, tap: Tap, writeIndexes: WriteIndexes, untilRead: boolean): Scenario<RaftTypes> {
+function createScenario(
+  bug: ZooBug,
+  tap: RecorderHook,
+  writeIndexes: WriteIndexes,
+  untilRead: boolean,
+): Scenario<RaftTypes> {
   const options = createRaftOptions({ tap, bug: createSabotage(bug, writeIndexes, untilRead) });
   return scenario<RaftTypes>({
     name: scenarioName(bug, untilRead),

@@ -3,12 +3,12 @@
 import { utf8 } from '@polder/core';
 import type { RegistersHost, Tag } from '@polder/core/registers';
 import {
-  type AskedOfRegisters,
   done,
   type Json,
   linearizable,
   type Protocol,
   REGISTER_BUGS,
+  type RegistersClientRequest,
   type RegistersTypes,
   registers,
   type Scenario,
@@ -25,7 +25,7 @@ interface VersionStatus {
   readonly index: number;
   readonly value: string;
   /** The highest sort key that a majority has reached. */
-  readonly savedIndex: number;
+  readonly quorumIndex: number;
 }
 
 const KEY = 'x';
@@ -57,9 +57,9 @@ function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<Registe
         hosts.set(member, (process as typeof process & { readonly host: RegistersHost }).host);
         const status = process.status.bind(process);
         process.status = () => {
-          const savedIndex = quorumSortKey(hosts, protocol.members);
+          const quorumIndex = quorumSortKey(hosts, protocol.members);
           const index = tagToSortKey(hosts.get(member)?.highestTag(KEY) ?? null);
-          const shown: VersionStatus = { index, value: values.get(index) ?? '', savedIndex };
+          const shown: VersionStatus = { index, value: values.get(index) ?? '', quorumIndex };
           return { ...status(), shown };
         };
         return process;
@@ -113,10 +113,10 @@ const ADAPTER: ProtocolAdapter = {
     }
   },
   toMemberState: ({ shown }) => {
-    const { index, value, savedIndex } = shown as VersionStatus;
+    const { index, value, quorumIndex } = shown as VersionStatus;
     const log = value === '' ? [] : [{ index, term: 0, text: `${KEY}=${value}` }];
     // An empty `state` keeps the replica from being labelled as a follower.
-    return { log, commitIndex: savedIndex, state: [] };
+    return { log, commitIndex: quorumIndex, state: [] };
   },
 };
 
@@ -135,7 +135,7 @@ const SINGLE_KEY_WORKLOAD: Workload = {
   next: ({ f, key, value }, answers) => {
     const [answer] = answers as readonly { readonly v: number | null }[];
     if (answer !== undefined) return done(f === 'read' ? answer.v : value);
-    const request: AskedOfRegisters['request'] =
+    const request: RegistersClientRequest['request'] =
       f === 'read'
         ? { type: 'read', key, ...REQUEST_OPTIONS }
         : { type: 'write', key, value: utf8(JSON.stringify(value)), tag: null, ...REQUEST_OPTIONS };

@@ -50,5 +50,5 @@ export async function readRevisionsThrough(stream: WatchStream, last: number): P
 }
 
 export function sequence(first: number, last: number): number[] {
-  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
 }

@@ -29,8 +29,8 @@ async function putUntilCrash(client: Client, prefix: string, crash: () => Promis
   const acknowledged: string[] = [];
   let crashing: Promise<void> | undefined;
   const writer = async (_: unknown, id: number): Promise<void> => {
-    for (let at = 0; ; at++) {
-      const key = `${prefix}/${id}/${at}`;
+    for (let index = 0; ; index++) {
+      const key = `${prefix}/${id}/${index}`;
       await client.put(key, { value: VALUE });
       if (acknowledged.push(key) === 300) crashing = crash();
     }
@@ -95,7 +95,7 @@ test('a crash during the compaction of a final deletion does not lower the revis
   const cluster = await launch(1);
   const member = await cluster.leader();
   const client = await connectClient(member);
-  await Promise.all(Array.from({ length: 3_000 }, (_, at) => client.put(`key${at}`)));
+  await Promise.all(Array.from({ length: 3_000 }, (_, index) => client.put(`key${index}`)));
   const all = { key: utf8('\0'), rangeEnd: utf8('\0') };
   const { header } = rpc.DeleteRangeResponse.decode(await client.call('KV/DeleteRange', rpc.DeleteRangeRequest, all));
   await client.call('KV/Compact', rpc.CompactionRequest, { revision: header?.revision });
@@ -115,13 +115,13 @@ test('a paused member, leader or follower, serves no stale read when it resumes'
     const [paused, writer] = role === 'leader' ? [leader, others[0]] : others;
     const client = await connectClient(paused);
     // These reads are in flight during the pause. Their ReadIndex responses must not be reused for later reads.
-    const earlier = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
+    const readsBeforePause = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.pause(paused);
     await retryRequest(writer, (each) => each.put('key', { value: utf8(role) }));
-    const later = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
+    const readsDuringPause = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.repair();
-    await earlier;
-    const values = (await later).flatMap((read) => (read.status === 'fulfilled' ? [read.value.join()] : []));
+    await readsBeforePause;
+    const values = (await readsDuringPause).flatMap((read) => (read.status === 'fulfilled' ? [read.value.join()] : []));
     values.push((await retryRequest(paused, (each) => each.get('key'))).join());
     expect(new Set(values)).toEqual(new Set([role]));
   }

@@ -57,13 +57,13 @@ async function setUp() {
    * Runs `duringPartition` while the follower is partitioned, and returns once the follower has begun to install a
    * snapshot.
    */
-  const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
+  const forceSnapshot = async (duringPartition = async (): Promise<void> => undefined): Promise<void> => {
     // Retry with more puts, because how soon the leader truncates its log depends on the disk's speed.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
       network.cut(lagging.name);
       const before = laggingStoreCount();
-      if (puts === PUTS) await during();
-      for (let at = 0; at < puts; at++) await leader.put(`key${at % 7}`, 'v');
+      if (puts === PUTS) await duringPartition();
+      for (let index = 0; index < puts; index++) await leader.put(`key${index % 7}`, 'v');
       network.heal();
       await expect.poll(() => lagging.leader()?.name).toBe(leader.leader()?.name);
       resume();

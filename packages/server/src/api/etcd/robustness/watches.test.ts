@@ -16,7 +16,7 @@ async function start(options: Pick<MemberOptions, 'dataDirectory' | 'watchProgre
 }
 
 async function putLarge(member: Member): Promise<number> {
-  for (let at = 0; at < LARGE.puts; at++) await member.put(`key${at % 10}`, LARGE.value);
+  for (let index = 0; index < LARGE.puts; index++) await member.put(`key${index % 10}`, LARGE.value);
   return member.status().revision;
 }
 
@@ -86,15 +86,15 @@ test('a slow watch receives a deletion that happened at the compaction revision'
   stream.pause();
   await putLarge(member);
   // This watch is created while the stream is blocked, so it reads only after the compaction.
-  const deletion = member.status().revision + 1;
-  stream.create({ key: Buffer.from('deleted'), start_revision: deletion });
+  const deletionRevision = member.status().revision + 1;
+  stream.create({ key: Buffer.from('deleted'), start_revision: deletionRevision });
   await member.delete('deleted');
   await putLarge(member);
-  await member.propose({ type: 'compact', revision: deletion, physical: true }, {});
+  await member.propose({ type: 'compact', revision: deletionRevision, physical: true }, {});
   stream.resume();
   let response = await stream.next();
   while (response.watch_id !== '1' || response.created) response = await stream.next();
-  expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
+  expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletionRevision) } }]);
 });
 
 test('a watch from the compaction revision receives that revision’s deletion, even after a restart', async () => {

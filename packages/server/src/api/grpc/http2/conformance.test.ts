@@ -151,7 +151,7 @@ const VIOLATIONS: readonly (readonly [
 
 /** Two servers: one reads each request and responds when it is complete, the other never responds. */
 const SERVERS = {
-  answers: (stream: ServerStream): void =>
+  responds: (stream: ServerStream): void =>
     stream.read(
       createReader({
         onEnd: () => {
@@ -160,7 +160,7 @@ const SERVERS = {
         },
       }),
     ),
-  waits: () => undefined,
+  hangs: () => undefined,
 };
 
 describe.each(Object.entries(SERVERS))(
@@ -169,17 +169,17 @@ describe.each(Object.entries(SERVERS))(
     test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
       serve = handler;
       client.send(PREFACE, settings(), ...frames);
-      const isConnection = scope === 'connection';
+      const isConnectionError = scope === 'connection';
       const { type, stream, payload } = await client.waitForFrame(
         (each) =>
           each.type === FrameType.goAway || (each.type === FrameType.resetStream && each.payload[3] !== ErrorCode.none),
       );
-      expect([type, stream, payload[isConnection ? 7 : 3]]).toEqual(
-        isConnection ? [FrameType.goAway, 0, code] : [FrameType.resetStream, 1, code],
+      expect([type, stream, payload[isConnectionError ? 7 : 3]]).toEqual(
+        isConnectionError ? [FrameType.goAway, 0, code] : [FrameType.resetStream, 1, code],
       );
-      if (isConnection) return void (await once(client.socket, 'close'));
+      if (isConnectionError) return void (await once(client.socket, 'close'));
       // Other requests on the connection are unaffected.
-      serve = SERVERS.answers;
+      serve = SERVERS.responds;
       client.send(request(FIELDS, {}, 3));
       await client.next(FrameType.headers, 3);
     });

@@ -82,20 +82,20 @@ test('parses a request no matter how its bytes are split into chunks', async () 
     data(1, Buffer.from(' world')),
   ]);
   for (const pieceBytes of [1, 2, 7, 10, requestBytes.length]) {
-    let seen: ServerStream['headers'] = {};
+    let receivedHeaders: ServerStream['headers'] = {};
     serve = (stream) => {
-      seen = stream.headers;
+      receivedHeaders = stream.headers;
       echo(stream);
     };
     const client = dial();
     client.socket.setNoDelay(true);
-    for (let at = 0; at < requestBytes.length; at += pieceBytes) {
-      client.socket.write(requestBytes.subarray(at, at + pieceBytes));
+    for (let offset = 0; offset < requestBytes.length; offset += pieceBytes) {
+      client.socket.write(requestBytes.subarray(offset, offset + pieceBytes));
       if (pieceBytes < 10) await new Promise(setImmediate);
     }
     expect(text(await client.next(FrameType.data, 1))[0]).toBe('h');
     await client.next(FrameType.headers, 1);
-    expect(seen).toMatchObject({ ':method': 'POST', more: 'x' });
+    expect(receivedHeaders).toMatchObject({ ':method': 'POST', more: 'x' });
   }
 });
 
@@ -205,7 +205,7 @@ test('a closing connection finishes its calls, refuses new ones, and ends', asyn
 
 describe('one client’s flood does not starve another client:', () => {
   const COUNT = 200;
-  const GRANTED = 1_000_000;
+  const GRANTED_WINDOW_BYTES = 1_000_000;
   /** Busy-waits for longer than one connection's time slice. */
   const busyWait = (): void => {
     for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
@@ -217,53 +217,57 @@ describe('one client’s flood does not starve another client:', () => {
   const FLOODS: Readonly<
     Record<
       string,
-      { before?: Uint8Array[]; storm: Uint8Array[]; serve: (stream: ServerStream, seen: () => void) => void }
+      {
+        setupFrames?: Uint8Array[];
+        floodFrames: Uint8Array[];
+        serve: (stream: ServerStream, onHandled: () => void) => void;
+      }
     >
   > = {
     'many requests': {
-      storm: framesPerStream((stream) => [headers(stream, 5)]),
-      serve: (_, seen) => seen(),
+      floodFrames: framesPerStream((stream) => [headers(stream, 5)]),
+      serve: (_, onHandled) => onHandled(),
     },
     'many cancellations': {
-      before: framesPerStream((stream) => [headers(stream)]),
-      storm: framesPerStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
-      serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
+      setupFrames: framesPerStream((stream) => [headers(stream)]),
+      floodFrames: framesPerStream((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
+      serve: (stream, onHandled) => stream.read(createReader({ onClose: onHandled })),
     },
     'a disconnect with many open requests': {
-      before: framesPerStream((stream) => [headers(stream)]),
-      storm: [],
-      serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
+      setupFrames: framesPerStream((stream) => [headers(stream)]),
+      floodFrames: [],
+      serve: (stream, onHandled) => stream.read(createReader({ onClose: onHandled })),
     },
     'a window increase that unblocks many responses': {
-      before: [settings([4, 0]), ...framesPerStream((stream) => [headers(stream, 5)])],
-      storm: [settings([4, GRANTED])],
-      serve: (stream, seen) => {
+      setupFrames: [settings([4, 0]), ...framesPerStream((stream) => [headers(stream, 5)])],
+      floodFrames: [settings([4, GRANTED_WINDOW_BYTES])],
+      serve: (stream, onHandled) => {
         stream.respond(OK);
-        stream.read(createReader({ onDrain: seen }));
+        stream.read(createReader({ onDrain: onHandled }));
         stream.write(Buffer.from('answer'));
       },
     },
     'data buffered for a paused reader': {
-      before: [headers(1), ...framesPerStream(() => [data(1, new Uint8Array(5_000), 0)])],
-      storm: [headers(3, 5)],
-      serve: (stream, seen) => {
+      setupFrames: [headers(1), ...framesPerStream(() => [data(1, new Uint8Array(5_000), 0)])],
+      floodFrames: [headers(3, 5)],
+      serve: (stream, onHandled) => {
         const [first] = paused;
         if (first !== undefined) return first.resume();
         paused.push(stream);
         stream.pause();
-        stream.read(createReader({ onData: seen }));
+        stream.read(createReader({ onData: onHandled }));
       },
     },
   };
   const paused: ServerStream[] = [];
 
-  test.each(Object.entries(FLOODS))('%s', async (_, { before = [], storm, serve: serveFlood }) => {
+  test.each(Object.entries(FLOODS))('%s', async (_, { setupFrames = [], floodFrames, serve: serveFlood }) => {
     paused.length = 0;
     const other = dialWithPreface();
     await other.next(FrameType.settings, 0);
     const [otherConnection] = connections;
     let handled = 0;
-    let handledBefore = Number.POSITIVE_INFINITY;
+    let handledBeforeOtherClient = Number.POSITIVE_INFINITY;
     serve = (stream) => {
       if (stream.connection !== otherConnection) {
         return serveFlood(stream, () => {
@@ -272,16 +276,16 @@ describe('one client’s flood does not starve another client:', () => {
           busyWait();
         });
       }
-      handledBefore = handled;
+      handledBeforeOtherClient = handled;
       stream.end(END);
     };
     const client = dialWithPreface();
-    client.send(...before, frame(FrameType.ping, 0, 0, new Uint8Array(8)));
+    client.send(...setupFrames, frame(FrameType.ping, 0, 0, new Uint8Array(8)));
     await client.next(FrameType.ping, 0);
-    if (storm.length > 0) client.send(...storm);
+    if (floodFrames.length > 0) client.send(...floodFrames);
     else client.socket.destroy();
     await other.next(FrameType.headers, 1);
-    expect(handledBefore).toBeLessThan(COUNT / 10);
+    expect(handledBeforeOtherClient).toBeLessThan(COUNT / 10);
   });
 });
 
@@ -292,7 +296,7 @@ test('the server stops reading from a slow client, which still gets every reply'
   client.socket.pause();
   const pings = Buffer.alloc(17 * COUNT);
   const ping = frame(FrameType.ping, 0, 0, new Uint8Array(8));
-  for (let at = 0; at < pings.length; at += ping.length) pings.set(ping, at);
+  for (let offset = 0; offset < pings.length; offset += ping.length) pings.set(ping, offset);
   client.send(pings);
   const [connection] = connections;
   await expect.poll(() => connection?.socket.isPaused() && connection.socket.writableLength > 0).toBe(true);
@@ -303,9 +307,9 @@ test('the server stops reading from a slow client, which still gets every reply'
 
 test('a request arrives in order even if its reader pauses and resumes inside a callback', async () => {
   const seen: string[] = [];
-  let ended = (): void => {};
+  let resolveDone = (): void => {};
   const done = new Promise<void>((resolve) => {
-    ended = resolve;
+    resolveDone = resolve;
   });
   serve = (stream) => {
     stream.pause();
@@ -315,7 +319,7 @@ test('a request arrives in order even if its reader pauses and resumes inside a 
         stream.resume();
         seen.push(Buffer.from(bytes).toString());
       },
-      onEnd: ended,
+      onEnd: resolveDone,
       onDrain: () => undefined,
       onClose: () => undefined,
     });

@@ -14,14 +14,14 @@ import {
   encodeFrame,
   Flag,
   FRAME_HEADER_BYTES,
-  type FrameHead,
+  type FrameHeader,
   FrameSplitter,
   FrameType,
   Http2Error,
   MAX_FRAME_BYTES,
   MAX_WINDOW_BYTES,
   uint32,
-  writeFrameHead,
+  writeFrameHeader,
 } from './frames.ts';
 import { HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
 import { ServerStream, STREAM_WINDOW_BYTES } from './stream.ts';
@@ -118,7 +118,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#maxStreams = maxStreams;
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('drain', () => {
-      this.#sendWaiting();
+      this.#resumeBlockedStreams();
       this.#resumeReading();
     });
     socket.on('error', () => socket.destroy());
@@ -143,23 +143,24 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #onData(chunk: Buffer): void {
     if (this.destroyed) return;
     const startMs = performance.now() - this.#spentMs;
-    let at = 0;
+    let offset = 0;
     try {
-      if (this.#remainingPreface.length > 0) at = this.#readPreface(chunk);
-      for (let frames = 1; at < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
-        at = this.#splitter.take(chunk, at);
+      if (this.#remainingPreface.length > 0) offset = this.#readPreface(chunk);
+      for (let frames = 1; offset < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
+        offset = this.#splitter.consume(chunk, offset);
         // Reading the clock costs as much as parsing a small frame.
-        if (at === chunk.length || frames % FRAMES_PER_TIME_CHECK === 0) this.#spentMs = performance.now() - startMs;
+        if (offset === chunk.length || frames % FRAMES_PER_TIME_CHECK === 0)
+          this.#spentMs = performance.now() - startMs;
       }
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error;
       return this.#failConnection(error);
     }
-    if (this.#hasWindowGrown) this.#unblock();
+    if (this.#hasWindowGrown) this.#onInitialWindowGrown();
     if (this.#spentMs < TIME_SLICE_MS && this.#unsentBytes <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
-    if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
+    if (offset < chunk.length) this.socket.unshift(chunk.subarray(offset));
     setImmediate(() => this.#resumeReading());
   }
 
@@ -193,7 +194,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     return length;
   }
 
-  #onFrame(head: FrameHead, payload: Uint8Array): void {
+  #onFrame(head: FrameHeader, payload: Uint8Array): void {
     if (this.destroyed) return;
     const { type, flags, stream } = head;
     if (this.#pendingHeaders !== null && (type !== FrameType.continuation || stream !== this.#pendingHeaders.stream)) {
@@ -234,7 +235,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     return this.#streams.get(id);
   }
 
-  #onDataFrame(head: FrameHead, frame: Uint8Array): void {
+  #onDataFrame(head: FrameHeader, frame: Uint8Array): void {
     const payload = stripPadding(head, frame);
     this.#receiveWindow -= frame.length;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'the connection’s window is exceeded');
@@ -297,7 +298,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     }
     if (isAck) return;
     const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
-    for (let at = 0; at < payload.length; at += 6) this.#onSetting(view.getUint16(at), view.getUint32(at + 2));
+    for (let offset = 0; offset < payload.length; offset += 6)
+      this.#onSetting(view.getUint16(offset), view.getUint32(offset + 2));
     this.#hasSettings = true;
     // The client applies its new settings only after this acknowledgement (§6.5.3).
     this.#push(encodeFrame({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
@@ -334,7 +336,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (bytes === 0) throw new Http2Error(ErrorCode.protocol, 'WINDOW_UPDATE has an increment of 0');
     this.#sendWindow += bytes;
     if (this.#sendWindow > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
-    this.#sendWaiting();
+    this.#resumeBlockedStreams();
   }
 
   // ── sending ──────────────────────────────────────────────────────────────────────────────────────────
@@ -354,7 +356,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   /** Serves waiting streams round-robin. A stream that blocks again goes to the back of the queue. */
-  #sendWaiting(): void {
+  #resumeBlockedStreams(): void {
     if (this.#blockedOnConnection.size === 0) return;
     forEachTimeSliced(this.#blockedOnConnection.values(), (stream) => {
       if (this.sendableBytes <= 0) return false;
@@ -364,11 +366,11 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     });
   }
 
-  #unblock(): void {
+  #onInitialWindowGrown(): void {
     this.#hasWindowGrown = false;
     for (const stream of this.#blockedOnStreamWindow) this.#blockedOnConnection.add(stream);
     this.#blockedOnStreamWindow.clear();
-    this.#sendWaiting();
+    this.#resumeBlockedStreams();
   }
 
   sendHeaders(stream: number, block: Uint8Array, isLast: boolean): void {
@@ -376,15 +378,17 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       this.#hasSentHeaders = true;
       return this.sendHeaders(stream, Buffer.concat([DISABLE_DYNAMIC_TABLE, block]), isLast);
     }
-    const last = isLast ? Flag.endStream : 0;
+    const endStreamFlag = isLast ? Flag.endStream : 0;
     if (block.length <= MAX_FRAME_BYTES) {
-      return this.#push(encodeFrame({ type: FrameType.headers, flags: Flag.endHeaders | last, stream }, block));
+      return this.#push(
+        encodeFrame({ type: FrameType.headers, flags: Flag.endHeaders | endStreamFlag, stream }, block),
+      );
     }
-    for (let at = 0; at < block.length; at += MAX_FRAME_BYTES) {
-      const type = at === 0 ? FrameType.headers : FrameType.continuation;
-      const end = at + MAX_FRAME_BYTES;
-      const flags = (at === 0 ? last : 0) | (end < block.length ? 0 : Flag.endHeaders);
-      this.#push(encodeFrame({ type, flags, stream }, block.subarray(at, end)));
+    for (let offset = 0; offset < block.length; offset += MAX_FRAME_BYTES) {
+      const type = offset === 0 ? FrameType.headers : FrameType.continuation;
+      const end = offset + MAX_FRAME_BYTES;
+      const flags = (offset === 0 ? endStreamFlag : 0) | (end < block.length ? 0 : Flag.endHeaders);
+      this.#push(encodeFrame({ type, flags, stream }, block.subarray(offset, end)));
     }
   }
 
@@ -393,7 +397,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     const head = { type: FrameType.data, flags: isLast ? Flag.endStream : 0, stream };
     if (bytes.length <= MAX_COPIED_PAYLOAD_BYTES) return this.#push(encodeFrame(head, bytes));
     const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
-    writeFrameHead(header, 0, bytes.length, head);
+    writeFrameHeader(header, 0, bytes.length, head);
     this.#push(header);
     this.#push(bytes);
   }
@@ -445,7 +449,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       this.socket.uncork();
     }
     // The socket emits `drain` only after it was full, so resume the waiting streams explicitly.
-    if (this.#blockedOnConnection.size > 0 && !this.socket.writableNeedDrain) setImmediate(() => this.#sendWaiting());
+    if (this.#blockedOnConnection.size > 0 && !this.socket.writableNeedDrain)
+      setImmediate(() => this.#resumeBlockedStreams());
   }
 
   // ── shutdown ─────────────────────────────────────────────────────────────────────────────────────────
@@ -492,7 +497,7 @@ function encodeSetting(setting: number, value: number): Uint8Array {
   return Buffer.concat([Uint8Array.of(0, setting), uint32(value)]);
 }
 
-function stripPadding({ flags }: FrameHead, payload: Uint8Array): Uint8Array {
+function stripPadding({ flags }: FrameHeader, payload: Uint8Array): Uint8Array {
   if ((flags & Flag.padded) === 0) return payload;
   const end = payload.length - (payload[0] ?? 0);
   if (end < 1) throw new Http2Error(ErrorCode.protocol, 'the padding exceeds the frame payload');

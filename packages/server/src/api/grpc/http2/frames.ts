@@ -45,13 +45,13 @@ export const MAX_FRAME_BYTES = 16_384;
 
 export const MAX_WINDOW_BYTES = 2 ** 31 - 1;
 
-export interface FrameHead {
+export interface FrameHeader {
   readonly type: number;
   readonly flags: number;
   readonly stream: number;
 }
 
-export type OnFrame = (head: FrameHead, payload: Uint8Array) => void;
+export type OnFrame = (head: FrameHeader, payload: Uint8Array) => void;
 
 interface FrameRule {
   /** True if the frame belongs to a stream, false if it belongs to the connection, null if either is allowed. */
@@ -75,7 +75,7 @@ const RULES: Readonly<Record<number, FrameRule>> = {
 };
 
 /** Throws an `Http2Error` if the stream id or the size is invalid for this frame type. */
-export function checkFrame({ type, stream }: FrameHead, bytes: number): void {
+export function checkFrame({ type, stream }: FrameHeader, bytes: number): void {
   const rule = RULES[type];
   if (rule === undefined) return;
   if (rule.hasStream !== null && rule.hasStream !== stream > 0) {
@@ -87,18 +87,23 @@ export function checkFrame({ type, stream }: FrameHead, bytes: number): void {
 }
 
 /** Writes a frame header into `target` at `offset`. */
-export function writeFrameHead(target: Buffer, at: number, length: number, { type, flags, stream }: FrameHead): void {
-  target[at] = length >> 16;
-  target[at + 1] = length >> 8;
-  target[at + 2] = length;
-  target[at + 3] = type;
-  target[at + 4] = flags;
-  target.writeUInt32BE(stream, at + 5);
+export function writeFrameHeader(
+  target: Buffer,
+  offset: number,
+  length: number,
+  { type, flags, stream }: FrameHeader,
+): void {
+  target[offset] = length >> 16;
+  target[offset + 1] = length >> 8;
+  target[offset + 2] = length;
+  target[offset + 3] = type;
+  target[offset + 4] = flags;
+  target.writeUInt32BE(stream, offset + 5);
 }
 
-export function encodeFrame(head: FrameHead, payload: Uint8Array): Buffer {
+export function encodeFrame(head: FrameHeader, payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length);
-  writeFrameHead(frame, 0, payload.length, head);
+  writeFrameHeader(frame, 0, payload.length, head);
   frame.set(payload, FRAME_HEADER_BYTES);
   return frame;
 }
@@ -126,21 +131,21 @@ export class FrameSplitter {
    * Consumes one frame from the chunk, or as much of the frame as is available, and returns the next offset to read.
    * Throws an `Http2Error` if the frame is too large, and propagates errors from `onFrame`.
    */
-  take(chunk: Buffer, at: number): number {
-    if (this.#headerBytesRead > 0) return this.#takePart(chunk, at);
-    const start = at + FRAME_HEADER_BYTES;
-    if (chunk.length < start) return this.#takePart(chunk, at);
-    const end = start + readLength(chunk, at);
-    if (chunk.length < end) return this.#takePart(chunk, at);
-    this.#onFrame(readFrameHead(chunk, at), chunk.subarray(start, end));
+  consume(chunk: Buffer, offset: number): number {
+    if (this.#headerBytesRead > 0) return this.#consumePartialFrame(chunk, offset);
+    const start = offset + FRAME_HEADER_BYTES;
+    if (chunk.length < start) return this.#consumePartialFrame(chunk, offset);
+    const end = start + readLength(chunk, offset);
+    if (chunk.length < end) return this.#consumePartialFrame(chunk, offset);
+    this.#onFrame(readFrameHeader(chunk, offset), chunk.subarray(start, end));
     return end;
   }
 
-  #takePart(chunk: Buffer, at: number): number {
-    let next = at;
+  #consumePartialFrame(chunk: Buffer, offset: number): number {
+    let next = offset;
     if (this.#payload === null) {
-      next += chunk.copy(this.#header, this.#headerBytesRead, at);
-      this.#headerBytesRead += next - at;
+      next += chunk.copy(this.#header, this.#headerBytesRead, offset);
+      this.#headerBytesRead += next - offset;
       if (this.#headerBytesRead < FRAME_HEADER_BYTES) return next;
       this.#payload = new Uint8Array(readLength(this.#header, 0));
       this.#payloadBytesRead = 0;
@@ -152,20 +157,20 @@ export class FrameSplitter {
       const payload = this.#payload;
       this.#payload = null;
       this.#headerBytesRead = 0;
-      this.#onFrame(readFrameHead(this.#header, 0), payload);
+      this.#onFrame(readFrameHeader(this.#header, 0), payload);
     }
     return next + part.length;
   }
 }
 
-function readLength(header: Buffer, at: number): number {
-  const length = ((header[at] as number) << 16) | header.readUInt16BE(at + 1);
+function readLength(header: Buffer, offset: number): number {
+  const length = ((header[offset] as number) << 16) | header.readUInt16BE(offset + 1);
   if (length > MAX_FRAME_BYTES) throw new Http2Error(ErrorCode.frameSize, `a frame has ${length} bytes`);
   return length;
 }
 
-function readFrameHead(header: Buffer, at: number): FrameHead {
+function readFrameHeader(header: Buffer, offset: number): FrameHeader {
   // The highest bit of the stream id is reserved.
-  const stream = header.readUInt32BE(at + 5) & 0x7fff_ffff;
-  return { type: header[at + 3] as number, flags: header[at + 4] as number, stream };
+  const stream = header.readUInt32BE(offset + 5) & 0x7fff_ffff;
+  return { type: header[offset + 3] as number, flags: header[offset + 4] as number, stream };
 }

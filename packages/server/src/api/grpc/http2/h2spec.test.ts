@@ -59,8 +59,8 @@ test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () =>
 function failedCases(report: string): string[] {
   const sections = report.matchAll(/<testsuite [^>]*package="([^"]*)"[^>]*>([^]*?)<\/testsuite>/g);
   return [...sections].flatMap(([, section, cases = '']) =>
-    [...cases.matchAll(/<testcase [^>]*>([^]*?)<\/testcase>/g)].flatMap(([, result = ''], at) =>
-      /<(error|failure)>/.test(result) ? [`${section}/${at + 1}`] : [],
+    [...cases.matchAll(/<testcase [^>]*>([^]*?)<\/testcase>/g)].flatMap(([, result = ''], index) =>
+      /<(error|failure)>/.test(result) ? [`${section}/${index + 1}`] : [],
     ),
   );
 }

@@ -107,8 +107,8 @@ export class HeaderDecoder {
   }
 
   #fieldAt(index: number): Field {
-    const dynamic = index - STATIC_TABLE.length;
-    const field = dynamic > 0 ? this.#fields[this.#fields.length - dynamic] : STATIC_TABLE[index - 1];
+    const dynamicIndex = index - STATIC_TABLE.length;
+    const field = dynamicIndex > 0 ? this.#fields[this.#fields.length - dynamicIndex] : STATIC_TABLE[index - 1];
     if (field === undefined) throw compressionError(`there is no field ${index}`);
     return field;
   }
@@ -171,8 +171,8 @@ function classifyField(name: string, value: string): Field['type'] {
  * short field.
  */
 function isFieldName(name: string): boolean {
-  for (let at = 0; at < name.length; at++) {
-    const code = name.charCodeAt(at);
+  for (let index = 0; index < name.length; index++) {
+    const code = name.charCodeAt(index);
     if (code <= 0x20 || code >= 0x7f || code === 0x3a || (code >= 0x41 && code <= 0x5a)) return false;
   }
   return name !== '';

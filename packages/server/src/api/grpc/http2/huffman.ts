@@ -45,15 +45,15 @@ export function decodeHuffman(bytes: Uint8Array): string {
   const end = bytes.length * 8;
   const text = Buffer.allocUnsafe(Math.floor(end / SHORTEST_BITS));
   let length = 0;
-  for (let at = 0; at < end; ) {
+  for (let bitOffset = 0; bitOffset < end; ) {
     // The last byte is padded with ones, a prefix of the EOS code.
-    const next = (at >> 3) + 1;
+    const next = (bitOffset >> 3) + 1;
     const twoBytes = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
-    const shortEntry = SHORT_CODES[(twoBytes >> (8 - (at & 7))) & 0xff] as number;
-    const tableEntry = shortEntry === 0 ? decodeLongCode(bytes, at) : shortEntry;
+    const shortEntry = SHORT_CODES[(twoBytes >> (8 - (bitOffset & 7))) & 0xff] as number;
+    const tableEntry = shortEntry === 0 ? decodeLongCode(bytes, bitOffset) : shortEntry;
     if (tableEntry === 0) break;
-    at += tableEntry >> 8;
-    if (at > end) throw invalidCodeError();
+    bitOffset += tableEntry >> 8;
+    if (bitOffset > end) throw invalidCodeError();
     text[length++] = tableEntry & 0xff;
   }
   return text.toString('latin1', 0, length);
@@ -63,13 +63,13 @@ export function decodeHuffman(bytes: Uint8Array): string {
 function decodeLongCode(bytes: Uint8Array, start: number): number {
   let code = 0;
   for (let bits = 1; bits <= MAX_BITS; bits++) {
-    const at = start + bits - 1;
-    const byte = bytes[at >> 3];
+    const bitOffset = start + bits - 1;
+    const byte = bytes[bitOffset >> 3];
     if (byte === undefined) {
       if (bits > 8 || code !== 2 ** (bits - 1) - 1) throw invalidCodeError();
       return 0;
     }
-    code = code * 2 + ((byte >> (7 - (at & 7))) & 1);
+    code = code * 2 + ((byte >> (7 - (bitOffset & 7))) & 1);
     const offset = code - (FIRST_CODES[bits] as number);
     if (offset < (COUNTS[bits] as number)) {
       return (bits << 8) | (SYMBOLS[(FIRST_SYMBOLS[bits] as number) + offset] as number);

@@ -1,6 +1,6 @@
 /** A test client that sends raw HTTP/2 frames, including invalid ones. */
 import { connect, type Socket } from 'node:net';
-import { encodeFrame, Flag, type FrameHead, FrameSplitter, FrameType, uint32 } from './frames.ts';
+import { encodeFrame, Flag, type FrameHeader, FrameSplitter, FrameType, uint32 } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import type { StreamReader } from './stream.ts';
 
@@ -33,7 +33,7 @@ export const createReader = (callbacks: Partial<StreamReader>): StreamReader => 
   ...callbacks,
 });
 
-export interface ReceivedFrame extends FrameHead {
+export interface ReceivedFrame extends FrameHeader {
   readonly payload: Uint8Array;
 }
 
@@ -47,7 +47,7 @@ export class RawClient {
     const splitter = new FrameSplitter((head, payload) => this.frames.push({ ...head, payload }));
     this.socket.on('error', () => undefined);
     this.socket.on('data', (chunk: Buffer) => {
-      for (let at = 0; at < chunk.length; ) at = splitter.take(chunk, at);
+      for (let offset = 0; offset < chunk.length; ) offset = splitter.consume(chunk, offset);
       this.#onChange();
     });
     this.socket.on('close', () => this.#onChange());
@@ -64,8 +64,8 @@ export class RawClient {
 
   async waitForFrame(isWanted: (frame: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
     for (;;) {
-      const at = this.frames.findIndex(isWanted);
-      if (at !== -1) return this.frames.splice(0, at + 1)[at] as ReceivedFrame;
+      const index = this.frames.findIndex(isWanted);
+      if (index !== -1) return this.frames.splice(0, index + 1)[index] as ReceivedFrame;
       if (this.socket.closed) throw new Error('the connection closed before the expected frame arrived');
       await new Promise<void>((resolve) => {
         this.#onChange = resolve;

@@ -32,14 +32,14 @@ class ReceiveBuffer {
     return this.#end - this.#start;
   }
 
-  push(more: Uint8Array): void {
-    if (this.#end + more.length > this.#bytes.length) {
-      const larger = new Uint8Array(2 * (this.length + more.length));
+  push(chunk: Uint8Array): void {
+    if (this.#end + chunk.length > this.#bytes.length) {
+      const larger = new Uint8Array(2 * (this.length + chunk.length));
       larger.set(this.#bytes.subarray(this.#start, this.#end));
       [this.#bytes, this.#end, this.#start] = [larger, this.length, 0];
     }
-    this.#bytes.set(more, this.#end);
-    this.#end += more.length;
+    this.#bytes.set(chunk, this.#end);
+    this.#end += chunk.length;
   }
 
   /** Removes and returns up to `maxBytes`. The result is never overwritten later. */

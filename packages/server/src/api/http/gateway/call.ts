@@ -56,7 +56,7 @@ export class JsonCall {
     this.#meter = meter;
     this.#onBug = onBug;
     this.#maxMessageBytes = maxMessageBytes;
-    meter.started++;
+    meter.startedCalls++;
     response.once('close', () => {
       if (this.#hasEnded) return;
       this.#settle(GrpcCode.cancelled);
@@ -101,17 +101,17 @@ export class JsonCall {
     const response = this.#response;
     this.#meter.onSent(result.length);
     try {
-      const text = this.#messages.createPieceWriter();
+      const jsonWriter = this.#messages.createPieceWriter();
       for (let piece = await nextWholeMessage(result); piece !== null; piece = await nextWholeMessage(result)) {
         if (this.#hasEnded) break;
         this.#writeHeadOnce();
-        if (!response.write(text.next(piece))) await waitForDrain(response);
+        if (!response.write(jsonWriter.next(piece))) await waitForDrain(response);
         // Yield to the event loop, because converting a piece takes several milliseconds.
         await nextTurn();
       }
       if (this.#hasEnded) return void response.destroy();
       this.#settle(GrpcCode.ok);
-      response.end(text.end());
+      response.end(jsonWriter.end());
     } catch (error) {
       if (response.headersSent) response.destroy();
       throw error;
@@ -157,7 +157,7 @@ export class JsonCall {
   }
 
   #encodeRequest(json: string): Uint8Array {
-    const message = this.#messages.request(json);
+    const message = this.#messages.encodeRequest(json);
     if (message.length > this.#maxMessageBytes) {
       const text = `grpc: received message larger than max (${message.length} vs. ${this.#maxMessageBytes})`;
       throw new GrpcError(GrpcCode.resourceExhausted, text);

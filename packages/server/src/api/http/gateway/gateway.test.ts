@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core';
-import { askEtcd, hasEtcd } from '@polder/test-support/etcd-process';
+import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startMember } from '../../../embed/member/member.ts';
 import { collectGatewayFacts, ETCD_GATEWAY_FACTS } from '../../../testing/gateway-facts.ts';
@@ -26,7 +26,7 @@ describe('the JSON gateway', () => {
   });
 
   test.skipIf(!isEtcdInstalled)('the recorded responses match those of a real etcd', async () => {
-    expect(await askEtcd(collectGatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
+    expect(await withEtcd(collectGatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
   });
 
   test('has a path for every method of etcd’s API that a member serves', () => {

@@ -18,14 +18,20 @@ describe('a stream of JSON objects', () => {
     const text = fc.oneof(fc.string({ unit: 'grapheme' }), fc.constantFrom('"', '\\', '}', '{"', '\\"{'));
     const objects = fc.array(fc.dictionary(text, fc.oneof(text, fc.dictionary(text, text)), { maxKeys: 3 }));
     fc.assert(
-      fc.property(objects, fc.constantFrom('', ' ', '\r\n'), fc.integer({ min: 1, max: 20 }), (all, between, size) => {
-        const bytes = Buffer.from(all.map((each) => JSON.stringify(each) + between).join(''));
-        const splitter = new JsonSplitter(bytes.length);
-        const found: string[] = [];
-        for (let at = 0; at < bytes.length; at += size) found.push(...splitter.push(bytes.subarray(at, at + size)));
-        splitter.end();
-        expect(found).toEqual(all.map((each) => JSON.stringify(each)));
-      }),
+      fc.property(
+        objects,
+        fc.constantFrom('', ' ', '\r\n'),
+        fc.integer({ min: 1, max: 20 }),
+        (values, separator, chunkSize) => {
+          const bytes = Buffer.from(values.map((each) => JSON.stringify(each) + separator).join(''));
+          const splitter = new JsonSplitter(bytes.length);
+          const found: string[] = [];
+          for (let offset = 0; offset < bytes.length; offset += chunkSize)
+            found.push(...splitter.push(bytes.subarray(offset, offset + chunkSize)));
+          splitter.end();
+          expect(found).toEqual(values.map((each) => JSON.stringify(each)));
+        },
+      ),
     );
   });
 
@@ -35,10 +41,11 @@ describe('a stream of JSON objects', () => {
     }
     expect(splitError('{"a":1}', 7)).toBeNull();
     expect(splitError('{"a":1}', 6)).toMatchObject({ code: 8 });
-    const many = (text: string, count: number): string => `{"a":[${Array.from({ length: count }).fill(text).join()}]}`;
-    expect(splitError(many('0', 49_000), 1_000_000)).toBeNull();
+    const objectWithList = (text: string, count: number): string =>
+      `{"a":[${Array.from({ length: count }).fill(text).join()}]}`;
+    expect(splitError(objectWithList('0', 49_000), 1_000_000)).toBeNull();
     for (const text of ['0', '""', '{}', '[]'])
-      expect(splitError(many(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
+      expect(splitError(objectWithList(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
     expect(splitError(`{"a":1} ${'{'.repeat(7)}`, 6)).toMatchObject({ code: 8 });
   });
 });

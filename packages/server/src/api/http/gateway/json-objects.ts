@@ -34,13 +34,13 @@ export class JsonSplitter {
    */
   *push(chunk: Uint8Array): Generator<string, void, void> {
     let start = 0;
-    for (let at = 0; at < chunk.length; at++) {
-      const byte = chunk[at] as number;
+    for (let offset = 0; offset < chunk.length; offset++) {
+      const byte = chunk[offset] as number;
       if (this.#depth === 0 && SPACES.includes(byte)) {
-        start = at + 1;
+        start = offset + 1;
       } else if (this.#consumeByte(byte)) {
-        this.#buffer(chunk.subarray(start, at + 1));
-        start = at + 1;
+        this.#buffer(chunk.subarray(start, offset + 1));
+        start = offset + 1;
         yield this.#takeObject();
       }
     }

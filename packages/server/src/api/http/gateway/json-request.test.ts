@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { createJsonMessages } from './messages.ts';
 
 const parsePut = (json: string): PutRequest =>
-  PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').request(json));
+  PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').encodeRequest(json));
 const INVALID = expect.objectContaining({ code: GrpcCode.invalidArgument });
 
 test.each([
@@ -48,7 +48,7 @@ test.each([
 
 test('the rules hold in nested messages, and unknown fields may occur twice', () => {
   const txn = createJsonMessages('/etcdserverpb.KV/Txn');
-  expect(() => txn.request('{"success":[{"request_put":{"key":"YQ="}}]}')).toThrow(INVALID);
-  expect(() => txn.request('{"compare":[{"version":1,"version":2}]}')).toThrow(INVALID);
+  expect(() => txn.encodeRequest('{"success":[{"request_put":{"key":"YQ="}}]}')).toThrow(INVALID);
+  expect(() => txn.encodeRequest('{"compare":[{"version":1,"version":2}]}')).toThrow(INVALID);
   expect(parsePut('{"x":"\\":","x":{"a":1},"lease" : 5}').lease).toBe(5n);
 });

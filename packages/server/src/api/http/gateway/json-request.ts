@@ -11,7 +11,7 @@ const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;
 const NUMBER = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** Digits of the largest 64-bit integer. */
 const MAX_DIGITS = 20;
-const NOT_INTEGERS: readonly ScalarType[] = [
+const NON_INTEGER_TYPES: readonly ScalarType[] = [
   ScalarType.BOOL,
   ScalarType.STRING,
   ScalarType.BYTES,
@@ -53,10 +53,10 @@ function parse(json: string): unknown {
   let isValid = true;
   let serial = 0;
   try {
-    const numbered = json.replace(STRING, (all, rest: string, colon?: string) =>
-      colon === undefined ? all : `"${serial++}:${rest}:`,
+    const numberedJson = json.replace(STRING, (match, rest: string, colon?: string) =>
+      colon === undefined ? match : `"${serial++}:${rest}:`,
     );
-    const value = parseWithSource(numbered, (_, each, { source }) => {
+    const value = parseWithSource(numberedJson, (_, each, { source }) => {
       // A lone surrogate such as \ud800 would be replaced in UTF-8, which changes the string.
       if (typeof each === 'string') isValid &&= isWellFormed(each);
       return typeof each === 'number' ? new NumberLiteral(source) : each;
@@ -76,8 +76,8 @@ function canonicalizeMessage(type: DescMessage, json: unknown): JsonValue {
   if (json instanceof NumberLiteral) return Number(json.source);
   if (json === null || typeof json !== 'object' || Array.isArray(json)) return json as JsonValue;
   const fields = new Map<string, JsonValue>();
-  for (const [numbered, value] of Object.entries(json)) {
-    const name = numbered.slice(numbered.indexOf(':') + 1);
+  for (const [numberedName, value] of Object.entries(json)) {
+    const name = numberedName.slice(numberedName.indexOf(':') + 1);
     const field = type.fields.find((each) => each.name === name || each.jsonName === name);
     if (field === undefined) continue;
     if (fields.has(field.name)) throw invalidArgumentError(`${qualifiedName(field)} occurs twice`);
@@ -90,7 +90,7 @@ function canonicalizeMessage(type: DescMessage, json: unknown): JsonValue {
 function canonicalizeValue(field: DescField, json: unknown): JsonValue {
   const { message, scalar } = field;
   if (message !== undefined) return canonicalizeMessage(message, json);
-  const isInteger = scalar !== undefined && !NOT_INTEGERS.includes(scalar);
+  const isInteger = scalar !== undefined && !NON_INTEGER_TYPES.includes(scalar);
   if (json instanceof NumberLiteral) return isInteger ? canonicalizeInteger(field, json.source) : Number(json.source);
   if (typeof json !== 'string') return json as JsonValue;
   if (scalar === ScalarType.BYTES) return canonicalizeBase64(field, json);

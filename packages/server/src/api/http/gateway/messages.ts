@@ -10,13 +10,13 @@ const registry = createFileRegistry(create(FileDescriptorSetSchema, { file }));
 
 export interface JsonMessages {
   /** Encodes a JSON request. Throws a GrpcError. */
-  request(json: string): Uint8Array;
+  encodeRequest(json: string): Uint8Array;
   formatResponse(message: Uint8Array): string;
   /** Returns an incremental converter for a long response whose pieces consist of whole fields. */
-  createPieceWriter(): JsonPieces;
+  createPieceWriter(): JsonPieceWriter;
 }
 
-export interface JsonPieces {
+export interface JsonPieceWriter {
   /** Returns the JSON fragment for the next piece. */
   next(message: Uint8Array): string;
   /** Returns the closing JSON fragment. */
@@ -29,7 +29,7 @@ export function createJsonMessages(path: string): JsonMessages {
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
   const { input, output } = defined(method, 'every served method must have a descriptor');
   return {
-    request: (json) => {
+    encodeRequest: (json) => {
       const value = parseRequest(input, json);
       try {
         return toBinary(input, fromJson(input, value));
@@ -44,7 +44,7 @@ export function createJsonMessages(path: string): JsonMessages {
 }
 
 /** Writes an object whose fields arrive in pieces. A list can continue in the next piece. */
-class JsonObjectWriter implements JsonPieces {
+class JsonObjectWriter implements JsonPieceWriter {
   readonly #parse: (message: Uint8Array) => JsonValue;
   /** Name of the list field that is still open, or null. */
   #openList: string | null = null;

@@ -42,8 +42,8 @@ function decodeJson(bytes: Uint8Array): unknown {
 export interface StateCodec<State> {
   /** Whether equal states encode to equal bytes. That cannot be assumed of a user's codec. */
   readonly isDeterministic: boolean;
-  encoding(state: State): StateEncoding;
-  decoding(): StateDecoding<State>;
+  startEncoding(state: State): StateEncoding;
+  startDecoding(): StateDecoding<State>;
 }
 
 /** Adapts a user's codec, whose `encode` and `decode` process the state in one call. */
@@ -51,15 +51,15 @@ export function stateCodec<State>(userCodec: ValueCodec<State> | undefined): Sta
   if (userCodec === undefined || (userCodec.encode === encodeJson && userCodec.decode === decodeJson)) {
     return {
       isDeterministic: true,
-      encoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
-      decoding: () => new JsonDecoding() as StateDecoding<State>,
+      startEncoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
+      startDecoding: () => new JsonDecoding() as StateDecoding<State>,
     };
   }
   return {
     isDeterministic: false,
     // Copy the bytes, because the codec may reuse its buffer.
-    encoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
-    decoding: () => {
+    startEncoding: (state) => singleChunkEncoding(new Uint8Array(userCodec.encode(state))),
+    startDecoding: () => {
       const pieces: Uint8Array[] = [];
       return { write: (bytes) => pieces.push(bytes.slice()), end: () => userCodec.decode(concatBytes(pieces)) };
     },
@@ -73,9 +73,9 @@ export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>)
     write: (bytes) => pieces.push(bytes.slice()),
     end: () => {
       const decoding = newDecoding();
-      const all = pieces.reverse();
+      const remaining = pieces.reverse();
       pieces = [];
-      for (let piece = all.pop(); piece !== undefined; piece = all.pop()) decoding.write(piece);
+      for (let piece = remaining.pop(); piece !== undefined; piece = remaining.pop()) decoding.write(piece);
       return decoding.end();
     },
   };
@@ -95,10 +95,10 @@ export function encodeAll(encoding: StateEncoding): Uint8Array[] {
 
 export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
+  let offset = 0;
   for (const piece of pieces) {
-    bytes.set(piece, at);
-    at += piece.length;
+    bytes.set(piece, offset);
+    offset += piece.length;
   }
   return bytes;
 }

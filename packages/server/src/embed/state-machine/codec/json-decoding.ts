@@ -73,20 +73,20 @@ export class JsonDecoding implements StateDecoding<unknown> {
     const bytes = this.#undecodedBytes;
     /** End of the last complete element. */
     let end = 0;
-    let at = this.#scanOffset;
-    for (; at < bytes.length; at++) {
-      const byte = bytes[at];
+    let offset = this.#scanOffset;
+    for (; offset < bytes.length; offset++) {
+      const byte = bytes[offset];
       if (byte === QUOTE) {
-        const close = endOfString(bytes, at);
+        const close = endOfString(bytes, offset);
         if (close === -1) break;
-        at = close;
+        offset = close;
       } else if (byte === OPEN_BRACKET || byte === OPEN_BRACE) this.#depth++;
       else if (byte === CLOSE_BRACKET || byte === CLOSE_BRACE) {
-        if (this.#depth === 0) return this.#close(at);
+        if (this.#depth === 0) return this.#close(offset);
         this.#depth--;
-      } else if (byte === COMMA && this.#depth === 0) end = at;
+      } else if (byte === COMMA && this.#depth === 0) end = offset;
     }
-    this.#scanOffset = at;
+    this.#scanOffset = offset;
     if (end > 0 || bytes[0] === COMMA) {
       this.#add(bytes.subarray(0, end));
       this.#skip(end + 1);
@@ -109,15 +109,15 @@ export class JsonDecoding implements StateDecoding<unknown> {
     else for (const [name, each] of Object.entries(JSON.parse(`{${elements}}`) as object)) setField(value, name, each);
   }
 
-  #close(at: number): boolean {
-    this.#add(this.#undecodedBytes.subarray(0, at));
-    this.#undecodedBytes = this.#undecodedBytes.subarray(at + 1);
+  #close(offset: number): boolean {
+    this.#add(this.#undecodedBytes.subarray(0, offset));
+    this.#undecodedBytes = this.#undecodedBytes.subarray(offset + 1);
     const { value, name } = this.#openValues.pop() as OpenValue;
-    this.#continueAfter(value, name);
+    this.#addToParent(value, name);
     return true;
   }
 
-  #continueAfter(value: unknown, name: string): void {
+  #addToParent(value: unknown, name: string): void {
     if (this.#openValues.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
     const parent = this.#innermost.value;
     if (Array.isArray(parent)) parent.push(value);
@@ -151,7 +151,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     this.#undecodedBytes = this.#undecodedBytes.subarray(close === -1 ? end : end + 1);
     if (close === -1) return false;
     const { name } = this.#openValues.pop() as OpenValue;
-    this.#continueAfter(pieces.join(''), name);
+    this.#addToParent(pieces.join(''), name);
     return true;
   }
 }
@@ -163,18 +163,18 @@ function setField(object: Record<string, unknown>, name: string, value: unknown)
 }
 
 /** Returns the position of the closing quote, or -1 if the string is incomplete. */
-function endOfString(bytes: Uint8Array, at: number): number {
+function endOfString(bytes: Uint8Array, openingQuote: number): number {
   // Most strings are short, so a loop is faster than `indexOf`.
-  for (let end = at + 1; end < bytes.length; end++) {
+  for (let end = openingQuote + 1; end < bytes.length; end++) {
     if (bytes[end] === QUOTE) return end;
     if (bytes[end] === BACKSLASH) end++;
   }
   return -1;
 }
 
-function backslashesBefore(bytes: Uint8Array, at: number): number {
+function backslashesBefore(bytes: Uint8Array, offset: number): number {
   let count = 0;
-  while (bytes[at - 1 - count] === BACKSLASH) count++;
+  while (bytes[offset - 1 - count] === BACKSLASH) count++;
   return count;
 }
 
@@ -183,8 +183,8 @@ function endOfPiece(bytes: Uint8Array): number {
   let end = bytes.length;
   while (end > 0 && ((bytes[end - 1] as number) & 0xc0) === 0x80) end--;
   if ((bytes[end - 1] as number) >= 0xc0) end--;
-  for (let at = end - 1; at >= Math.max(0, end - ESCAPE_BYTES); at--) {
-    if (bytes[at] === BACKSLASH) return backslashesBefore(bytes, at) % 2 === 0 ? at : end;
+  for (let offset = end - 1; offset >= Math.max(0, end - ESCAPE_BYTES); offset--) {
+    if (bytes[offset] === BACKSLASH) return backslashesBefore(bytes, offset) % 2 === 0 ? offset : end;
   }
   return end;
 }

@@ -10,7 +10,8 @@ const encode = (value: unknown, partLength?: number): Uint8Array =>
 
 function decode(bytes: Uint8Array, partBytes: number, pieceBytes: number): unknown {
   const decoding = new JsonDecoding(partBytes);
-  for (let at = 0; at < bytes.length; at += pieceBytes) decoding.write(bytes.subarray(at, at + pieceBytes));
+  for (let offset = 0; offset < bytes.length; offset += pieceBytes)
+    decoding.write(bytes.subarray(offset, offset + pieceBytes));
   return decoding.end();
 }
 

@@ -62,7 +62,7 @@ export class JsonEncoding implements StateEncoding {
   #stringOffset = 0;
   #needsComma = false;
   /** Cached keys of the last object that was too large. `Object.keys` takes 0.3 µs per key and cannot be split up. */
-  #cachedKeys: { readonly of: object; readonly names: readonly string[] } | null = null;
+  #cachedKeys: { readonly source: object; readonly names: readonly string[] } | null = null;
   /** Remaining length budget for the copy of the current element. */
   #budget = 0;
 
@@ -84,10 +84,10 @@ export class JsonEncoding implements StateEncoding {
       return EMPTY_BYTES;
     }
     if (!hasParts) return null;
-    const texts: string[] = [];
+    const fragments: string[] = [];
     for (let remaining = ENCODE_PARTS_PER_STEP; remaining > 0 && this.#partIndex < this.#parts.length; remaining--)
-      texts.push(this.#encode());
-    return utf8(texts.join(''));
+      fragments.push(this.#encode());
+    return utf8(fragments.join(''));
   }
 
   // ── copying ───────────────────────────────────────────────────────────────────────────────────────────────
@@ -129,7 +129,7 @@ export class JsonEncoding implements StateEncoding {
     if (this.#openContainers.has(element)) throw new TypeError('Converting circular structure to JSON');
     this.#openContainers.add(element);
     this.#parts.push({ type: 'open', text: Array.isArray(element) ? '[' : '{' });
-    const names = this.#cachedKeys?.of === element ? this.#cachedKeys.names : Object.keys(element);
+    const names = this.#cachedKeys?.source === element ? this.#cachedKeys.names : Object.keys(element);
     this.#containers.push(createContainer(element, Array.isArray(element) ? null : names));
   }
 
@@ -166,8 +166,8 @@ export class JsonEncoding implements StateEncoding {
   #copyArray(value: readonly unknown[], depth: number): unknown {
     if (value.length * VALUE_LENGTH > this.#budget) return TOO_LARGE;
     const copy: unknown[] = [];
-    for (let at = 0; at < value.length; at++) {
-      const element = this.#copyValue(applyToJson(value[at], at), depth + 1);
+    for (let index = 0; index < value.length; index++) {
+      const element = this.#copyValue(applyToJson(value[index], index), depth + 1);
       if (element === TOO_LARGE) return TOO_LARGE;
       copy.push(element);
     }
@@ -177,7 +177,7 @@ export class JsonEncoding implements StateEncoding {
   #copyObject(value: object, depth: number): unknown {
     const names = Object.keys(value);
     if (names.length * VALUE_LENGTH > this.#budget) {
-      this.#cachedKeys = { of: value, names };
+      this.#cachedKeys = { source: value, names };
       return TOO_LARGE;
     }
     const copy = { ...value } as Record<string, unknown>;
@@ -233,9 +233,9 @@ function createContainer(value: object, names: readonly string[] | null): Contai
 function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): string {
   if (names === null) return JSON.stringify(copies).slice(1, -1);
   const fields: string[] = [];
-  for (const [at, copy] of copies.entries()) {
+  for (const [index, copy] of copies.entries()) {
     const json = JSON.stringify(copy) as string | undefined;
-    if (json !== undefined) fields.push(`${JSON.stringify(names[at])}:${json}`);
+    if (json !== undefined) fields.push(`${JSON.stringify(names[index])}:${json}`);
   }
   return fields.join();
 }

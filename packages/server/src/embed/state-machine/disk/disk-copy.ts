@@ -57,8 +57,13 @@ export class CopySource implements SnapshotSource {
       while (piece?.length === 0);
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
-      const what = `the state machine failed to copy its state after entry ${this.index}`;
-      throw stateMachineError('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
+      const description = `the state machine failed to copy its state after entry ${this.index}`;
+      throw stateMachineError(
+        'SnapshotFailed',
+        description,
+        cause,
+        'Nothing is lost. Fix the state machine and restart.',
+      );
     }
     const length = new Uint8Array(LENGTH_BYTES);
     new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
@@ -100,7 +105,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   #waitingBytes = 0;
   #isComplete = false;
   #isEnded = false;
-  #isDropped = false;
+  #isAborted = false;
   #changed = Promise.withResolvers<void>();
 
   /** Whether all pieces and their digest have arrived. */
@@ -146,11 +151,11 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 
   #take(length: number): Uint8Array {
-    const all = concatBytes(this.#parts);
-    const rest = all.subarray(length);
+    const buffered = concatBytes(this.#parts);
+    const rest = buffered.subarray(length);
     this.#parts = rest.length === 0 ? [] : [rest];
     this.#partsBytes = rest.length;
-    return all.subarray(0, length);
+    return buffered.subarray(0, length);
   }
 
   /** Ends the iteration. The state machine does not see the end of the copy before this call. */
@@ -162,7 +167,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   /** Makes the state machine's iteration throw, because the rest will not arrive. */
   abort(): void {
-    this.#isDropped = true;
+    this.#isAborted = true;
     this.#notify();
   }
 
@@ -173,13 +178,13 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
 
   /** Resolves once the state machine has consumed all pieces received so far. */
   async whenDrained(): Promise<void> {
-    while (this.#waitingBytes > 0 && !this.#isDropped) await this.#changed.promise;
+    while (this.#waitingBytes > 0 && !this.#isAborted) await this.#changed.promise;
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     for (;;) {
       const piece = this.#pieces.shift();
-      if (this.#isDropped) throw malformedCopyError('been truncated');
+      if (this.#isAborted) throw malformedCopyError('been truncated');
       if (piece !== undefined) {
         yield piece;
         this.#waitingBytes -= piece.length;
@@ -190,6 +195,6 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   }
 }
 
-function malformedCopyError(what: string): PolderError {
-  return new PolderError('MalformedBytes', `The state copy has ${what}. Use another copy.`);
+function malformedCopyError(problem: string): PolderError {
+  return new PolderError('MalformedBytes', `The state copy has ${problem}. Use another copy.`);
 }

@@ -229,8 +229,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       machine.commit(writer.finish());
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
-      const what = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
-      throw stateMachineError('CommitFailed', what, cause, NOTHING_LOST);
+      const description = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
+      throw stateMachineError('CommitFailed', description, cause, NOTHING_LOST);
     }
     this.#state.committed = { index: execution.appliedIndex, term: this.#lastTerm };
     this.overlayBytes = 0;

@@ -61,16 +61,24 @@ test('a failed restore aborts without reading the rest of the backup', async () 
 });
 
 test("a member whose disk is full during its first restore catches up with the leader's next copy", async () => {
-  const cluster = { members: ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 })), network: new LocalNetwork() };
+  const cluster = {
+    members: ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 })),
+    network: new LocalNetwork(),
+  };
   const sizes = { snapshotEntries: 5, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
   let restores = 0;
-  class FullOnce extends Sum {
+  class SumWithFirstRestoreFailing extends Sum {
     override restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
       return restores++ === 0 ? Promise.reject(NO_SPACE) : super.restore(directory, copy);
     }
   }
   const start = async (name: string) => {
-    const options = { ...cluster, name, dataDirectory: temporaryDirectory(), stateMachine: () => new FullOnce() };
+    const options = {
+      ...cluster,
+      name,
+      dataDirectory: temporaryDirectory(),
+      stateMachine: () => new SumWithFirstRestoreFailing(),
+    };
     const member = await startReplicatedOnDisk(options, { sizes });
     onTestFinished(() => member.close({ handOver: false }));
     return member;

@@ -15,7 +15,7 @@ import { startReplicatedOnDisk } from './replicated-on-disk.ts';
 class Words implements DiskStateMachine<string, number, readonly string[]> {
   #file = '';
   #words: string[] = [];
-  #committed = 0;
+  #committedCount = 0;
 
   open(directory: string): Uint8Array | null {
     this.#file = join(directory, 'words');
@@ -23,7 +23,7 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
     const lines = readFileSync(this.#file, 'utf8').trimEnd().split('\n');
     const commits = lines.map((line) => JSON.parse(line) as { words: string[]; record: string });
     this.#words = commits.flatMap(({ words }) => words);
-    this.#committed = this.#words.length;
+    this.#committedCount = this.#words.length;
     return Buffer.from(commits.at(-1)?.record ?? '', 'base64');
   }
 
@@ -32,9 +32,9 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
   }
 
   commit(record: Uint8Array): void {
-    const words = this.#words.slice(this.#committed);
+    const words = this.#words.slice(this.#committedCount);
     appendFileSync(this.#file, `${JSON.stringify({ words, record: Buffer.from(record).toString('base64') })}\n`);
-    this.#committed = this.#words.length;
+    this.#committedCount = this.#words.length;
   }
 
   view(): readonly string[] {
@@ -43,7 +43,7 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
 
   *copy(): Iterable<Uint8Array> {
     const bytes = readFileSync(this.#file);
-    for (let at = 0; at < bytes.length; at += 1_000) yield bytes.subarray(at, at + 1_000);
+    for (let offset = 0; offset < bytes.length; offset += 1_000) yield bytes.subarray(offset, offset + 1_000);
   }
 
   async restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void> {
@@ -58,7 +58,7 @@ class Words implements DiskStateMachine<string, number, readonly string[]> {
 let directory = '';
 let running: Replicated<string, number, readonly string[]>[] = [];
 const network = new LocalNetwork();
-const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 /** Short logs, so that a member that was down needs a snapshot. */
 const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
@@ -135,7 +135,7 @@ it('starts a new cluster from a backup', async () => {
 it('rejects a directory that an in-memory state machine has used', async () => {
   const { startReplicated } = await import('../replicated.ts');
   const dataDirectory = join(directory, 'alone');
-  const inMemory = { apply: (add: string) => add.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };
+  const inMemory = { apply: (word: string) => word.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };
   const inMemoryMember = await startReplicated(
     { dataDirectory, stateMachine: () => inMemory },
     { sizes: { snapshotEntries: 2 } },

@@ -69,7 +69,7 @@ export async function hostOnDisk<Command, Result, View>(
     createHosted,
     withSnapshots(options, environment),
   );
-  const rules = { codec: codecs.command, check: options.check, isRead: true };
+  const rules = { codec: codecs.command, check: options.check, isCommandRequired: true };
   const member = new Replicated<Command, Result, View>(host, {
     encode: (command) => encodeCommand(command, rules),
     decode: (result) => results.decode(result),

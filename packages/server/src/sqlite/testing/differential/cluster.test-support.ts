@@ -11,7 +11,7 @@ import type { Call, Fault } from './scenario.test-support.ts';
 import { definedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
 
 /** Timeout of every call. A call that times out counts as a hang. */
-export const CALL_LIMITS = { timeoutMs: 60_000 };
+export const CALL_OPTIONS = { timeoutMs: 60_000 };
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 /** Each leader stop costs one election timeout. Shorter timeouts cause spurious elections on a busy machine. */
@@ -43,24 +43,25 @@ export class Member {
       return readJournal(sql, 'closed');
     });
     this.db = db;
-    this.closeRound = closeRound.within(CALL_LIMITS);
+    this.closeRound = closeRound.within(CALL_OPTIONS);
     this.#transactions = {
-      common: db.transaction('common', run).within(CALL_LIMITS),
-      own: db.transaction('own', run, { version: db.name }).within(CALL_LIMITS),
+      common: db.transaction('common', run).within(CALL_OPTIONS),
+      own: db.transaction('own', run, { version: db.name }).within(CALL_OPTIONS),
     };
   }
 
   async call({ api, script, features }: Call, ticket: Ticket | null = null): Promise<unknown> {
     if (api === 'transaction')
       return this.#transactions[features.includes('mixedVersions') ? 'own' : 'common'](script, ticket);
-    const bound = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
-    const options = { ...CALL_LIMITS, readBigInts: true };
-    if (api === 'query') return Promise.all(bound.map(({ text, values }) => this.db.query(text, values, options)));
+    const boundStatements = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
+    const options = { ...CALL_OPTIONS, readBigInts: true };
+    if (api === 'query')
+      return Promise.all(boundStatements.map(({ text, values }) => this.db.query(text, values, options)));
     const record = ticket === null ? [] : [{ text: RECORD_CALL, values: ticket }];
     const results =
       api === 'batch'
-        ? (await this.db.batch([...record, ...bound], CALL_LIMITS)).slice(record.length)
-        : await Promise.all(bound.map(({ text, values }) => this.db.execute(text, values, options)));
+        ? (await this.db.batch([...record, ...boundStatements], CALL_OPTIONS)).slice(record.length)
+        : await Promise.all(boundStatements.map(({ text, values }) => this.db.execute(text, values, options)));
     return script.statements.map((statement, index) => {
       const result = results[index];
       return result && { columns: result.columns, rows: result.rows, ...definedCounters(statement, result) };
@@ -98,7 +99,7 @@ export class Cluster {
     await this.heal();
     const columns = 'round integer primary key, calls text not null, closed text';
     const create = `create table ${JOURNAL} (${columns}); insert into ${JOURNAL} values (0, '[]', '[]')`;
-    await this.member(0).db.migrate(create, CALL_LIMITS);
+    await this.member(0).db.migrate(create, CALL_OPTIONS);
     await this.#writeThroughEachMember();
   }
 
@@ -127,7 +128,7 @@ export class Cluster {
   /** Injects the fault. A stop or partition lasts until `heal`. */
   async inject({ type }: Fault, { db }: Member): Promise<void> {
     if (type === 'snapshot') {
-      await Promise.all(this.availableMembers.map((member) => member.db.snapshot(CALL_LIMITS)));
+      await Promise.all(this.availableMembers.map((member) => member.db.snapshot(CALL_OPTIONS)));
     } else if (type === 'leaderTransfer') {
       const leader = await this.#waitForLeader();
       // An election may intervene, which also changes the leader.
@@ -171,7 +172,7 @@ export class Cluster {
   async restore(source: Member): Promise<void> {
     const directory = temporaryDirectory();
     const file = join(directory, 'backup.sqlite');
-    await source.db.backup(file, CALL_LIMITS);
+    await source.db.backup(file, CALL_OPTIONS);
     await this.close();
     this.#directory = directory;
     this.#network = new LocalNetwork();

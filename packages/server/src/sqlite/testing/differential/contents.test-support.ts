@@ -23,17 +23,17 @@ const TABLES = `select name, type, wr from pragma_table_list
   where schema = 'main' and type <> 'view' and (${IS_GENERATED} or name in ('sqlite_sequence', 'sqlite_stat1')) order by name`;
 
 export function readContents(sql: Sql): Contents {
-  const all = (text: string) => sql.prepare(text, { readBigInts: true }).all();
-  const logical = [...all(SCHEMA), ...all('select * from pragma_user_version')].map(canonicalize);
+  const queryAll = (text: string) => sql.prepare(text, { readBigInts: true }).all();
+  const logical = [...queryAll(SCHEMA), ...queryAll('select * from pragma_user_version')].map(canonicalize);
   const physical: string[] = [];
-  for (const { name, type, wr } of all(TABLES)) {
+  for (const { name, type, wr } of queryAll(TABLES)) {
     const table = String(name);
-    for (const { [NOISE_COLUMN]: noise, ...row } of all(selectAll(table, wr === 0n))) {
+    for (const { [NOISE_COLUMN]: noise, ...row } of queryAll(selectAll(table, wr === 0n))) {
       (type === 'shadow' ? physical : logical).push(`${table} ${canonicalize(row)}`);
       if (noise !== undefined) physical.push(`${table} ${canonicalize(noise)}`);
     }
   }
-  const problems = all('select * from pragma_integrity_check').map((row) => row['integrity_check']);
+  const problems = queryAll('select * from pragma_integrity_check').map((row) => row['integrity_check']);
   return { logical, physical, integrity: problems.join('\n') };
 }
 
@@ -44,7 +44,7 @@ function selectAll(table: string, hasRowid: boolean): string {
 }
 
 /** Returns the statements that remove what a scenario has created. They work with foreign keys on and off. */
-export function readCleanup(sql: Sql): string[] {
+export function buildCleanupStatements(sql: Sql): string[] {
   const names = (text: string) =>
     sql
       .prepare(text)

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryOn } from '@polder/test-support/waiting';
 import type { Migration } from '../../index.ts';
-import { CALL_LIMITS, type Cluster, type Member, readJournal } from './cluster.test-support.ts';
-import { findDifference, readCleanup, readContents } from './contents.test-support.ts';
+import { CALL_OPTIONS, type Cluster, type Member, readJournal } from './cluster.test-support.ts';
+import { buildCleanupStatements, findDifference, readContents } from './contents.test-support.ts';
 import type { Coverage } from './coverage.test-support.ts';
 import { type ExpectedOutcome, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
 import type { Call, ConcurrentStep, Fault, MigrationStep, Scenario, Step } from './scenario.test-support.ts';
@@ -52,9 +52,16 @@ export class ScenarioRun {
     const failure = this.#oracle.migrate(definitions);
     if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
     const member = this.#cluster.member(this.#seed);
-    const texts = [...(await member.db.read(readCleanup, CALL_LIMITS)), ...definitions];
-    if (definedBy === 'migration') return member.db.migrate(`-- seed ${this.#seed}\n${toSql(texts)}`, CALL_LIMITS);
-    const statement = { text: toSql(texts), kind: 'other', method: 'exec', isCaught: false, features: [] } as const;
+    const statements = [...(await member.db.read(buildCleanupStatements, CALL_OPTIONS)), ...definitions];
+    if (definedBy === 'migration')
+      return member.db.migrate(`-- seed ${this.#seed}\n${toSql(statements)}`, CALL_OPTIONS);
+    const statement = {
+      text: toSql(statements),
+      kind: 'other',
+      method: 'exec',
+      isCaught: false,
+      features: [],
+    } as const;
     const script = { statements: [statement], ending: 'return', isAsync: false } as const;
     const outcome = await captureOutcome(member.call({ api: 'transaction', script, member: 0, features: [] }));
     if (!isResultLost(outcome)) assertExpected('The schema', outcome, { value: [undefined] });
@@ -69,7 +76,7 @@ export class ScenarioRun {
     const member = this.#cluster.member(step.member);
     if (step.type === 'restore') await this.#cluster.restore(member);
     else {
-      await member.db.vacuum(CALL_LIMITS);
+      await member.db.vacuum(CALL_OPTIONS);
       this.#oracle.vacuum();
     }
     this.#coverage.features.add(step.type);
@@ -109,7 +116,7 @@ export class ScenarioRun {
         .member(call.member + 1, victim)
         .db.read(
           (sql) => ({ order: readJournal(sql, 'calls'), rows: sql.prepare(read.text, { readBigInts: true }).all() }),
-          CALL_LIMITS,
+          CALL_OPTIONS,
         );
       return { call, outcome, observation };
     };
@@ -154,8 +161,8 @@ export class ScenarioRun {
       }
     }
     for (const response of unexplainedFailures) {
-      const what = `Call ${responses.indexOf(response)}, at every position including the last,`;
-      assertExpected(what, response.outcome as Outcome, this.#oracle.call(response.call));
+      const subject = `Call ${responses.indexOf(response)}, at every position including the last,`;
+      assertExpected(subject, response.outcome as Outcome, this.#oracle.call(response.call));
     }
   }
 
@@ -164,7 +171,7 @@ export class ScenarioRun {
     const outcomes = await this.#withFault(step.fault, (victim) => {
       this.trace.push(`-- migration (${step.form}) at ${step.members.length} members\n${toSql(step.statements)}`);
       const members = step.members.map((index) => this.#cluster.member(index, victim));
-      return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_LIMITS))));
+      return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_OPTIONS))));
     });
     const failure = this.#oracle.migrate(step.statements);
     this.#coverage.addMigration(failure);
@@ -188,7 +195,7 @@ export class ScenarioRun {
   async #compareContents(): Promise<void> {
     await this.#cluster.heal();
     const members = this.#cluster.availableMembers;
-    const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, CALL_LIMITS)));
+    const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, CALL_OPTIONS)));
     const expected = readContents(this.#oracle.sql);
     for (const [index, { logical, physical, integrity }] of replicas.entries()) {
       const differences = {
@@ -196,8 +203,8 @@ export class ScenarioRun {
         'differs from member a': findDifference(replicas[0]?.physical ?? [], physical),
         'fails integrity_check': findDifference(['ok'], [integrity]),
       };
-      for (const [what, difference] of Object.entries(differences)) {
-        if (difference !== null) throw new Error(`Member ${members[index]?.db.name} ${what}.\n${difference}`);
+      for (const [problem, difference] of Object.entries(differences)) {
+        if (difference !== null) throw new Error(`Member ${members[index]?.db.name} ${problem}.\n${difference}`);
       }
     }
   }
@@ -214,13 +221,13 @@ function isResultLost(outcome: Outcome): boolean {
   return 'error' in outcome && outcome.error.code === 'ResultLost';
 }
 
-function assertExpected(what: string, outcome: Outcome, expected: ExpectedOutcome): void {
+function assertExpected(subject: string, outcome: Outcome, expected: ExpectedOutcome): void {
   if (isExpected(outcome, expected)) return;
   const toLines = (each: Outcome | ExpectedOutcome): string[] =>
     'value' in each
       ? [each.value].flat().map((result, index) => `result ${index}: ${canonicalize(result)}`)
       : [JSON.stringify(each)];
-  throw new Error(`${what} differs from plain SQLite.\n${findDifference(toLines(expected), toLines(outcome))}`);
+  throw new Error(`${subject} differs from plain SQLite.\n${findDifference(toLines(expected), toLines(outcome))}`);
 }
 
 /** Checks that exactly the successful calls took effect, once each, and that reads are linearizable. */

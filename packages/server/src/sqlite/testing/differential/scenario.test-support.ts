@@ -78,7 +78,7 @@ class ScenarioGenerator {
   generate(): Scenario {
     const choices = this.#choices;
     const audit = `create table audit (${choices.isEnabled('keyless') ? '' : 'id integer primary key, '}event, subject)`;
-    const fills = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
+    const initialInserts = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
     const steps = choices.list(10, 16, () => this.#generateStep());
     const insert = (step: Step): void => void steps.splice(choices.below(steps.length), 0, step);
     if (choices.isEnabled('migration'))
@@ -89,7 +89,7 @@ class ScenarioGenerator {
     return {
       definitions: [audit, ...this.#objects.flatMap(({ definitions }) => definitions)],
       definedBy: choices.isEnabled('transactionalDdl') ? 'transaction' : 'migration',
-      steps: [...fills.map((call): Step => ({ type: 'call', call })), ...steps, { type: 'compare' }],
+      steps: [...initialInserts.map((call): Step => ({ type: 'call', call })), ...steps, { type: 'compare' }],
     };
   }
 
@@ -124,8 +124,8 @@ class ScenarioGenerator {
     const features: Feature[] = api === 'transaction' ? [] : [api];
     const use = (feature: Feature, probability: number): boolean =>
       api === 'transaction' && choices.maybeUse(feature, probability, features);
-    const catches = use('caughtError', 0.5);
-    const statements = generated.map((each) => ({ ...each, method: this.#pickMethod(each), isCaught: catches }));
+    const catchesErrors = use('caughtError', 0.5);
+    const statements = generated.map((each) => ({ ...each, method: this.#pickMethod(each), isCaught: catchesErrors }));
     let ending: Script['ending'] = 'return';
     if (use('thrownError', 0.08)) ending = 'throw';
     else if (use('lateStatement', 0.1)) ending = choices.pick(['await', 'leak']);

@@ -57,7 +57,7 @@ export class Table implements SchemaObject {
   #generateBody(): string {
     const [choices, usedFeatures] = [this.#choices, this.#features];
     const isStrict = choices.maybeUse('strict', 0.4, usedFeatures);
-    const any = isStrict ? 'any' : '';
+    const anyType = isStrict ? 'any' : '';
     const collate = () =>
       choices.maybeUse('collation', 0.7, usedFeatures) ? ` collate ${choices.pick(['nocase', 'rtrim'])}` : '';
     const onConflict = () =>
@@ -67,7 +67,7 @@ export class Table implements SchemaObject {
       autoincrement: () => 'integer primary key autoincrement',
       keyless: () => 'integer',
       textKey: () => `text${collate()} primary key${onConflict()}`,
-      untypedKey: () => `${any} primary key`,
+      untypedKey: () => `${anyType} primary key`,
       compositeKey: () => 'integer',
     };
     const columns = [
@@ -75,7 +75,7 @@ export class Table implements SchemaObject {
       `a integer not null${onConflict()} default 7${choices.pick(['', ' check (a < 98)'])}`,
       `b text${collate()}${choices.chance(0.3) ? ` unique${onConflict()}` : ''}`,
       `c ${isStrict ? 'any' : choices.pick(['', 'blob', 'real', 'numeric', 'text'])}`,
-      `parent ${any}${this.#generateReference()}`,
+      `parent ${anyType}${this.#generateReference()}`,
     ];
     if (choices.maybeUse('generatedColumn', 0.6, usedFeatures)) {
       columns.push(`g text as (${choices.pick(['a * 2', 'upper(b) || a'])}) ${choices.pick(['stored', 'virtual'])}`);
@@ -245,15 +245,15 @@ export class Table implements SchemaObject {
 
   #keyValue(usedFeatures: Feature[]): SQLInputValue {
     const choices = this.#choices;
-    const small = choices.between(1, 60);
+    const smallInteger = choices.between(1, 60);
     if (this.#key === 'textKey') return choices.chance(0.03) ? null : choices.label();
-    if (this.#key === 'untypedKey') return choices.pick([BigInt(small), small, String(small)]);
+    if (this.#key === 'untypedKey') return choices.pick([BigInt(smallInteger), smallInteger, String(smallInteger)]);
     if (choices.maybeUse('largeId', 0.1, usedFeatures)) {
       // After the largest rowid, AUTOINCREMENT fails with SQLITE_FULL. Other tables would pick rowids at random.
       if (this.#key === 'autoincrement' && choices.chance(0.15)) return MAX_ROWID;
-      return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(small);
+      return choices.pick([2n ** 53n, 2n ** 62n, -(2n ** 62n)]) + BigInt(smallInteger);
     }
-    return this.#hasRowid && choices.chance(0.5) ? null : BigInt(small);
+    return this.#hasRowid && choices.chance(0.5) ? null : BigInt(smallInteger);
   }
 
   #integer(): SQLInputValue {

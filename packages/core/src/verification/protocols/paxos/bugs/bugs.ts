@@ -7,7 +7,7 @@ import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/inde
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
-import { createWrappers, halfIsEnough } from '../../zoo/broken-parts.ts';
+import { createWrappers, withHalfQuorum } from '../../zoo/broken-parts.ts';
 import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
@@ -52,8 +52,8 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       source: `${MADE_SIMPLE}, §3`,
       change: {
         replica: received('accept', (message) => {
-          const fills = message.entries.some(({ term }) => term === 0);
-          return fills ? { ...message, entries: message.entries.filter(({ term }) => term > 0) } : message;
+          const hasGapFiller = message.entries.some(({ term }) => term === 0);
+          return hasGapFiller ? { ...message, entries: message.entries.filter(({ term }) => term > 0) } : message;
         }),
       },
       needs: {
@@ -108,7 +108,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       breaks: 'a leader answers reads although half of the members may follow another one',
       source: MASTER_LEASES,
       change: {
-        rules: { ...halfIsEnough(PAXOS_RULES, 'read'), checksQuorum: () => false },
+        rules: { ...withHalfQuorum(PAXOS_RULES, 'read'), checksQuorum: () => false },
       },
       needs: {
         why: 'a client must read from a deposed leader before it steps down',
@@ -194,7 +194,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     's1-half-chooses': {
       breaks: 'an entry counts as chosen when half of the members have accepted it',
       source: `${MADE_SIMPLE}, §2.2`,
-      change: { rules: halfIsEnough(PAXOS_RULES, 'choose') },
+      change: { rules: withHalfQuorum(PAXOS_RULES, 'choose') },
     },
     'paxos-late-entries-apply': {
       breaks: 'an entry that an older leader replicated to a minority is applied after those of a newer leader',

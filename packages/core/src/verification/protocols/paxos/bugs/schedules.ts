@@ -117,7 +117,8 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
   // Member 4 learns of the old entries.
   elect(cluster, 4, [2, 5]);
   mustWrite(cluster, 4, 3_000_000, 'though three of five members are connected');
-  if (cluster.invariants.counts()['late'] === 0) throw new Violation('Schedule', 'no entry of an older leader was chosen late', cluster.nowUs);
+  if (cluster.invariants.counts()['late'] === 0)
+    throw new Violation('Schedule', 'no entry of an older leader was chosen late', cluster.nowUs);
 };
 
 /**
@@ -229,10 +230,11 @@ const carriesEntry = (message: PaxosMessage, index: number): boolean =>
  */
 export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = withLearners(sabotage, seed, 3, 5, recording);
-  const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, to, message) => {
     if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
-    const revealsChange = message.chosenIndex >= changedAt || message.entries.some(({ index }) => index > changedAt);
+    const revealsChange =
+      message.chosenIndex >= changeIndex || message.entries.some(({ index }) => index > changeIndex);
     return revealsChange && to !== 5 ? 'drop' : 'deliver';
   };
   cluster.changeMembership(1, 'promote 4', 'promote 5', 'remove 2', 'remove 3');
@@ -249,8 +251,8 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) 
  */
 export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = withLearners(sabotage, seed, 1, 2, recording);
-  const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
-  cluster.filter = (_, to, message) => (to === 2 && carriesEntry(message, changedAt) ? 'drop' : 'deliver');
+  const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  cluster.filter = (_, to, message) => (to === 2 && carriesEntry(message, changeIndex) ? 'drop' : 'deliver');
   cluster.changeMembership(1, 'promote 2', 'remove 1');
   cluster.run(500_000);
   cluster.filter = null;
@@ -262,12 +264,16 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
     return type === 'applied';
   };
   if (cluster.runUntil(succeeded, 5_000_000)) return;
-  throw new Violation('Liveness', 'member 1 has left, member 2 is the only member, and there is no leader', cluster.nowUs);
+  throw new Violation(
+    'Liveness',
+    'member 1 has left, member 2 is the only member, and there is no leader',
+    cluster.nowUs,
+  );
 };
 
 /** Schedules that expose bugs in read leases. */
 export const leases = leaseSchedules<PaxosMessage, PaxosSabotage>({
   newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
   voteRequestType: 'prepare',
-  answer: 'accepted',
+  responseType: 'accepted',
 });

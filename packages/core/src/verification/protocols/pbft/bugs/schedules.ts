@@ -34,6 +34,6 @@ export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?:
   const cluster = withByzantinePrimary(rules, recording);
   cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
   cluster.run(600 * MS);
-  if (cluster.answers(CLIENT, 1).size > 0) return null;
+  if (cluster.countRepliesByResult(CLIENT, 1).size > 0) return null;
   return 'two members started a view change 200 ms ago, and still wait for a third that has no pending request';
 }

@@ -6,7 +6,7 @@ import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';
 import type { RaftSabotage } from '../protocol.ts';
 import { raftBadDisks } from '../searches.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 
 const needs = {
   why: 'only one in eight seeds of the general search has both the newest rules and a store on disk that may be damaged',

@@ -4,8 +4,8 @@
  * zoo/README.md.
  */
 
-import { events, ignoreDiskErrors, RewrittenStateMachine, skipDiskOperations } from '../../zoo/broken-parts.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { ignoreDiskErrors, RewrittenStateMachine, rewriteEvents, skipDiskOperations } from '../../zoo/broken-parts.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import { powerLossAfterFailedSync } from './schedules.ts';
 
 export const DURABILITY_BUGS = defineRaftBugs({
@@ -13,7 +13,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     breaks: 'a restarted member has lost the entries after its snapshot',
     source: 'Raft paper, Figure 2: log[] is persistent',
     change: {
-      replica: events(() => (event) => [
+      replica: rewriteEvents(() => (event) => [
         event.type === 'start' ? { ...event, recovered: { ...event.recovered, entries: [] } } : event,
       ]),
     },
@@ -22,7 +22,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     breaks: 'recovery drops the last entry of the log',
     source: 'Raft paper, Figure 2: log[] is persistent',
     change: {
-      replica: events(() => (event) => {
+      replica: rewriteEvents(() => (event) => {
         if (event.type !== 'start') return [event];
         return [{ ...event, recovered: { ...event.recovered, entries: event.recovered.entries.slice(0, -1) } }];
       }),
@@ -36,7 +36,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
   'r20-corrupt-middle-cut': {
     breaks: 'corruption in the middle of the log is treated as a torn tail, and everything after it is dropped',
     source: 'Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018',
-    change: { logRules: { isCorruptMiddle: (witness): witness is number => witness === -1 } },
+    change: { logRules: { isCorruptMiddle: (evidence): evidence is number => evidence === -1 } },
   },
   'r24-sync-error-ignored': {
     breaks: 'a failed fsync counts as a success',

@@ -3,15 +3,15 @@
  * `breaks` describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
  */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
-import { events, halfIsEnough, type Rewrite, received, withoutMark } from '../../zoo/broken-parts.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { mapIncoming, type Rewrite, rewriteEvents, sendBeforeDurable, withHalfQuorum } from '../../zoo/broken-parts.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import { lateVotes, leases, oldLeaderReturns } from './schedules.ts';
 
 export const ELECTION_BUGS = defineRaftBugs({
   's1-half-elects': {
     breaks: 'half of the members is enough to elect a leader',
     source: 'Raft paper §5.2',
-    change: { rules: halfIsEnough(RAFT_RULES, 'elect') },
+    change: { rules: withHalfQuorum(RAFT_RULES, 'elect') },
   },
   'r2-votes-again-in-a-term': {
     also: ['S8'],
@@ -22,14 +22,14 @@ export const ELECTION_BUGS = defineRaftBugs({
   'r2-vote-leaves-before-it-is-durable': {
     breaks: 'a vote is sent before it is durable',
     source: 'Raft paper, Figure 2: "updated on stable storage before responding to RPCs"',
-    change: { outbox: withoutMark('voteReply') },
+    change: { outbox: sendBeforeDurable('voteReply') },
   },
   'r2-forgets-its-vote': {
     also: ['S8'],
     breaks: 'a restarted member has forgotten its vote',
     source: 'Raft paper, Figure 2: votedFor is persistent',
     change: {
-      replica: events(() => (event) => [
+      replica: rewriteEvents(() => (event) => [
         event.type === 'start' ? { ...event, recovered: { ...event.recovered, votedFor: 0 } } : event,
       ]),
     },
@@ -38,7 +38,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     breaks: 'a restarted member knows only the term of its last entry',
     source: 'Raft paper, Figure 2: currentTerm is persistent',
     change: {
-      replica: events(() => (event) => {
+      replica: rewriteEvents(() => (event) => {
         if (event.type !== 'start') return [event];
         const { recovered } = event;
         const term = recovered.entries.at(-1)?.term ?? recovered.snapshotTerm;
@@ -81,13 +81,13 @@ export const ELECTION_BUGS = defineRaftBugs({
   'r4-repeated-vote-counts-twice': {
     breaks: 'a duplicated vote message counts as another vote',
     source: 'Raft paper §5.2: a candidate needs the votes of a majority of the servers',
-    change: { replica: events(countDuplicateVotes) },
+    change: { replica: rewriteEvents(countDuplicateVotes) },
   },
   'r4-prevote-counts-as-vote': {
     breaks: 'a late pre-vote counts as a vote',
     source: 'dissertation §9.6',
     change: {
-      replica: received('voteReply', (message, status) =>
+      replica: mapIncoming('voteReply', (message, status) =>
         message.preVote && message.granted && status.role === 'candidate' ? { ...message, preVote: false } : message,
       ),
     },
@@ -96,7 +96,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     breaks: 'a vote of an earlier term counts',
     source: 'Raft paper §5.1',
     change: {
-      replica: received('voteReply', (message, status) =>
+      replica: mapIncoming('voteReply', (message, status) =>
         message.granted && !message.preVote && message.term < status.term ? { ...message, term: status.term } : message,
       ),
     },
@@ -110,7 +110,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     source: 'Raft paper §5.1',
     change: {
       rules: { checksQuorum: () => false },
-      replica: events(() => (event, status) => {
+      replica: rewriteEvents(() => (event, status) => {
         const hasHigherTerm = event.type === 'receive' && 'term' in event.message && event.message.term > status.term;
         return status.role === 'leader' && hasHigherTerm ? [] : [event];
       }),

@@ -12,7 +12,7 @@ import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
 import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import type { Schedule } from './schedules.ts';
 
 type OnTurnArguments = Parameters<Lessor['onTurn']>;

@@ -7,7 +7,7 @@ import { votingSets } from '../../../../consensus/configuration.ts';
 import type { KvRequest, KvResult } from '../../../../kv/index.ts';
 import { WrappedStateMachine } from '../../store/observed.ts';
 import { raftMembershipStorm } from '../searches.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import { lastVoterDies, replaceVotersDuringPartition } from './schedules.ts';
 
 const EMPTY_CONFIGURATION = new Uint8Array(0);
@@ -52,8 +52,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     },
   },
   'r16-leaves-before-it-is-committed': {
-    breaks:
-      'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy',
+    breaks: 'a member that has no vote in its newest configuration never campaigns, although it may hold the only copy',
     source: 'dissertation §4.2.2',
     change: { rules: { mayCampaign: (votesInNewest) => votesInNewest } },
     needs: {

@@ -8,8 +8,15 @@ import { map, varint } from '../../../../consensus/codecs.ts';
 import { RAFT_RULES, type RaftMessage, raftCodec } from '../../../../consensus/raft/index.ts';
 import type { Outbox, Replica } from '../../../../consensus/replica.ts';
 import { intercept } from '../../store/observed.ts';
-import { assumeDurable, effects, halfIsEnough, received, sent, withoutMark } from '../../zoo/broken-parts.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import {
+  assumeDurable,
+  mapEffects,
+  mapIncoming,
+  mapOutgoing,
+  sendBeforeDurable,
+  withHalfQuorum,
+} from '../../zoo/broken-parts.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import { deafLeader, figure8, longAbsence } from './schedules.ts';
 
 export const REPLICATION_BUGS = defineRaftBugs({
@@ -25,7 +32,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
   's1-half-commits': {
     breaks: 'half of the members is enough to commit an entry',
     source: 'Raft paper §5.3',
-    change: { rules: halfIsEnough(RAFT_RULES, 'commit') },
+    change: { rules: withHalfQuorum(RAFT_RULES, 'commit') },
   },
   's1-confirms-before-copying': {
     breaks: 'a leader acknowledges a write immediately, and replicates it only with its next heartbeat',
@@ -38,7 +45,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
   'r2-acknowledged-before-durable': {
     breaks: 'a follower acknowledges entries before they are durable',
     source: 'Raft paper, Figure 2: "updated on stable storage before responding to RPCs"',
-    change: { outbox: withoutMark('appended') },
+    change: { outbox: sendBeforeDurable('appended') },
   },
   'r2-counts-itself-before-durable': {
     also: ['R28'],
@@ -65,7 +72,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     breaks: 'a follower accepts entries from the leader of an earlier term',
     source: 'Raft paper §5.1',
     change: {
-      replica: received('append', (message, status) =>
+      replica: mapIncoming('append', (message, status) =>
         message.term < status.term && status.role === 'follower' ? { ...message, term: status.term } : message,
       ),
     },
@@ -90,7 +97,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     breaks: "a leader mistakes the hint in a rejection for the follower's progress",
     source: 'Raft paper, Figure 2, leaders: a failed AppendEntries changes only nextIndex',
     change: {
-      replica: received('conflict', (message, status) =>
+      replica: mapIncoming('conflict', (message, status) =>
         status.role === 'leader' && message.hintIndex > 0 && message.hintIndex <= status.lastIndex
           ? { type: 'appended', term: message.term, round: message.round, matchIndex: message.hintIndex }
           : message,
@@ -105,7 +112,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
   'r9-half-confirms-reads': {
     breaks: 'half of the members is enough to confirm that a leader still leads',
     source: 'dissertation §6.4',
-    change: { rules: halfIsEnough(RAFT_RULES, 'read') },
+    change: { rules: withHalfQuorum(RAFT_RULES, 'read') },
   },
   'r9-leader-reads-unconfirmed': {
     breaks: 'a leader answers reads without confirming that it still leads',
@@ -130,7 +137,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     breaks: 'a leader ignores rejections, so a follower that fell behind stays behind',
     source: 'Raft paper §5.3: after a rejection, the leader decrements nextIndex and retries',
     change: {
-      replica: received('conflict', (message, status) => (status.role === 'leader' ? null : message)),
+      replica: mapIncoming('conflict', (message, status) => (status.role === 'leader' ? null : message)),
     },
   },
   's7-lost-entries-are-not-sent-again': {
@@ -142,13 +149,13 @@ export const REPLICATION_BUGS = defineRaftBugs({
     breaks: 'a leader never sends its commit index',
     source: 'Raft paper §5.3',
     change: {
-      outbox: sent('append', (message, effect) => ({ ...effect, message: { ...message, commitIndex: 0 } })),
+      outbox: mapOutgoing('append', (message, effect) => ({ ...effect, message: { ...message, commitIndex: 0 } })),
     },
   },
   'r28-applies-before-durable': {
     breaks: "an entry is applied and answered before it is durable in this member's log",
     source: 'zoo rule R28',
-    change: { outbox: effects((effect) => (effect.type === 'apply' ? { ...effect, after: 0 } : effect)) },
+    change: { outbox: mapEffects((effect) => (effect.type === 'apply' ? { ...effect, after: 0 } : effect)) },
   },
   'r11-no-check-quorum': {
     breaks: 'a leader without a majority keeps leading, and its heartbeats prevent an election',
@@ -213,17 +220,17 @@ function mergeAppends(earlier: RaftMessage | undefined, later: Append): Append {
   if (earlier?.type !== 'append' || earlier.term !== later.term) return later;
   const { previousIndex, previousTerm, entries, round } = earlier;
   if (previousIndex + entries.length !== later.previousIndex) return later;
-  const both = { entries: [...entries, ...later.entries], round: Math.max(round, later.round) };
-  return { ...later, previousIndex, previousTerm, ...both };
+  const merged = { entries: [...entries, ...later.entries], round: Math.max(round, later.round) };
+  return { ...later, previousIndex, previousTerm, ...merged };
 }
 
-function sendOnce(outbox: Parameters<ReturnType<typeof effects>>[0]): ReturnType<ReturnType<typeof effects>> {
+function sendOnce(outbox: Parameters<ReturnType<typeof mapEffects>>[0]): ReturnType<ReturnType<typeof mapEffects>> {
   const sentThrough = new Map<number, number>();
   return {
     put: (effect) => {
       if (effect.type !== 'send' || effect.message.type !== 'append') return outbox.put(effect);
-      const through = sentThrough.get(effect.to) ?? 0;
-      const entries = effect.message.entries.filter((entry) => entry.index > through);
+      const lastSentIndex = sentThrough.get(effect.to) ?? 0;
+      const entries = effect.message.entries.filter((entry) => entry.index > lastSentIndex);
       const last = entries.at(-1)?.index;
       if (effect.message.entries.length > 0 && last === undefined) return;
       if (last !== undefined) sentThrough.set(effect.to, last);

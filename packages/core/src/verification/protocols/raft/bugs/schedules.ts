@@ -32,8 +32,8 @@ function newCluster(
 function restrictMessages(cluster: SimulatedCluster, candidate: number, followers: readonly number[]): void {
   cluster.filter = (from, to, message: RaftMessage) => {
     if (message.type === 'requestVote' && from !== candidate) return 'drop';
-    const appends = message.type === 'append' && message.entries.length > 0;
-    return appends && !followers.includes(to) ? 'drop' : 'deliver';
+    const carriesEntries = message.type === 'append' && message.entries.length > 0;
+    return carriesEntries && !followers.includes(to) ? 'drop' : 'deliver';
   };
 }
 
@@ -65,9 +65,9 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
     // Member 2 may receive everything, because two of five are not a majority. Member 3 receives only X, and the append
     // before it, which member 3 rejects.
-    const rejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
-    const old = message.entries.every((entry) => entry.term < message.term);
-    return to === 2 || (to === 3 && (rejected || old)) ? 'deliver' : 'drop';
+    const willBeRejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
+    const hasOnlyOldEntries = message.entries.every((entry) => entry.term < message.term);
+    return to === 2 || (to === 3 && (willBeRejected || hasOnlyOldEntries)) ? 'deliver' : 'drop';
   };
   cluster.run(80_000);
   cluster.crash(1);
@@ -90,8 +90,8 @@ export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
   cluster.run(5_000);
   cluster.crash(1);
   elect(cluster, 2, [1, 3]);
-  const kept = cluster.propose(2, put('kept'));
-  cluster.runUntil(() => cluster.outcome(kept).type === 'applied', 1_000_000);
+  const proposalId = cluster.propose(2, put('kept'));
+  cluster.runUntil(() => cluster.outcome(proposalId).type === 'applied', 1_000_000);
   cluster.crash(2);
   cluster.restart(1);
   restrictMessages(cluster, 1, [2, 3]);
@@ -173,9 +173,9 @@ export const longAbsence: Schedule = (sabotage, seed, recording) => {
   cluster.run(3_000_000);
   cluster.heal();
   cluster.run(1_000_000);
-  const now = cluster.member(cluster.leader()).status()?.term ?? 0;
-  if (cluster.leader() === leader && now === term) return;
-  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${now} though the leader was healthy`;
+  const currentTerm = cluster.member(cluster.leader()).status()?.term ?? 0;
+  if (cluster.leader() === leader && currentTerm === term) return;
+  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${currentTerm} though the leader was healthy`;
   throw new Violation('Stability', sentence, cluster.nowUs);
 };
 
@@ -184,17 +184,17 @@ export const deafLeader: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
-  const deaf = cluster.leader();
-  for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
-  const follower = cluster.ids.find((id) => id !== deaf) ?? 0;
+  const leader = cluster.leader();
+  for (const id of cluster.ids) if (id !== leader) cluster.blockOneWay(id, leader);
+  const follower = cluster.ids.find((id) => id !== leader) ?? 0;
   let id = cluster.propose(follower, put('through'));
-  const accepted = (): boolean => {
+  const hasSucceeded = (): boolean => {
     const { type } = cluster.outcome(id);
     if (type === 'rejected') id = cluster.propose(follower, put('through'));
     return type === 'applied';
   };
-  if (cluster.runUntil(accepted, 5_000_000)) return;
-  const sentence = `no write succeeded within 5 s, though only member ${deaf}, the leader, is unable to receive`;
+  if (cluster.runUntil(hasSucceeded, 5_000_000)) return;
+  const sentence = `no write succeeded within 5 s, though only member ${leader}, the leader, is unable to receive`;
   throw new Violation('Availability', sentence, cluster.nowUs);
 };
 
@@ -248,12 +248,12 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
   const cluster = newCluster(3, sabotage, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
-  const before = cluster.member(2).status()?.lastIndex ?? 0;
+  const previousLastIndex = cluster.member(2).status()?.lastIndex ?? 0;
   cluster.member(2).world.files.failNext('sync', 'EIO');
   // Allow the member to stop after the failed sync, which is the correct behaviour.
   cluster.excuse(2);
   cluster.propose(1, put('x'));
-  cluster.runUntil(() => (cluster.member(2).status()?.lastIndex ?? 0) > before, 100_000);
+  cluster.runUntil(() => (cluster.member(2).status()?.lastIndex ?? 0) > previousLastIndex, 100_000);
   cluster.run(5_000);
   cluster.crash(2);
   cluster.restart(2);
@@ -265,5 +265,5 @@ export const leases = leaseSchedules<RaftMessage, RaftSabotage>({
   newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
   voteRequestType: 'requestVote',
   startsCampaign: (message) => message.type === 'requestVote' && message.preVote,
-  answer: 'appended',
+  responseType: 'appended',
 });

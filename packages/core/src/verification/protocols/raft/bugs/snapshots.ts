@@ -9,7 +9,7 @@ import { NORMAL_NETWORK } from '../../../simulation/world/network.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';
 import { type ClusterOptions, SimulatedCluster } from '../protocol.ts';
-import { defineRaftBugs } from './in-raft.ts';
+import { defineRaftBugs } from './define-raft-bugs.ts';
 import type { Schedule } from './schedules.ts';
 
 const WHY_SCHEDULE_NEEDED =

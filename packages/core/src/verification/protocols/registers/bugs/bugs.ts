@@ -255,8 +255,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       change: { exchanges: false },
     },
     's4-orders-by-wall-clock': {
-      breaks:
-        'versions are ordered by milliseconds alone; in a tie, each member keeps the first that it saw',
+      breaks: 'versions are ordered by milliseconds alone; in a tie, each member keeps the first that it saw',
       source: 'Lamport, "Time, clocks, and the ordering of events in a distributed system" (1978)',
       change: { compare: (a, b) => (a?.time.physicalMs ?? 0) - (b?.time.physicalMs ?? 0) },
     },

@@ -7,7 +7,7 @@ import type { StoryMessage } from '../../../simulation/story/step.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { type ClusterSettings, MS, RegistersCluster, type RegistersTracer } from '../manual-cluster.ts';
-import { stateOf, summarizeContent } from '../protocol.ts';
+import { summarizeContent, summarizeState } from '../protocol.ts';
 
 type Event = Parameters<Registers['step']>[1];
 
@@ -27,7 +27,7 @@ class RecordingTracer implements RegistersTracer {
    * For each member, the recorded step in which it last received a version. The member's state changes only once that
    * version is durable.
    */
-  readonly #lastVersions = new Map<number, number>();
+  readonly #lastVersionSteps = new Map<number, number>();
   /** Each member's wall clock minus the virtual time. */
   readonly #offsetsMs = new Map<number, number>();
 
@@ -57,11 +57,17 @@ class RecordingTracer implements RegistersTracer {
     step();
     this.#noteState(member, cause);
     for (const [client, operation] of this.#pending) {
-      const outcome = this.#cluster.answers.get(client);
+      const outcome = this.#cluster.outcomes.get(client);
       if (outcome === undefined) continue;
       this.#pending.delete(client);
       const completion = outcome.type === 'NotApplied' ? 'fail' : outcome.type === 'Unknown' ? 'info' : 'ok';
-      const answered = { type: 'answered', client, operation, completion, value: this.#cluster.told(client) } as const;
+      const answered = {
+        type: 'answered',
+        client,
+        operation,
+        completion,
+        value: this.#cluster.describeOutcome(client),
+      } as const;
       this.#recording.add(this.#cluster.nowUs, member, answered, cause);
     }
   }
@@ -77,19 +83,24 @@ class RecordingTracer implements RegistersTracer {
     if (event.type === 'request') {
       const operation = toIntent(event.request);
       this.#pending.set(event.id, operation);
-      this.#lastVersions.delete(member);
+      this.#lastVersionSteps.delete(member);
       return this.#recording.add(nowUs, member, { type: 'asked', client: event.id, operation });
     }
-    if (event.type === 'persisted') return this.#lastVersions.get(member) ?? -1;
+    if (event.type === 'persisted') return this.#lastVersionSteps.get(member) ?? -1;
     if (event.type !== 'receive') return -1;
     const received = { type: 'received', from: event.from, message: toStoryMessage(event.message), sentUs } as const;
     const id = this.#recording.add(nowUs, member, received);
-    if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersions.set(member, id);
+    if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersionSteps.set(member, id);
     return id;
   }
 
   #noteState(member: number, cause: number): void {
-    this.#recording.addState(this.#cluster.nowUs, member, stateOf(this.#cluster.replica(member).status()), cause);
+    this.#recording.addState(
+      this.#cluster.nowUs,
+      member,
+      summarizeState(this.#cluster.replica(member).status()),
+      cause,
+    );
   }
 
   #noteClock(member: number): void {

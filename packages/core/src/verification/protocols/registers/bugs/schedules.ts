@@ -12,8 +12,8 @@ import { carriesVersions, newCluster } from './recorded-cluster.ts';
 
 const SECOND = 1_000 * MS;
 
-function describeMismatch(what: string, found: string | null, expected: string): string | null {
-  return found === expected ? null : `${what}: ${found ?? 'no answer'}, where ${expected} was expected`;
+function describeMismatch(context: string, actual: string | null, expected: string): string | null {
+  return actual === expected ? null : `${context}: ${actual ?? 'no answer'}, where ${expected} was expected`;
 }
 
 /**
@@ -24,22 +24,25 @@ export function weakerWriteDuringRead(rules: Partial<RegisterRules>, recording?:
   const cluster = newCluster({ rules }, recording);
   cluster.runAndGetOutcome(cluster.write(2, 'x', 'old', 'strong'));
   cluster.member(1).wallMs -= 450;
-  cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-  cluster.holdFilter = (_, to, message) => to === 1 && message.type === 'queried';
+  cluster.shouldDrop = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
+  cluster.shouldHold = (_, to, message) => to === 1 && message.type === 'queried';
   const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
   cluster.deliver();
-  cluster.holdFilter = (_, to, message) => to === 1 && carriesVersions(message);
-  const answers = cluster.heldMessages;
+  cluster.shouldHold = (_, to, message) => to === 1 && carriesVersions(message);
+  const heldResponses = cluster.heldMessages;
   cluster.heldMessages = [];
   cluster.runAndGetOutcome(cluster.write(2, 'x', 'strong', 'strong'), MS);
-  cluster.holdFilter = (from, _, message) => from === 1 && message.type === 'push';
+  cluster.shouldHold = (from, _, message) => from === 1 && message.type === 'push';
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS);
-  cluster.holdFilter = () => false;
-  cluster.heldMessages = answers;
+  cluster.shouldHold = () => false;
+  cluster.heldMessages = heldResponses;
   cluster.release();
   cluster.run(100 * MS);
-  const next = cluster.told(read) === 'strong' ? null : cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'), MS);
-  return next === 'strong' ? `a strong read returned ${cluster.told(read)}, and the next one ${next} again` : null;
+  const next =
+    cluster.describeOutcome(read) === 'strong' ? null : cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'), MS);
+  return next === 'strong'
+    ? `a strong read returned ${cluster.describeOutcome(read)}, and the next one ${next} again`
+    : null;
 }
 
 /**
@@ -48,18 +51,18 @@ export function weakerWriteDuringRead(rules: Partial<RegisterRules>, recording?:
  */
 export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.cut = (from, _, message) => from === 1 && carriesVersions(message);
+  cluster.shouldDrop = (from, _, message) => from === 1 && carriesVersions(message);
   const write = cluster.write(1, 'x', 'a', 'strong');
   cluster.runAndGetOutcome(write);
   cluster.heal();
   cluster.run(2 * SECOND);
-  const outcome = cluster.answers.get(write);
-  const seen = cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'));
+  const outcome = cluster.outcomes.get(write);
+  const firstRead = cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong'));
   cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'strong'));
   cluster.runAndGetOutcome(
     cluster.write(1, 'x', 'a', 'strong', { tag: outcome?.type === 'Unknown' ? outcome.tag : null }),
   );
-  return seen === 'a'
+  return firstRead === 'a'
     ? describeMismatch(
         'after "a" was read and then overwritten',
         cluster.runAndGetOutcome(cluster.read(2, 'x', 'strong')),
@@ -71,10 +74,10 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
 /** Two members hold a strong write. One of them loses its disk, and the other is partitioned away. */
 export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.cut = (from, to) => from === 3 || to === 3;
+  cluster.shouldDrop = (from, to) => from === 3 || to === 3;
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
   cluster.wipe(2);
-  cluster.cut = (from, to) => from === 1 || to === 1;
+  cluster.shouldDrop = (from, to) => from === 1 || to === 1;
   cluster.start(2);
   cluster.run(5 * SECOND);
   const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
@@ -84,19 +87,19 @@ export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: 
 /** A member responds and then loses its disk. The late response completes a quorum. */
 export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.holdFilter = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
-  cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
+  cluster.shouldHold = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
+  cluster.shouldDrop = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
   const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
   cluster.run(MS);
   const heldAcks = cluster.heldMessages;
-  cluster.holdFilter = () => false;
-  cluster.cut = (from, _, message) => message.type === 'store' || (from === 1 && carriesVersions(message));
+  cluster.shouldHold = () => false;
+  cluster.shouldDrop = (from, _, message) => message.type === 'store' || (from === 1 && carriesVersions(message));
   cluster.wipe(2);
   cluster.start(2);
   cluster.run(10 * SECOND);
   cluster.heldMessages = heldAcks;
   cluster.release();
-  if (cluster.told(write) !== 'written at strong') return null;
+  if (cluster.describeOutcome(write) !== 'written at strong') return null;
   return 'only one member holds an acknowledged strong write: its other copy was on the lost disk';
 }
 
@@ -107,11 +110,12 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
 export function readWithOldMembership(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'strong'));
-  cluster.move([1, 2, 3, 4], { notify: [1, 2, 4] });
+  cluster.changeMembership([1, 2, 3, 4], { notify: [1, 2, 4] });
   cluster.run(SECOND);
-  cluster.move([1, 2, 3, 4, 5], { notify: [1, 2, 4, 5] });
+  cluster.changeMembership([1, 2, 3, 4, 5], { notify: [1, 2, 4, 5] });
   cluster.run(SECOND);
-  cluster.cut = (from, to, message) => ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);
+  cluster.shouldDrop = (from, to, message) =>
+    ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);
   if (cluster.runAndGetOutcome(cluster.write(4, 'x', 'new', 'strong'), 100 * MS) !== 'written at strong') return null;
   const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
   return found === 'old' ? 'a strong read returned a value that a strong write had already overwritten' : null;
@@ -126,7 +130,7 @@ export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording)
   cluster.run(2 * SECOND);
   const write = cluster.write(2, 'y', 'b', 'eventual');
   cluster.run(100 * MS);
-  const outcome = cluster.answers.get(write);
+  const outcome = cluster.outcomes.get(write);
   const aheadMs = outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(2).wallMs : 0;
   return aheadMs > 1_000 ? `a fast clock dragged another clock forward by ${Math.floor(aheadMs)} ms` : null;
 }
@@ -153,19 +157,19 @@ export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Reco
 /** A session writes a cause and then its effect. One member receives the effect first. */
 export function effectBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.cut = (_, to, message) => {
+  cluster.shouldDrop = (_, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (key === 'cause' || message.type === 'delta' || message.type === 'repair');
   };
   const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
   cluster.run(MS);
-  const outcome = cluster.answers.get(cause);
+  const outcome = cluster.outcomes.get(cause);
   const token = outcome?.type === 'written' ? outcome.token : null;
   cluster.write(1, 'effect', 'b', 'causal', { token });
   cluster.run(MS);
   const session = { token: new Uint8Array(0) };
-  const effect = cluster.told(cluster.read(3, 'effect', 'causal', session));
-  if (effect !== 'b' || cluster.told(cluster.read(3, 'cause', 'causal', session)) === 'a') return null;
+  const effect = cluster.describeOutcome(cluster.read(3, 'effect', 'causal', session));
+  if (effect !== 'b' || cluster.describeOutcome(cluster.read(3, 'cause', 'causal', session)) === 'a') return null;
   return 'a causal session saw an effect at a member that does not have its cause';
 }
 
@@ -182,7 +186,11 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>, recordi
   cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'b'));
   cluster.runAndGetOutcome(cluster.writeSibling(2, 's/x', 'c', { context }));
   cluster.run(SECOND);
-  return describeMismatch('the siblings after a write with a stale context', cluster.siblings(3, 's/x').values.join(), 'c,b');
+  return describeMismatch(
+    'the siblings after a write with a stale context',
+    cluster.siblings(3, 's/x').values.join(),
+    'c,b',
+  );
 }
 
 /** A client writes the same key repeatedly without ever reading it. */
@@ -205,25 +213,25 @@ export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Re
   cluster.writeSibling(2, 's/x', 'other');
   cluster.run(MS);
   const seen = cluster.siblings(3, 's/x', 'causal').values;
-  if (!seen.includes('effect') || cluster.told(cluster.read(3, 'cause', 'causal')) === 'a') return null;
+  if (!seen.includes('effect') || cluster.describeOutcome(cluster.read(3, 'cause', 'causal')) === 'a') return null;
   return 'a causal read showed a sibling at a member that does not have its cause';
 }
 
 /** A copy of a value is in flight while the value is deleted everywhere and its tombstone is collected. */
 export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
-  cluster.holdFilter = (_, to, message) => to === 3 && message.type === 'push';
+  cluster.shouldHold = (_, to, message) => to === 3 && message.type === 'push';
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual'), MS);
-  const late = cluster.heldMessages;
-  cluster.holdFilter = () => false;
+  const delayedMessages = cluster.heldMessages;
+  cluster.shouldHold = () => false;
   cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'eventual'));
   cluster.run(30 * SECOND);
-  cluster.heldMessages = late;
+  cluster.heldMessages = delayedMessages;
   cluster.release();
   cluster.run(30 * SECOND);
   return describeMismatch(
     'a deleted key, after a late copy has arrived',
-    cluster.told(cluster.read(3, 'x', 'eventual')),
+    cluster.describeOutcome(cluster.read(3, 'x', 'eventual')),
     'absent',
   );
 }

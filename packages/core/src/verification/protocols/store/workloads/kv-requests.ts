@@ -10,11 +10,11 @@ import type { StoreRequest } from '../types.ts';
 
 type RequestStep = { readonly type: 'ask'; readonly request: StoreRequest; readonly changes: boolean };
 
-export function ask(request: KvRequest): RequestStep {
+export function proposeStep(request: KvRequest): RequestStep {
   return { type: 'ask', request: { kind: 'propose', request }, changes: true };
 }
 
-export function askRead(request: KvRequest): RequestStep {
+export function readStep(request: KvRequest): RequestStep {
   return { type: 'ask', request: { kind: 'read', request }, changes: false };
 }
 
@@ -41,8 +41,8 @@ export function remove(key: string): RequestOp {
  * Returns a comparison that holds if the key was last changed at this revision. Revision 0 means that the key is
  * absent.
  */
-export function hasModRevision(key: string, mod: number): Compare {
-  return { key: utf8(key), target: 'mod', result: 'equal', modRevision: mod };
+export function hasModRevision(key: string, modRevision: number): Compare {
+  return { key: utf8(key), target: 'mod', result: 'equal', modRevision };
 }
 
 export function hasValue(key: string, value: Json): Compare {
@@ -53,16 +53,16 @@ export function guardedTxn(compare: readonly Compare[], success: readonly Reques
   return { type: 'txn', compare, success, failure: [] };
 }
 
-export function getKvs(answer: Json | undefined): KvAnswer['kvs'] {
-  return (answer as KvAnswer).kvs;
+export function getKvs(response: Json | undefined): KvAnswer['kvs'] {
+  return (response as KvAnswer).kvs;
 }
 
 /** Returns a key's value and mod revision from a response, or null and 0 if the key is absent. */
-export function findValue(answer: Json | undefined, key: string): { value: Json; mod: number } {
-  const kv = getKvs(answer).find((candidate) => candidate.key === key);
+export function findValue(response: Json | undefined, key: string): { value: Json; mod: number } {
+  const kv = getKvs(response).find((candidate) => candidate.key === key);
   return kv === undefined ? { value: null, mod: 0 } : { value: JSON.parse(kv.value), mod: kv.mod };
 }
 
-export function succeeded(answer: Json | undefined): boolean {
-  return (answer as KvAnswer).succeeded;
+export function succeeded(response: Json | undefined): boolean {
+  return (response as KvAnswer).succeeded;
 }

@@ -5,8 +5,6 @@ import type { Json } from '../../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Step, type Workload } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
 import {
-  ask,
-  askRead,
   findValue,
   get,
   getKvs,
@@ -14,7 +12,9 @@ import {
   hasModRevision,
   hasValue,
   list,
+  proposeStep,
   put,
+  readStep,
   remove,
   succeeded,
 } from './kv-requests.ts';
@@ -63,18 +63,18 @@ export const kv = {
       begin(choice) {
         const key = chooseKey(options, choice);
         const roll = choice.draw(100);
-        const known = choice.known(key)?.value ?? null;
-        const seen = Array.isArray(known) ? (known[1] as Json) : known;
+        const lastOperationValue = choice.known(key)?.value ?? null;
+        const lastSeenValue = Array.isArray(lastOperationValue) ? (lastOperationValue[1] as Json) : lastOperationValue;
         if (roll < reads) return { f: 'read', key, value: null };
-        if (roll < reads + writes || seen === null) return { f: 'write', key, value: choice.fresh() };
-        return { f: 'cas', key, value: [seen, choice.fresh()] };
+        if (roll < reads + writes || lastSeenValue === null) return { f: 'write', key, value: choice.fresh() };
+        return { f: 'cas', key, value: [lastSeenValue, choice.fresh()] };
       },
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value);
+        if (f === 'read') return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value);
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
-        if (f === 'write') return ask(put(key, value));
+        if (f === 'write') return proposeStep(put(key, value));
         const [old, next] = value as readonly [Json, Json];
-        return ask(guardedTxn([hasValue(key, old)], [put(key, next)]));
+        return proposeStep(guardedTxn([hasValue(key, old)], [put(key, next)]));
       },
     };
   },
@@ -88,8 +88,8 @@ export const kv = {
       begin: (choice) => chooseReadOr('append', chooseKey(options, choice), choice),
       next({ f, key, value }, answers) {
         if (f === 'read')
-          return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? []);
-        return readThenChange(key, answers, (log) => [...((log ?? []) as readonly Json[]), value], value);
+          return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value ?? []);
+        return readModifyWrite(key, answers, (log) => [...((log ?? []) as readonly Json[]), value], value);
       },
     };
   },
@@ -105,8 +105,9 @@ export const kv = {
         return choice.draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'add', key, value: 1 + choice.draw(9) };
       },
       next({ f, key, value }, answers) {
-        if (f === 'read') return answers.length === 0 ? askRead(get(key)) : done(findValue(answers[0], key).value ?? 0);
-        return readThenChange(key, answers, (sum) => Number(sum ?? 0) + Number(value), value);
+        if (f === 'read')
+          return answers.length === 0 ? readStep(get(key)) : done(findValue(answers[0], key).value ?? 0);
+        return readModifyWrite(key, answers, (sum) => Number(sum ?? 0) + Number(value), value);
       },
     };
   },
@@ -118,8 +119,9 @@ export const kv = {
       model: 'set',
       begin: (choice) => chooseReadOr('add', 'set', choice),
       next({ f, value }, answers) {
-        if (f === 'add') return answers.length === 0 ? ask(put(`set/${JSON.stringify(value)}`, value)) : done(value);
-        if (answers.length === 0) return askRead(list('set/'));
+        if (f === 'add')
+          return answers.length === 0 ? proposeStep(put(`set/${JSON.stringify(value)}`, value)) : done(value);
+        if (answers.length === 0) return readStep(list('set/'));
         return done(
           getKvs(answers[0])
             .map((element) => JSON.parse(element.value))
@@ -138,13 +140,13 @@ export const kv = {
         draw(2) === 0 ? { f: 'enqueue', key: 'queue', value: fresh() } : { f: 'dequeue', key: 'queue', value: null },
       next({ f, value }, answers) {
         if (f === 'enqueue')
-          return answers.length === 0 ? ask(put(`queue/${JSON.stringify(value)}`, value)) : done(value);
+          return answers.length === 0 ? proposeStep(put(`queue/${JSON.stringify(value)}`, value)) : done(value);
         const [head] = answers;
-        if (head === undefined) return askRead(list('queue/', 1));
+        if (head === undefined) return readStep(list('queue/', 1));
         const oldest = getKvs(head)[0];
         if (oldest === undefined) return done(null);
         if (answers.length === 1)
-          return ask(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
+          return proposeStep(guardedTxn([hasModRevision(oldest.key, oldest.mod)], [remove(oldest.key)]));
         return succeeded(answers[1]) ? done(JSON.parse(oldest.value)) : done(null, 'fail');
       },
     };
@@ -172,8 +174,8 @@ export const kv = {
       },
       next({ f, key, value }, answers) {
         if (answers.length > 0) return succeeded(answers[0]) ? done(value) : done(value, 'fail');
-        if (f === 'acquire') return ask(guardedTxn([hasModRevision(key, 0)], [put(key, value)]));
-        return ask(guardedTxn([hasValue(key, value)], [remove(key)]));
+        if (f === 'acquire') return proposeStep(guardedTxn([hasModRevision(key, 0)], [put(key, value)]));
+        return proposeStep(guardedTxn([hasValue(key, value)], [remove(key)]));
       },
     };
   },
@@ -222,35 +224,38 @@ export const kv = {
   },
 };
 
-function chooseReadOr(change: string, key: string, { draw, fresh }: Choice): Intent {
-  return draw(3) === 0 ? { f: 'read', key, value: null } : { f: change, key, value: fresh() };
+function chooseReadOr(writeFunction: string, key: string, { draw, fresh }: Choice): Intent {
+  return draw(3) === 0 ? { f: 'read', key, value: null } : { f: writeFunction, key, value: fresh() };
 }
 
 /**
  * Reads the value, then writes the changed value if nobody has modified the key in between. Otherwise the operation
  * fails without effect.
  */
-function readThenChange(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {
-  if (answers.length === 0) return askRead(get(key));
+function readModifyWrite(key: string, answers: readonly Json[], change: (old: Json) => Json, value: Json): KvStep {
+  if (answers.length === 0) return readStep(get(key));
   const { value: old, mod } = findValue(answers[0], key);
-  if (answers.length === 1) return ask(guardedTxn([hasModRevision(key, mod)], [put(key, change(old))]));
+  if (answers.length === 1) return proposeStep(guardedTxn([hasModRevision(key, mod)], [put(key, change(old))]));
   return succeeded(answers[1]) ? done(value) : done(value, 'fail');
 }
 
 function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: number, total: number): KvStep {
   const openingBalance = total / accounts;
   const names = Array.from({ length: accounts }, (_, i) => `bank/${i}`);
-  if (answers.length === 0) return askRead(list('bank/'));
+  if (answers.length === 0) return readStep(list('bank/'));
   const balances = names.map((name) => findValue(answers[0], name));
   if (f === 'read') return done(balances.map((balance) => Number(balance.value ?? openingBalance)));
   if (answers.length > 1) return succeeded(answers[1]) ? done(value) : done(value, 'fail');
   const { from, to, amount } = value as { from: number; to: number; amount: number };
   const [source, target] = [balances[from], balances[to]];
   if (source === undefined || target === undefined) return done(value, 'fail');
-  const left = Number(source.value ?? openingBalance) - amount;
-  if (left < 0) return done(value, 'fail');
-  const changes = [put(`bank/${from}`, left), put(`bank/${to}`, Number(target.value ?? openingBalance) + amount)];
-  return ask(
+  const remainingBalance = Number(source.value ?? openingBalance) - amount;
+  if (remainingBalance < 0) return done(value, 'fail');
+  const changes = [
+    put(`bank/${from}`, remainingBalance),
+    put(`bank/${to}`, Number(target.value ?? openingBalance) + amount),
+  ];
+  return proposeStep(
     guardedTxn([hasModRevision(`bank/${from}`, source.mod), hasModRevision(`bank/${to}`, target.mod)], changes),
   );
 }
@@ -261,9 +266,9 @@ function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: 
  */
 function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvStep {
   const operations = value as readonly (readonly [string, string, Json])[];
-  if (answers.length === 0) return askRead(list('list-'));
-  const used = [...new Set(operations.map(([, key]) => key))];
-  const lists = new Map(used.map((key) => [key, (findValue(answers[0], key).value ?? []) as readonly Json[]]));
+  if (answers.length === 0) return readStep(list('list-'));
+  const usedKeys = [...new Set(operations.map(([, key]) => key))];
+  const lists = new Map(usedKeys.map((key) => [key, (findValue(answers[0], key).value ?? []) as readonly Json[]]));
   const written = new Set<string>();
   const results = operations.map(([kind, key, element]): Json => {
     if (kind === 'r') return ['r', key, lists.get(key) ?? []];
@@ -273,8 +278,8 @@ function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvSte
   });
   if (written.size === 0) return done(results);
   if (answers.length > 1) return succeeded(answers[1]) ? done(results) : done(value, 'fail');
-  const compare = used.map((key) => hasModRevision(key, findValue(answers[0], key).mod));
-  return ask(
+  const compare = usedKeys.map((key) => hasModRevision(key, findValue(answers[0], key).mod));
+  return proposeStep(
     guardedTxn(
       compare,
       [...written].map((key) => put(key, lists.get(key) ?? [])),

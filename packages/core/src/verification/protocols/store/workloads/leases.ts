@@ -5,7 +5,7 @@ import { utf8 } from '../../../../base/bytes.ts';
 import { WORKLOAD } from '../../../simulation/argument-kinds.ts';
 import { type Choice, done, type Intent, type Workload } from '../../../simulation/workloads/workload.ts';
 import type { StoreRequest } from '../types.ts';
-import { ask, askRead } from './kv-requests.ts';
+import { proposeStep, readStep } from './kv-requests.ts';
 
 /** The history key of lease operations. Each client holds one lease at a time. */
 const LEASE_KEY = 'lease';
@@ -42,17 +42,17 @@ function chooseLeaseOperation({ draw, fresh, known }: Choice): Intent {
   return { f, key: LEASE_KEY, value: lastLeaseOperation.value };
 }
 
-function nextLeaseStep({ f, value }: Intent, answers: number): ReturnType<Workload<StoreRequest>['next']> {
-  if (answers > 0) return done(value);
+function nextLeaseStep({ f, value }: Intent, responseCount: number): ReturnType<Workload<StoreRequest>['next']> {
+  if (responseCount > 0) return done(value);
   const id = FIRST_ID + BigInt(Number(value));
   switch (f) {
     case 'grant':
-      return ask({ type: 'leaseGrant', id, ttlSeconds: TTL_SECONDS });
+      return proposeStep({ type: 'leaseGrant', id, ttlSeconds: TTL_SECONDS });
     case 'attach':
-      return ask({ type: 'put', key: utf8(`${LEASE_KEY}/${Number(value)}`), lease: id });
+      return proposeStep({ type: 'put', key: utf8(`${LEASE_KEY}/${Number(value)}`), lease: id });
     case 'keepAlive':
-      return askRead({ type: 'leaseGet', id });
+      return readStep({ type: 'leaseGet', id });
     default:
-      return ask({ type: 'leaseRevoke', id });
+      return proposeStep({ type: 'leaseRevoke', id });
   }
 }

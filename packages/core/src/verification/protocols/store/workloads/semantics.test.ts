@@ -14,7 +14,7 @@ const { answerOf } = raft(1);
 class Store {
   readonly #machine = new KvStateMachine();
 
-  ask({ kind, request }: StoreRequest): Json {
+  execute({ kind, request }: StoreRequest): Json {
     const index = this.#machine.appliedIndex() + 1;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
     if (kind === 'read') {
@@ -31,7 +31,7 @@ interface CompletedOperation {
   readonly client: number;
   readonly f: string;
   readonly key: string;
-  readonly asked: Json;
+  readonly argument: Json;
   readonly completion: Completion;
   readonly value: Json;
 }
@@ -46,7 +46,7 @@ function finish(
   for (;;) {
     const step = workload.next(intent, answers);
     if (step.type === 'done') return step;
-    answers.push(store.ask(step.request));
+    answers.push(store.execute(step.request));
   }
 }
 
@@ -55,37 +55,37 @@ class Clients {
   readonly history: CompletedOperation[] = [];
   readonly #workload: Workload<StoreRequest>;
   readonly #seed: number;
-  readonly #known: CompletedOperation[] = [];
-  #draws = 0;
-  #fresh = 0;
+  readonly #successfulOperations: CompletedOperation[] = [];
+  #drawCount = 0;
+  #lastUniqueValue = 0;
 
   constructor(workload: Workload<StoreRequest>, seed: number) {
     this.#workload = workload;
     this.#seed = seed;
   }
 
-  intent(client: number): Intent {
-    const ownOperations = this.#known.filter((done) => done.client === client);
+  nextIntent(client: number): Intent {
+    const ownOperations = this.#successfulOperations.filter((operation) => operation.client === client);
     const choice = {
-      draw: (bound: number) => scaled(draw(this.#seed, 1, client, this.#draws++), bound),
-      fresh: () => ++this.#fresh,
-      known: (key: string) => ownOperations.findLast((done) => done.key === key) ?? null,
+      draw: (bound: number) => scaled(draw(this.#seed, 1, client, this.#drawCount++), bound),
+      fresh: () => ++this.#lastUniqueValue,
+      known: (key: string) => ownOperations.findLast((operation) => operation.key === key) ?? null,
       last: () => ownOperations.at(-1) ?? null,
     };
     return this.#workload.begin(choice);
   }
 
-  perform(client: number, intent: Intent = this.intent(client), answers: Json[] = []): CompletedOperation {
-    const { f, key, value: asked } = intent;
+  perform(client: number, intent: Intent = this.nextIntent(client), answers: Json[] = []): CompletedOperation {
+    const { f, key, value: argument } = intent;
     const { completion, value } = finish(this.#workload, this.store, intent, answers);
-    const done = { client, f, key, asked, completion, value };
-    this.history.push(done);
-    if (completion === 'ok') this.#known.push(done);
-    return done;
+    const operation = { client, f, key, argument, completion, value };
+    this.history.push(operation);
+    if (completion === 'ok') this.#successfulOperations.push(operation);
+    return operation;
   }
 }
 
-function sequential(workload: Workload<StoreRequest>, seed = 1): readonly CompletedOperation[] {
+function runSequentially(workload: Workload<StoreRequest>, seed = 1): readonly CompletedOperation[] {
   const clients = new Clients(workload, seed);
   for (let i = 0; i < OPERATIONS; i++) clients.perform(i % 3);
   return clients.history;
@@ -93,7 +93,7 @@ function sequential(workload: Workload<StoreRequest>, seed = 1): readonly Comple
 
 /** Returns the successful operations of type `f`. Tests count them, because a check of zero operations is vacuous. */
 const filterSuccessful = (history: readonly CompletedOperation[], f: string): CompletedOperation[] =>
-  history.filter((done) => done.f === f && done.completion === 'ok');
+  history.filter((operation) => operation.f === f && operation.completion === 'ok');
 
 describe('sequential operations', () => {
   it.each([
@@ -101,14 +101,14 @@ describe('sequential operations', () => {
     ['read-heavy', kv.registers({ mix: READ_HEAVY })],
     ['write-heavy', kv.registers({ mix: WRITE_HEAVY, keys: 5, hot: true })],
   ])('%s registers hold the last written value, and a cas succeeds only if it matches', (_, workload) => {
-    const history = sequential(workload);
+    const history = runSequentially(workload);
     const registers = new Map<string, Json>();
-    for (const { f, key, asked, completion, value } of history) {
+    for (const { f, key, argument, completion, value } of history) {
       const current = registers.get(key) ?? null;
       if (f === 'read') expect(value).toEqual(current);
-      if (f === 'write') registers.set(key, asked);
+      if (f === 'write') registers.set(key, argument);
       if (f !== 'cas') continue;
-      const [old, next] = asked as readonly [Json, Json];
+      const [old, next] = argument as readonly [Json, Json];
       expect(completion).toBe(old === current ? 'ok' : 'fail');
       if (completion === 'ok') registers.set(key, next);
     }
@@ -117,63 +117,63 @@ describe('sequential operations', () => {
   });
 
   it('logs return every appended value in order', () => {
-    const history = sequential(kv.appends());
+    const history = runSequentially(kv.appends());
     const logs = new Map<string, Json[]>();
-    for (const { f, key, asked, completion, value } of history) {
+    for (const { f, key, argument, completion, value } of history) {
       expect(completion).toBe('ok');
       const log = logs.get(key) ?? [];
       if (f === 'read') expect(value).toEqual(log);
-      else logs.set(key, [...log, asked]);
+      else logs.set(key, [...log, argument]);
     }
     expect(filterSuccessful(history, 'read').length).toBeGreaterThan(50);
   });
 
   it('counters return the sum of what was added', () => {
-    const history = sequential(kv.counters());
+    const history = runSequentially(kv.counters());
     const sums = new Map<string, number>();
-    for (const { f, key, asked, value } of history) {
+    for (const { f, key, argument, value } of history) {
       const sum = sums.get(key) ?? 0;
       if (f === 'read') expect(value).toBe(sum);
-      else sums.set(key, sum + Number(asked));
+      else sums.set(key, sum + Number(argument));
     }
     expect(filterSuccessful(history, 'add').length).toBeGreaterThan(100);
   });
 
   it('sets return each added element once, in ascending order', () => {
-    const history = sequential(kv.sets());
+    const history = runSequentially(kv.sets());
     const added: number[] = [];
-    for (const { f, asked, value } of history) {
+    for (const { f, argument, value } of history) {
       if (f === 'read') expect(value).toEqual(added.toSorted((a, b) => a - b));
-      else added.push(Number(asked));
+      else added.push(Number(argument));
     }
     expect(added.length).toBeGreaterThan(100);
   });
 
   it('queues return the oldest value first, each value once, and null when they are empty', () => {
-    const history = sequential(kv.queue());
+    const history = runSequentially(kv.queue());
     const queue: Json[] = [];
-    let empty = 0;
-    for (const { f, asked, completion, value } of history) {
+    let emptyDequeues = 0;
+    for (const { f, argument, completion, value } of history) {
       expect(completion).toBe('ok');
-      if (f === 'enqueue') queue.push(asked);
+      if (f === 'enqueue') queue.push(argument);
       else if (queue.length > 0) expect(value).toEqual(queue.shift());
-      else empty += value === null ? 1 : Number.NaN;
+      else emptyDequeues += value === null ? 1 : Number.NaN;
     }
-    expect(empty).toBeGreaterThan(0);
+    expect(emptyDequeues).toBeGreaterThan(0);
     expect(filterSuccessful(history, 'dequeue').length).toBeGreaterThan(100);
   });
 
   it('locks have one holder at a time, and only the holder can release them', () => {
-    const history = sequential(kv.locks());
+    const history = runSequentially(kv.locks());
     const holders = new Map<string, CompletedOperation>();
-    for (const done of history) {
-      const { client, f, key, asked, completion } = done;
+    for (const operation of history) {
+      const { client, f, key, argument, completion } = operation;
       const holder = holders.get(key);
       if (f === 'acquire') {
         expect(completion).toBe(holder === undefined ? 'ok' : 'fail');
-        if (holder === undefined) holders.set(key, done);
+        if (holder === undefined) holders.set(key, operation);
       } else {
-        expect(holder).toMatchObject({ client, asked });
+        expect(holder).toMatchObject({ client, argument });
         expect(completion).toBe('ok');
         holders.delete(key);
       }
@@ -194,14 +194,14 @@ describe('sequential operations', () => {
   });
 
   it('a bank moves money without creating or losing any, and no account is overdrawn', () => {
-    const history = sequential(kv.bank({ accounts: 4, total: 40 }));
+    const history = runSequentially(kv.bank({ accounts: 4, total: 40 }));
     const balances = [10, 10, 10, 10];
-    for (const { f, asked, completion, value } of history) {
+    for (const { f, argument, completion, value } of history) {
       if (f === 'read') {
         expect(value).toEqual(balances);
         continue;
       }
-      const { from, to, amount } = asked as { from: number; to: number; amount: number };
+      const { from, to, amount } = argument as { from: number; to: number; amount: number };
       expect(from).not.toBe(to);
       expect(completion).toBe((balances[from] ?? 0) >= amount ? 'ok' : 'fail');
       if (completion === 'fail') continue;
@@ -213,11 +213,11 @@ describe('sequential operations', () => {
   });
 
   it('transactions read earlier appends and their own', () => {
-    const history = sequential(kv.transactions());
+    const history = runSequentially(kv.transactions());
     const lists = new Map<string, Json[]>();
-    for (const { asked, completion, value } of history) {
+    for (const { argument, completion, value } of history) {
       expect(completion).toBe('ok');
-      for (const [i, [kind, key, element]] of (asked as [string, string, Json][]).entries()) {
+      for (const [i, [kind, key, element]] of (argument as [string, string, Json][]).entries()) {
         const list = lists.get(key) ?? [];
         if (kind === 'append') lists.set(key, [...list, element]);
         const expected = kind === 'append' ? element : list;
@@ -242,10 +242,10 @@ describe('an operation interleaved with another', () => {
     for (let seed = 1; seed <= 60; seed++) {
       const clients = new Clients(workload, seed);
       for (let i = 0; i < 6; i++) clients.perform(i % 3);
-      const intent = clients.intent(0);
+      const intent = clients.nextIntent(0);
       const first = workload.next(intent, []);
       if (first.type === 'done') continue;
-      const answers = [clients.store.ask(first.request)];
+      const answers = [clients.store.execute(first.request)];
       if (first.changes) continue;
       // Another client runs before the first one has written anything.
       clients.perform(1);
@@ -265,7 +265,7 @@ describe('an operation interleaved with another', () => {
 function dumpState(store: Store): string {
   const everything = new Uint8Array([0]);
   return JSON.stringify(
-    store.ask({ kind: 'read', request: { type: 'range', key: everything, rangeEnd: everything } as never }),
+    store.execute({ kind: 'read', request: { type: 'range', key: everything, rangeEnd: everything } as never }),
   );
 }
 
@@ -280,12 +280,12 @@ describe('operations of a direct workload', () => {
 
   it('are marked read-only for `read` by default, or by a custom predicate', () => {
     expect(workload.next({ f: 'read', key: 'x', value: null }, [])).toMatchObject({ changes: false });
-    const own = direct(
+    const customWorkload = direct(
       'own',
       'none',
       () => write,
       ({ f }) => f === 'write',
     );
-    expect(own.next(write, [])).toMatchObject({ changes: false });
+    expect(customWorkload.next(write, [])).toMatchObject({ changes: false });
   });
 });

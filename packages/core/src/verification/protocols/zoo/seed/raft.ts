@@ -64,10 +64,10 @@ export class SeedRaft implements Participant<RaftMessage> {
   constructor(self: Self<RaftMessage>, bugs: SeedBugSwitches) {
     this.#self = self;
     this.#bugs = bugs;
-    const first = bugs.skipsFirstEntry ? 1 : 0;
-    const log = { term: 0, votedFor: 0, log: [], committed: first, applied: first, machine: {} };
-    const leading = { votes: [], next: {}, matched: {}, waiting: [], writes: 0, durable: 0, outbox: [] };
-    this.state = { role: 'follower', ...log, ...leading };
+    const initialIndex = bugs.skipsFirstEntry ? 1 : 0;
+    const logState = { term: 0, votedFor: 0, log: [], committed: initialIndex, applied: initialIndex, machine: {} };
+    const volatileState = { votes: [], next: {}, matched: {}, waiting: [], writes: 0, durable: 0, outbox: [] };
+    this.state = { role: 'follower', ...logState, ...volatileState };
   }
 
   onStart(stored: Readonly<Record<string, Json>>): void {
@@ -163,11 +163,11 @@ export class SeedRaft implements Participant<RaftMessage> {
   #onAppended(from: number, success: boolean, matched: number): void {
     const { state } = this;
     if (this.#bugs.sendsNoEntries && from !== this.#self.member) return;
-    const known = state.matched[from] ?? 0;
-    state.next[from] = Math.max(known, matched);
+    const previousMatch = state.matched[from] ?? 0;
+    state.next[from] = Math.max(previousMatch, matched);
     // The next heartbeat retries from the new position.
     if (!success) return;
-    state.matched[from] = Math.max(known, matched);
+    state.matched[from] = Math.max(previousMatch, matched);
     this.#advanceCommit();
   }
 
@@ -179,8 +179,8 @@ export class SeedRaft implements Participant<RaftMessage> {
     const { log, matched, term } = this.state;
     const { members } = this.#self;
     const counts = members.map((member) => matched[member] ?? 0).sort((a, b) => b - a);
-    const copied = counts[Math.floor(members.length / 2)] ?? 0;
-    if (log[copied - 1]?.term === term) this.#commit(copied);
+    const quorumMatch = counts[Math.floor(members.length / 2)] ?? 0;
+    if (log[quorumMatch - 1]?.term === term) this.#commit(quorumMatch);
   }
 
   #commit(committed: number): void {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Run, runOnce } from '../../../simulation/search/run.ts';
-import { unseen } from '../../../simulation/search/search.ts';
+import { unreachedConditions } from '../../../simulation/search/search.ts';
 import { detect } from '../bug.ts';
 import { SEED_BUGS } from './bugs.ts';
 import { seedRaft, seedStore } from './scenarios.ts';
@@ -21,7 +21,7 @@ describe('the naive store and the naive Raft', () => {
     const report = scenario.run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
-    expect(unseen(report)).toEqual([]);
+    expect(unreachedConditions(report)).toEqual([]);
   });
 
   it('a violation is found if a majority is counted over the reachable members (S1)', () => {

@@ -49,7 +49,7 @@ export interface StoreState {
 }
 
 const TICK_US = 50_000;
-const SILENCE_US = 200_000;
+const PEER_TIMEOUT_US = 200_000;
 /** How long a strong operation waits for a majority. */
 const TIMEOUT_US = 400_000;
 
@@ -65,7 +65,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   onStart(): void {
     this.state.reached = this.#others();
-    for (const peer of this.state.reached) this.#self.setTimer(`silence ${peer}`, SILENCE_US);
+    for (const peer of this.state.reached) this.#self.setTimer(`silence ${peer}`, PEER_TIMEOUT_US);
     this.#self.setTimer('tick', TICK_US);
   }
 
@@ -84,10 +84,10 @@ export class SeedStore implements Participant<StoreMessage> {
 
   onTimer(name: string): void {
     if (name === 'tick') return this.#tick();
-    const [what, number] = name.split(' ');
-    if (what === 'silence') return this.#markUnreachable(Number(number));
+    const [timerKind, number] = name.split(' ');
+    if (timerKind === 'silence') return this.#markUnreachable(Number(number));
     const operation = this.state.operations.find(({ id }) => id === Number(number));
-    if (operation !== undefined) this.#giveUp(operation);
+    if (operation !== undefined) this.#onTimeout(operation);
   }
 
   #handle(from: number, message: Exclude<StoreMessage, { type: 'ping' }>): void {
@@ -107,8 +107,8 @@ export class SeedStore implements Participant<StoreMessage> {
         if (!this.#isNewer(this.#get(key), record)) this.#markDelivered(from, key);
         for (const operation of [...this.state.operations]) {
           const { writes, intent } = operation;
-          const covers = writes !== null && intent.key === key && !this.#isNewer(writes, record);
-          if (covers) this.#onResponse(operation, from, null);
+          const acknowledgesWrite = writes !== null && intent.key === key && !this.#isNewer(writes, record);
+          if (acknowledgesWrite) this.#onResponse(operation, from, null);
         }
       }
     }
@@ -122,13 +122,13 @@ export class SeedStore implements Participant<StoreMessage> {
       if (key.startsWith('eventual')) this.#propagate(key);
       return this.#self.ok(id, value);
     }
-    const counted = this.#bugs.countsOnlyReachable ? this.state.reached.length + 1 : this.#self.members.length;
-    const required = Math.floor(counted / 2) + 1;
+    const clusterSize = this.#bugs.countsOnlyReachable ? this.state.reached.length + 1 : this.#self.members.length;
+    const required = Math.floor(clusterSize / 2) + 1;
     const operation: Operation = { id, intent, required, heard: [], newest: null, writes: null };
     this.state.operations.push(operation);
     if (!this.#bugs.locksWhileWaiting) this.#self.setTimer(`operation ${id}`, TIMEOUT_US);
     if (f === 'write' && this.#bugs.ordersByWallClock) return this.#write(operation);
-    for (const peer of this.#peers()) this.#self.send(peer, { type: 'ask', id, key });
+    for (const peer of this.#recipients()) this.#self.send(peer, { type: 'ask', id, key });
     this.#onResponse(operation, this.#self.member, this.#get(key));
   }
 
@@ -152,9 +152,9 @@ export class SeedStore implements Participant<StoreMessage> {
    */
   #write(operation: Operation): void {
     const { f, key, value } = operation.intent;
-    const own = this.#get(key);
-    const before = this.#isNewer(own, operation.newest) ? own : operation.newest;
-    const record = f === 'read' && before !== null ? operation.newest : this.#newRecord(value, before);
+    const localRecord = this.#get(key);
+    const newestRecord = this.#isNewer(localRecord, operation.newest) ? localRecord : operation.newest;
+    const record = f === 'read' && newestRecord !== null ? operation.newest : this.#newRecord(value, newestRecord);
     if (record === null) return;
     operation.writes = record;
     operation.heard = [];
@@ -163,13 +163,14 @@ export class SeedStore implements Participant<StoreMessage> {
     this.#onResponse(operation, this.#self.member, null);
   }
 
-  #giveUp(operation: Operation): void {
+  #onTimeout(operation: Operation): void {
     const { id, intent, writes } = operation;
     this.#finish(operation);
     if (intent.f === 'read' || writes === null) return this.#self.fail(id, 'no majority');
     if (!this.#bugs.rollsBackByDeleting) return this.#self.answer(id, { completion: 'info', value: 'no majority' });
-    const own = this.#get(intent.key);
-    if (own?.member === writes.member && own.version === writes.version) delete this.state.data[intent.key];
+    const localRecord = this.#get(intent.key);
+    if (localRecord?.member === writes.member && localRecord.version === writes.version)
+      delete this.state.data[intent.key];
     this.#self.fail(id, 'rolled back');
   }
 
@@ -190,7 +191,7 @@ export class SeedStore implements Participant<StoreMessage> {
     this.#self.setTimer('tick', TICK_US);
     this.#self.broadcast({ type: 'ping' });
     if (this.#bugs.sendsOnce) return;
-    for (const peer of this.#peers()) {
+    for (const peer of this.#recipients()) {
       for (const key of this.state.owed[peer] ?? []) this.#sendRecord(peer, key);
       for (const { id, intent, writes, heard } of this.state.operations)
         if (writes === null && !heard.includes(peer)) this.#self.send(peer, { type: 'ask', id, key: intent.key });
@@ -198,7 +199,7 @@ export class SeedStore implements Participant<StoreMessage> {
   }
 
   #propagate(key: string): void {
-    for (const peer of this.#peers()) {
+    for (const peer of this.#recipients()) {
       this.#markDelivered(peer, key);
       this.state.owed[peer]?.push(key);
       this.#sendRecord(peer, key);
@@ -211,12 +212,12 @@ export class SeedStore implements Participant<StoreMessage> {
   }
 
   #markDelivered(peer: number, key: string): void {
-    this.state.owed[peer] = (this.state.owed[peer] ?? []).filter((owed) => owed !== key);
+    this.state.owed[peer] = (this.state.owed[peer] ?? []).filter((pendingKey) => pendingKey !== key);
   }
 
   #markReachable(peer: number): void {
     if (!this.state.reached.includes(peer)) this.state.reached.push(peer);
-    this.#self.setTimer(`silence ${peer}`, SILENCE_US);
+    this.#self.setTimer(`silence ${peer}`, PEER_TIMEOUT_US);
   }
 
   #markUnreachable(peer: number): void {
@@ -228,9 +229,9 @@ export class SeedStore implements Participant<StoreMessage> {
     if (this.#isNewer(record, this.#get(key))) this.state.data[key] = record;
   }
 
-  #newRecord(value: Json, before: DataRecord | null): DataRecord {
+  #newRecord(value: Json, previous: DataRecord | null): DataRecord {
     const { member } = this.#self;
-    return { value, version: (before?.version ?? 0) + 1, member, wallMs: this.#self.wallMs() };
+    return { value, version: (previous?.version ?? 0) + 1, member, wallMs: this.#self.wallMs() };
   }
 
   #isNewer(record: DataRecord | null, other: DataRecord | null): boolean {
@@ -247,7 +248,7 @@ export class SeedStore implements Participant<StoreMessage> {
     return this.#self.members.filter((member) => member !== this.#self.member);
   }
 
-  #peers(): readonly number[] {
+  #recipients(): readonly number[] {
     return this.#bugs.skipsSyncAfterPartition ? this.state.reached : this.#others();
   }
 

@@ -27,7 +27,7 @@ interface ShopSetting {
   readonly workers: number;
   /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
   readonly reviewLimit?: number;
-  readonly trouble: 'hangs' | 'rush';
+  readonly fault: 'hangs' | 'rush';
 }
 
 export type Setting = { readonly title: string } & (HerdSetting | BreakerSetting | ShopSetting);
@@ -41,7 +41,7 @@ export type Frame = Timeline;
 
 const UNTIL_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
 
-export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
+export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
   let frame = past.reduce(applyPart, { worlds: [], untilMs: 0, atMs: 0 });
   if (next.length === 0) return [frame];
   return next.flatMap((part) => {
@@ -66,7 +66,7 @@ export function simulateWorld(setting: Setting): World {
   const { title } = setting;
   switch (setting.type) {
     case 'crowd':
-      return { title, ...simulateCrowd(setting) };
+      return { title, ...simulateHerd(setting) };
     case 'caller':
       return { title, ...simulateCaller(setting) };
     case 'shop':
@@ -87,7 +87,7 @@ function scheduleEvery(
   for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, callback);
 }
 
-const CROWD = { clients: 40, maxConcurrency: 10, callMs: 250, crashAtMs: 1_000, restartMs: 2_400 } as const;
+const HERD = { clients: 40, maxConcurrency: 10, callMs: 250, crashAtMs: 1_000, restartMs: 2_400 } as const;
 const RETRYABLE_FAILURE = {
   retryable: true,
   ambiguous: false,
@@ -98,7 +98,7 @@ const RETRYABLE_FAILURE = {
 } as const;
 
 /** The service crashes when too many calls are in flight, as if it ran out of memory. */
-function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
+function simulateHerd({ growth, jitter, seed }: HerdSetting): WorldResult {
   const clock = new VirtualPlatform(seed);
   const backoff = { growth, jitter, baseMs: 1_000, maxMs: 8_000 };
   const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
@@ -107,11 +107,11 @@ function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
   const running = new Set<(outcome: Call['outcome']) => void>();
   const crash = (): void => {
     states.push({ fromMs: clock.now(), state: 'down' });
-    clock.schedule(CROWD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
+    clock.schedule(HERD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
     for (const end of running) end('failed');
   };
-  clock.schedule(CROWD.crashAtMs, crash);
-  for (let row = 0; row < CROWD.clients; row++) {
+  clock.schedule(HERD.crashAtMs, crash);
+  for (let row = 0; row < HERD.clients; row++) {
     const progress = { failures: 0, previousDelayMs: 0 };
     const call = (): void => {
       const fromMs = clock.now();
@@ -124,18 +124,18 @@ function simulateCrowd({ growth, jitter, seed }: HerdSetting): WorldResult {
       };
       running.add(end);
       if (states.at(-1)?.state === 'down') end('failed');
-      else if (running.size > CROWD.maxConcurrency) crash();
-      else clock.schedule(CROWD.callMs, () => end('answered'));
+      else if (running.size > HERD.maxConcurrency) crash();
+      else clock.schedule(HERD.callMs, () => end('answered'));
     };
-    clock.schedule(CROWD.crashAtMs, call);
+    clock.schedule(HERD.crashAtMs, call);
   }
   clock.advanceSynchronously(UNTIL_MS.crowd);
   return {
     bands: [{ name: 'service', states }],
-    groups: [{ name: 'clients', rows: CROWD.clients }],
+    groups: [{ name: 'clients', rows: HERD.clients }],
     calls,
     counts: [
-      { kind: 'call', outcome: 'answered', text: `of ${CROWD.clients} clients answered` },
+      { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients answered` },
       { kind: 'call', outcome: 'failed', text: 'calls failed' },
     ],
   };
@@ -202,7 +202,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): WorldResult {
 const SHOP = { gapMs: 400, callMs: 300, faultAtMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
 
 /** The worker pool is itself a bulkhead, shared by all calls. */
-function simulateShop({ workers, reviewLimit = Infinity, trouble }: ShopSetting): WorldResult {
+function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): WorldResult {
   const clock = new VirtualPlatform();
   const [workerPool, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(reviewLimit, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
@@ -221,7 +221,7 @@ function simulateShop({ workers, reviewLimit = Infinity, trouble }: ShopSetting)
     }
     // Payments take workers from the opposite end, so that the two kinds of call are easy to tell apart in the picture.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
-    const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.faultAtMs;
+    const hangs = kind === 'review' && fault === 'hangs' && fromMs >= SHOP.faultAtMs;
     const durationMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
     isBusy[row] = true;
     calls.push({ row, kind, fromMs, toMs: fromMs + durationMs, outcome: 'answered' });
@@ -232,12 +232,15 @@ function simulateShop({ workers, reviewLimit = Infinity, trouble }: ShopSetting)
   };
   scheduleEvery(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
   scheduleEvery(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
-  if (trouble === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.faultAtMs, SHOP.rushEndsMs], () => call('review'));
+  if (fault === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.faultAtMs, SHOP.rushEndsMs], () => call('review'));
   clock.advanceSynchronously(UNTIL_MS.shop);
-  const runs = { fromMs: 0, state: 'runs' } as const;
+  const healthyState = { fromMs: 0, state: 'runs' } as const;
   return {
     bands: [
-      { name: 'reviews', states: trouble === 'hangs' ? [runs, { fromMs: SHOP.faultAtMs, state: 'hangs' }] : [runs] },
+      {
+        name: 'reviews',
+        states: fault === 'hangs' ? [healthyState, { fromMs: SHOP.faultAtMs, state: 'hangs' }] : [healthyState],
+      },
     ],
     groups: [
       { name: 'workers', rows: workers },
@@ -248,7 +251,7 @@ function simulateShop({ workers, reviewLimit = Infinity, trouble }: ShopSetting)
     counts: [
       { kind: 'payment', outcome: 'answered', text: 'payments done' },
       { kind: 'payment', outcome: 'refused', text: 'payments refused' },
-      trouble === 'hangs'
+      fault === 'hangs'
         ? { kind: 'review', outcome: 'waiting', text: 'reviews wait' }
         : { kind: 'review', outcome: 'answered', text: 'reviews done' },
       { kind: 'review', outcome: 'refused', text: 'reviews refused' },

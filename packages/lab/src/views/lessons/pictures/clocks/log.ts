@@ -9,7 +9,7 @@ export interface Line {
   /** The event's index in the frame. */
   readonly index: number;
   /** Whether the event is sorted before one of its causes. */
-  readonly isEarly: boolean;
+  readonly precedesCause: boolean;
 }
 
 const COMPARATORS: Readonly<Record<Sorting, (a: ClockEvent, b: ClockEvent) => number>> = {
@@ -24,6 +24,6 @@ export function sortLog({ events }: Frame, by: Sorting): Line[] {
     .sort((a, b) => COMPARATORS[by](a.event, b.event) || a.event.at - b.event.at)
     .map((line, i, lines) => ({
       ...line,
-      isEarly: lines.slice(i + 1).some(({ index }) => line.event.causes.includes(index)),
+      precedesCause: lines.slice(i + 1).some(({ index }) => line.event.causes.includes(index)),
     }));
 }

@@ -24,12 +24,12 @@ export type Part =
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
       readonly minute: number;
-      readonly isAsked?: boolean;
+      readonly hidesTimestamp?: boolean;
     })
   /** Shows all events as a log, in this sort order. */
   | { readonly type: 'sort'; readonly by: Sorting }
   /** Highlights events. With `showsHistory`, also highlights their causal history. */
-  | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly pasts: boolean };
+  | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly showsHistory: boolean };
 
 export interface ClockEvent extends EventName {
   readonly type: 'event' | 'send' | 'receive';
@@ -47,10 +47,10 @@ export interface Frame {
   readonly clock: Clock;
   /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
-  readonly isLastAsked: boolean;
+  readonly hidesLastTimestamp: boolean;
   /** The indexes of the highlighted events. `causalHistory` also holds event indexes. */
   readonly marked: readonly number[];
-  readonly known: readonly number[];
+  readonly causalHistory: readonly number[];
   /** The causal relation of the first highlighted event to the second, if there are two. */
   readonly relation: Causality | null;
   /** The order of the log, or null if the picture has none. */
@@ -63,14 +63,14 @@ const CLOCK_OFFSETS = [0, -4, 1] as const;
 const EMPTY_FRAME: Frame = {
   clock: 'wall',
   events: [],
-  isLastAsked: false,
+  hidesLastTimestamp: false,
   marked: [],
-  known: [],
+  causalHistory: [],
   relation: null,
   sortedBy: null,
 };
 
-export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
+export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
   let frame = past.reduce(applyPart, EMPTY_FRAME);
   if (next.length === 0) return [frame];
   return next.map((part) => (frame = applyPart(frame, part)));
@@ -82,19 +82,19 @@ function applyPart(frame: Frame, part: Part): Frame {
     case 'begin':
       return { ...EMPTY_FRAME, clock: part.clock };
     case 'clock':
-      return { ...frame, clock: part.clock, isLastAsked: false, marked: [] };
+      return { ...frame, clock: part.clock, hidesLastTimestamp: false, marked: [] };
     case 'sort':
       return { ...frame, sortedBy: part.by };
     case 'mark': {
       const marked = part.events.map(({ at, text }) =>
         events.findLastIndex((each) => each.at === at && each.text === text),
       );
-      const known = part.pasts
+      const causalHistory = part.showsHistory
         ? events.flatMap((_, i) => (marked.some((mark) => mark === i || events[mark]?.causes.includes(i)) ? [i] : []))
         : [];
       const [first, second] = marked.map((mark) => toVectorClock(events[mark]));
       const relation = first === undefined || second === undefined ? null : first.compare(second);
-      return { ...frame, marked, known, relation, isLastAsked: false };
+      return { ...frame, marked, causalHistory, relation, hidesLastTimestamp: false };
     }
     case 'event':
     case 'send':
@@ -102,9 +102,9 @@ function applyPart(frame: Frame, part: Part): Frame {
       return {
         ...frame,
         marked: [],
-        known: [],
+        causalHistory: [],
         events: [...events, createEvent(events, part)],
-        isLastAsked: part.isAsked === true,
+        hidesLastTimestamp: part.hidesTimestamp === true,
       };
     default:
       return part satisfies never;
@@ -113,11 +113,11 @@ function applyPart(frame: Frame, part: Part): Frame {
 
 function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventName>): ClockEvent {
   const { type, at, text, minute } = part;
-  const before = events.findLast((each) => each.at === at);
+  const previous = events.findLast((each) => each.at === at);
   const sendIndex = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
   const message = sendIndex === null ? undefined : events[sendIndex];
-  const lamport = new LamportClock(before?.lamport ?? 0);
-  const vector = toVectorClock(before).merge(toVectorClock(message)).tick(memberName(at));
+  const lamport = new LamportClock(previous?.lamport ?? 0);
+  const vector = toVectorClock(previous).merge(toVectorClock(message)).tick(memberName(at));
   return {
     type,
     at,

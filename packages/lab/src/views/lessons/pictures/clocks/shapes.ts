@@ -34,7 +34,7 @@ const MARGIN = 64;
 const MAX_LANE_SPACING = 190;
 
 export function diagramShapes(
-  { events, clock, isLastAsked, marked, known, sortedBy }: Frame,
+  { events, clock, hidesLastTimestamp, marked, causalHistory, sortedBy }: Frame,
   { width, height }: Size,
 ): DiagramShapes {
   const isNarrow = width < 600;
@@ -43,10 +43,10 @@ export function diagramShapes(
   const x = (i: number): number => left + ((i + 0.55) * (width - left)) / (sortedBy === null ? COLUMNS : LOG_COLUMNS);
   const y = (computer: number): number => MARGIN + spacing * (computer - 1);
   const styleAt = (i: number): EventShape['look'] => {
-    if (isLastAsked && i === events.length - 1) return 'asked';
+    if (hidesLastTimestamp && i === events.length - 1) return 'asked';
     if (marked.includes(i)) return 'marked';
-    if (known.length === 0) return 'usual';
-    return known.includes(i) ? 'known' : 'faded';
+    if (causalHistory.length === 0) return 'usual';
+    return causalHistory.includes(i) ? 'known' : 'faded';
   };
   return {
     left: isNarrow ? 16 : left - 18,

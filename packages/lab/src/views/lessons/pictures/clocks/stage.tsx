@@ -87,10 +87,10 @@ const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
 /** The merged log. The user can re-sort it until the lesson changes its order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
-  const [sortColumn, setBy] = useState(sortedBy);
+  const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
   const rowClass = (index: number): string =>
-    frame.marked.includes(index) ? 'is-marked' : frame.known.includes(index) ? 'in-history' : '';
+    frame.marked.includes(index) ? 'is-marked' : frame.causalHistory.includes(index) ? 'in-history' : '';
   return (
     <div class="joined">
       <table aria-label="The logs of all three">
@@ -101,7 +101,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
                 {column === 'vector' ? (
                   name
                 ) : (
-                  <button type="button" aria-label={`Sort by ${name}`} onClick={() => setBy(column)}>
+                  <button type="button" aria-label={`Sort by ${name}`} onClick={() => setSortColumn(column)}>
                     {name}
                     {column === sortColumn && '↓'}
                   </button>
@@ -111,11 +111,11 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           </tr>
         </thead>
         <tbody>
-          {sortLog(frame, sortColumn).map(({ event, index, isEarly }) => (
+          {sortLog(frame, sortColumn).map(({ event, index, precedesCause }) => (
             <tr key={index} class={rowClass(index)}>
               <td>
                 <b>{memberName(event.at)}</b> {VERBS[event.type]} {event.text}
-                {isEarly && <em>too early</em>}
+                {precedesCause && <em>too early</em>}
               </td>
               {columns.map(([clock]) => (
                 <td key={clock}>{formatTimestamp(event, clock)}</td>
@@ -129,9 +129,9 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
 }
 
 /** The messages, sorted by the current clock's timestamps. */
-function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
+function Messages({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
   const sent = events.filter(({ type }) => type === 'send');
-  const isSorted = clock !== 'vector' && sent.length > 1 && !isLastAsked;
+  const isSorted = clock !== 'vector' && sent.length > 1 && !hidesLastTimestamp;
   const sorted = sent.toSorted((a, b) => (clock === 'wall' ? a.wall.localeCompare(b.wall) : a.lamport - b.lamport));
   return (
     <p class="sorted">
@@ -150,7 +150,7 @@ function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: F
 }
 
 /** The diagram as a table, for screen readers. */
-function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
+function Events({ frame: { events, clock, hidesLastTimestamp } }: { readonly frame: Frame }): JSX.Element {
   return (
     <table class="unseen">
       <caption>Events, in the order in which they happen</caption>
@@ -161,7 +161,9 @@ function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Fra
             <td>
               {event.type === 'event' ? '' : `${event.type}s`} {event.text}
             </td>
-            <td>{isLastAsked && i === events.length - 1 ? 'time not known yet' : formatTimestamp(event, clock)}</td>
+            <td>
+              {hidesLastTimestamp && i === events.length - 1 ? 'time not known yet' : formatTimestamp(event, clock)}
+            </td>
           </tr>
         ))}
       </tbody>

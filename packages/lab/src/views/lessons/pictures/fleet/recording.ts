@@ -11,15 +11,15 @@ export interface Frame {
   readonly settings: Settings;
   readonly samples: readonly FleetSample[];
   /** The samples of the previous run, or null. */
-  readonly before: readonly FleetSample[] | null;
+  readonly previousSamples: readonly FleetSample[] | null;
   /** The time up to which the run is shown. */
   readonly atMs: number;
 }
 
 const cache = new Map<string, readonly FleetSample[]>();
 
-export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(applyPart, { settings: DEFAULT_SETTINGS, samples: [], before: null, atMs: 0 });
+export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
+  let frame = past.reduce(applyPart, { settings: DEFAULT_SETTINGS, samples: [], previousSamples: null, atMs: 0 });
   if (next.length === 0) return [frame];
   const frames: Frame[] = [];
   for (const part of next) {
@@ -36,13 +36,13 @@ export function recording(past: readonly Part[], next: readonly Part[]): Frame[]
 function applyPart(frame: Frame, part: Part): Frame {
   if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
   const settings = { ...DEFAULT_SETTINGS, ...part.settings };
-  const before = frame.samples.length === 0 ? null : frame.samples;
-  return { settings, samples: getSamples(settings), before, atMs: part.atS * 1_000 };
+  const previousSamples = frame.samples.length === 0 ? null : frame.samples;
+  return { settings, samples: getSamples(settings), previousSamples, atMs: part.atS * 1_000 };
 }
 
 function getSamples(settings: Settings): readonly FleetSample[] {
-  const name = formatSettings(settings);
-  const samples = cache.get(name) ?? simulateFleet(toFleetOptions(settings));
-  cache.set(name, samples);
+  const cacheKey = formatSettings(settings);
+  const samples = cache.get(cacheKey) ?? simulateFleet(toFleetOptions(settings));
+  cache.set(cacheKey, samples);
   return samples;
 }

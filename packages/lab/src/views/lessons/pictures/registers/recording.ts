@@ -20,26 +20,26 @@ export interface Frame {
 const MEMBERS = 5;
 let world: RegisterWorld | null = null;
 /** Caches the last result, because a question and its answer often replay the same actions. */
-let cached: { readonly name: string; readonly moments: readonly Moment[] } | null = null;
+let cached: { readonly key: string; readonly moments: readonly Moment[] } | null = null;
 
-export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  const acts = past.filter(isAction);
+export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
+  const actions = past.filter(isAction);
   let shownCount = countShownMoments(
     past.findLast(({ type }) => type !== 'read'),
-    acts,
+    actions,
   );
   const frame = (part: Part | undefined): Frame => ({
-    moment: play(acts)[shownCount - 1] as Moment,
+    moment: play(actions)[shownCount - 1] as Moment,
     ...readFields(part),
   });
   if (next.length === 0) return [frame(past.at(-1))];
   return next.flatMap((part) => {
     if (part.type === 'read') return [frame(part)];
     if (isAction(part)) {
-      acts.push(part);
+      actions.push(part);
       shownCount = 0;
     }
-    return Array.from({ length: countShownMoments(part, acts) - shownCount }, () => {
+    return Array.from({ length: countShownMoments(part, actions) - shownCount }, () => {
       shownCount++;
       return frame(part);
     });
@@ -47,16 +47,16 @@ export function recording(past: readonly Part[], next: readonly Part[]): Frame[]
 }
 
 /** Returns how many of the last action's moments have been shown after this part. */
-function countShownMoments(part: Part | undefined, acts: readonly Action[]): number {
-  return part !== undefined && 'moments' in part && part.moments !== undefined ? part.moments : play(acts).length;
+function countShownMoments(part: Part | undefined, actions: readonly Action[]): number {
+  return part !== undefined && 'moments' in part && part.moments !== undefined ? part.moments : play(actions).length;
 }
 
 /** Returns the moments after the last action. */
-function play(acts: readonly Action[]): readonly Moment[] {
-  const name = JSON.stringify(acts);
-  if (cached?.name !== name) {
+function play(actions: readonly Action[]): readonly Moment[] {
+  const key = JSON.stringify(actions);
+  if (cached?.key !== key) {
     world ??= new RegisterWorld(MEMBERS);
-    cached = { name, moments: [...world.play(acts)] };
+    cached = { key, moments: [...world.play(actions)] };
   }
   return cached.moments;
 }

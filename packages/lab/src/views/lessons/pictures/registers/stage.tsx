@@ -9,7 +9,7 @@ export const stage: Stage<'registers'> = { Picture, frameMs: 1_200 };
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   return (
     <div class="picture registers">
-      <Replicas {...frame} isStill />
+      <Replicas {...frame} isReadOnly />
     </div>
   );
 }

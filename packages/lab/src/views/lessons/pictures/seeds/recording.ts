@@ -21,7 +21,7 @@ export interface Test {
   readonly title: string;
   /** The bug's ID in the zoo, or null for the correct code. */
   readonly bug: string | null;
-  readonly trouble: 'none' | 'cuts' | 'power';
+  readonly faults: 'none' | 'cuts' | 'power';
 }
 
 export type Part =
@@ -52,7 +52,7 @@ const CLIENTS = 2;
 const UNTIL_MS = 4_000;
 const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
-export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
+export function recordFrames(past: readonly Part[], next: readonly Part[]): Frame[] {
   // Skips the parts before the last `searches` part, which are no longer shown and are slow to run.
   const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
   let frame = past.slice(first).reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
@@ -98,9 +98,10 @@ function applyPart(frame: Frame, part: Part): Frame[] {
 const cache = new Map<string, readonly boolean[]>();
 
 function findFailures(test: Test): readonly boolean[] {
-  const name = `${test.bug} ${test.trouble}`;
-  const failed = cache.get(name) ?? Array.from({ length: SEEDS }, (_, i) => runSeed(test, i + 1).violation !== null);
-  cache.set(name, failed);
+  const cacheKey = `${test.bug} ${test.faults}`;
+  const failed =
+    cache.get(cacheKey) ?? Array.from({ length: SEEDS }, (_, i) => runSeed(test, i + 1).violation !== null);
+  cache.set(cacheKey, failed);
   return failed;
 }
 
@@ -108,7 +109,7 @@ type Sabotage = NonNullable<RaftSimulationOptions['sabotage']>;
 type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
 
 /** Runs a seed until the end of the timeline, or until a leader lacks a committed entry. */
-function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
+function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no bug "${bug}" for Raft.`);
@@ -130,7 +131,7 @@ function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raf
     faultPhaseUs: UNTIL_MS * 1_000,
   })
     .workload(WRITE_ONLY_WORKLOAD)
-    .faults(...(trouble === 'none' ? [] : FAULT_MIXES[trouble]))
+    .faults(...(faults === 'none' ? [] : FAULT_MIXES[faults]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
   for (let isRunning = true; isRunning && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run))
@@ -141,11 +142,12 @@ function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raf
 function traceSeed(test: Test, seed: number): { readonly world: World; readonly hash: string } {
   const states = new Map<number, Band['states'][number][]>();
   const logs = new Map<number, readonly LogEntry[]>();
-  const onStep = (running: Run<RaftTypes>): void => {
-    for (const id of running.simulation.ids) {
+  const onStep = (currentRun: Run<RaftTypes>): void => {
+    for (const id of currentRun.simulation.ids) {
       const memberStates = states.get(id) ?? [];
-      const state = memberState(running, id);
-      if (memberStates.at(-1)?.state !== state) memberStates.push({ fromMs: running.simulation.nowUs / 1_000, state });
+      const state = memberState(currentRun, id);
+      if (memberStates.at(-1)?.state !== state)
+        memberStates.push({ fromMs: currentRun.simulation.nowUs / 1_000, state });
       states.set(id, memberStates);
     }
   };
@@ -162,7 +164,7 @@ function traceSeed(test: Test, seed: number): { readonly world: World; readonly 
       ? '✓ Nothing saved is lost.'
       : `✕ ${(atMs / 1_000).toFixed(3)} s: a new leader lacks what was saved.`;
   const bands = [...states].map(([id, memberStates]) => ({ name: memberName(id), states: memberStates }));
-  const verdict = { atMs, text, isBroken: violation !== null };
+  const verdict = { atMs, text, hasViolation: violation !== null };
   const { hash, history } = run.report();
   const getTerm = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
   const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);

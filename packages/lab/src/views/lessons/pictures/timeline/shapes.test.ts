@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { backoff } from '../../lessons/backoff.ts';
 import { breaker } from '../../lessons/breaker.ts';
 import { bulkheads } from '../../lessons/bulkheads.ts';
-import { recording, simulateWorld } from '../calls/recording.ts';
+import { recordFrames, simulateWorld } from '../calls/recording.ts';
 import { worldShapes } from './shapes.ts';
 import { countAt, statesAt } from './timeline.ts';
 
@@ -16,8 +16,8 @@ const SIZES = [
 
 describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
   test.each(steps.map(({ name }, i) => [name, i] as const))('"%s" draws each call and state so far', (_, index) => {
-    const parts = steps.slice(0, index + 1).flatMap(({ before, shows }) => [before, shows]);
-    const frames = [parts.slice(0, -1), parts].flatMap((past) => recording(past.flat(), []));
+    const parts = steps.slice(0, index + 1).flatMap(({ introCues, answerCues }) => [introCues, answerCues]);
+    const frames = [parts.slice(0, -1), parts].flatMap((past) => recordFrames(past.flat(), []));
     for (const frame of frames) {
       for (const [world, size] of frame.worlds.flatMap((each) => SIZES.map((space) => [each, space] as const))) {
         const { calls, spans, nowX, bottom } = worldShapes(world, frame, size);

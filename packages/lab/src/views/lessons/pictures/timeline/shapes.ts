@@ -2,7 +2,7 @@
  * Converts one simulation (a world) to shapes: bands of states above, rows of calls below, and time from left to right.
  */
 import type { Size } from '../../../../page/size.ts';
-import { callsAt, lostAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
+import { callsAt, lostWritesAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
 
 interface Box {
   readonly x: number;
@@ -68,13 +68,13 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const freeHeight = height - AXIS_HEIGHT - top - singleRowGroups * SINGLE_ROW_HEIGHT - world.groups.length * 3;
   const backgrounds: Box[] = [];
   const rows = world.groups.flatMap(({ name, rows: length }) => {
-    const each = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
+    const rowHeight = length === 1 ? SINGLE_ROW_HEIGHT : Math.min(MAX_ROW_HEIGHT, freeHeight / otherRows);
     const y = top;
-    top += length * each + 3;
-    names.push({ x: 0, y: y + (length * each) / 2 + 4, text: name });
-    backgrounds.push({ x: left, y, width: width - left, height: length * each });
-    const barHeight = Math.min(10, Math.max(2, each * 0.72));
-    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * each - barHeight / 2, height: barHeight }));
+    top += length * rowHeight + 3;
+    names.push({ x: 0, y: y + (length * rowHeight) / 2 + 4, text: name });
+    backgrounds.push({ x: left, y, width: width - left, height: length * rowHeight });
+    const barHeight = Math.min(10, Math.max(2, rowHeight * 0.72));
+    return Array.from({ length }, (_, row) => ({ y: y + (row + 0.5) * rowHeight - barHeight / 2, height: barHeight }));
   });
   const calls = callsAt(world, atMs).map(({ row, kind, fromMs, toMs, outcome }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
@@ -91,7 +91,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
         }
       : { x: x(fromMs), y, width: Math.max(3, x(toMs) - x(fromMs)), height: barHeight, look, isCross: false };
   });
-  const losses = lostAt(world, atMs).map(({ row, fromMs, toMs }) => {
+  const losses = lostWritesAt(world, atMs).map(({ row, fromMs, toMs }) => {
     const { y, height: barHeight } = rows[row] ?? { y: 0, height: 0 };
     return { cx: (x(fromMs) + x(toMs)) / 2, cy: y + barHeight / 2, rx: Math.max(9, (x(toMs) - x(fromMs)) / 2 + 5) };
   });

@@ -43,7 +43,7 @@ function WorldTimeline({ world, timeline }: { readonly world: World; readonly ti
           </span>
         ))}
         {verdict !== undefined && verdict.atMs <= atMs && (
-          <span class={verdict.isBroken ? 'ended broken' : 'ended'}>{verdict.text}</span>
+          <span class={verdict.hasViolation ? 'ended broken' : 'ended'}>{verdict.text}</span>
         )}
       </p>
       <div class="drawn" ref={box}>
@@ -73,8 +73,8 @@ function Drawing({ shapes, width, height }: DrawingProps): JSX.Element {
   const { names, spans, backgrounds, calls, losses, lossLabel, ticks, nowX, bottom } = shapes;
   return (
     <svg width={width} height={height} aria-hidden="true">
-      {backgrounds.map((ground) => (
-        <rect key={ground.y} class="rows-ground" {...ground} />
+      {backgrounds.map((background) => (
+        <rect key={background.y} class="rows-ground" {...background} />
       ))}
       {spans.map(({ state, label, ...box }, i) => (
         <g key={i} data-state={state}>

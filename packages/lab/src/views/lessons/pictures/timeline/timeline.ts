@@ -47,7 +47,7 @@ export interface World {
   readonly calls: readonly Call[];
   readonly counts: readonly Count[];
   /** The result of a test run. */
-  readonly verdict?: { readonly atMs: number; readonly text: string; readonly isBroken: boolean };
+  readonly verdict?: { readonly atMs: number; readonly text: string; readonly hasViolation: boolean };
 }
 
 export interface Timeline {
@@ -66,7 +66,7 @@ export function callsAt({ calls }: World, atMs: number): (Omit<Call, 'outcome'> 
 }
 
 /** Returns the confirmed writes that are known to be lost at this moment. */
-export function lostAt({ calls, verdict }: World, atMs: number): Call[] {
+export function lostWritesAt({ calls, verdict }: World, atMs: number): Call[] {
   return verdict === undefined || atMs < verdict.atMs ? [] : calls.filter(({ isLost }) => isLost === true);
 }
 

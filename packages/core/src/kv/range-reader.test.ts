@@ -4,9 +4,9 @@ import { text, utf8 } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
 import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
 import { CountCache } from './key-count.ts';
-import { RangeReading } from './range-reading.ts';
+import { RangeReader } from './range-reader.ts';
 import { createMachineAt, END_OF_GENERATION } from './revision.test-support.ts';
-import { STEP, type StepSize } from './step-size.ts';
+import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {
   const index = machine.appliedIndex() + 1;
@@ -31,20 +31,20 @@ function readInSteps(
   size: StepSize,
 ): RangeResult {
   const view = machine.versions.view();
-  const reading = new RangeReading(request, view, countCache, size);
+  const reader = new RangeReader(request, view, countCache, size);
   const kvs: KeyValue[] = [];
   const copies: { readonly from: number; readonly kvs: KeyValue[] }[] = [];
-  while (!reading.isDone) {
-    kvs.push(...reading.next(view));
-    if (kvs.length === 0 || reading.isDone) continue;
-    const copy = reading.following();
+  while (!reader.isDone) {
+    kvs.push(...reader.next(view));
+    if (kvs.length === 0 || reader.isDone) continue;
+    const copy = reader.following();
     if (copy === null) continue;
     const secondRead: KeyValue[] = [];
     while (!copy.isDone) secondRead.push(...copy.next(view));
     copies.push({ from: kvs.length, kvs: secondRead });
   }
   for (const copy of copies) expect(copy.kvs).toEqual(kvs.slice(copy.from));
-  return { kvs, more: reading.more, count: reading.count };
+  return { kvs, more: reader.more, count: reader.count };
 }
 
 const keys = fc.constantFrom('a', 'a\0', 'a\0b', 'ab', 'b', 'ba', 'c', 'd', 'e', 'é');
@@ -67,12 +67,12 @@ const writes = fc.record({
   times: fc.integer({ min: 1, max: 12 }),
 });
 const sizes = fc.record({
-  versions: fc.integer({ min: 1, max: 4 }),
-  bytes: fc.constantFrom(1, 1_000),
-  past: fc.integer({ min: 1, max: 8 }),
-  pastEach: fc.integer({ min: 1, max: 4 }),
-  counted: fc.integer({ min: 1, max: 3 }),
-  sorted: fc.integer({ min: 1, max: 3 }),
+  maxVersions: fc.integer({ min: 1, max: 4 }),
+  maxBytes: fc.constantFrom(1, 1_000),
+  maxPastVersions: fc.integer({ min: 1, max: 8 }),
+  minPastPerGeneration: fc.integer({ min: 1, max: 4 }),
+  maxCountedKeys: fc.integer({ min: 1, max: 3 }),
+  maxSortedPairs: fc.integer({ min: 1, max: 3 }),
 });
 
 describe('a range that is read in steps', () => {
@@ -87,12 +87,12 @@ describe('a range that is read in steps', () => {
           const machine = createMachineAt(firstRevision);
           const countCache = new CountCache();
           for (const { key, value, times } of writeList) {
-            for (let time = 0; time < times; time++) {
+            for (let i = 0; i < times; i++) {
               if (value === null) apply(machine, { type: 'deleteRange', key: utf8(key) });
-              else apply(machine, { type: 'put', key: utf8(key), value: utf8(`${value}${time}`) });
+              else apply(machine, { type: 'put', key: utf8(key), value: utf8(`${value}${i}`) });
             }
           }
-          for (const { key, end, back, minMod, maxCreate, ...more } of requestList) {
+          for (const { key, end, back, minMod, maxCreate, ...options } of requestList) {
             const request: RangeRequest = {
               type: 'range',
               key: utf8(key),
@@ -100,10 +100,11 @@ describe('a range that is read in steps', () => {
               revision: Math.max(firstRevision, machine.revision() - back),
               minModRevision: minMod === 0 ? 0 : firstRevision + minMod,
               maxCreateRevision: maxCreate === 0 ? 0 : firstRevision + 3 * maxCreate,
-              ...more,
+              ...options,
             };
             const expected = machine.query(request);
-            if (expected.type !== 'ok' || expected.response.type !== 'range') throw new Error('expected a range response');
+            if (expected.type !== 'ok' || expected.response.type !== 'range')
+              throw new Error('expected a range response');
             const { kvs, more: hasMore, count } = expected.response;
             expect(readInSteps(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
           }
@@ -114,12 +115,13 @@ describe('a range that is read in steps', () => {
   });
 
   test('scans little more than one page of keys per page, even at an old revision', () => {
-    const keys = 3_000;
+    const keyCount = 3_000;
     const machine = createMachineAt(1);
     const makeKey = (index: number): Uint8Array => utf8(`k${String(index).padStart(4, '0')}`);
-    for (let index = 0; index < keys; index++) apply(machine, { type: 'put', key: makeKey(index), value: utf8('old') });
+    for (let index = 0; index < keyCount; index++)
+      apply(machine, { type: 'put', key: makeKey(index), value: utf8('old') });
     const revision = machine.revision();
-    for (let index = 0; index < keys; index += 2)
+    for (let index = 0; index < keyCount; index += 2)
       apply(machine, { type: 'put', key: makeKey(index), value: utf8('new') });
     const countCache = new CountCache();
     const view = machine.versions.view();
@@ -135,21 +137,21 @@ describe('a range that is read in steps', () => {
     }
     const readPage = (
       from: Uint8Array,
-    ): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
+    ): { readonly kvs: KeyValue[]; readonly visits: number; readonly count: number } => {
       visits = 0;
       const request = { type: 'range', key: from, rangeEnd: utf8('l'), revision, limit: 100 } as const;
-      const reading = new RangeReading(request, view, countCache, STEP);
+      const reader = new RangeReader(request, view, countCache, DEFAULT_STEP_SIZE);
       const kvs: KeyValue[] = [];
-      while (!reading.isDone) kvs.push(...reading.next(view));
-      return { kvs, looks: visits, count: reading.count };
+      while (!reader.isDone) kvs.push(...reader.next(view));
+      return { kvs, visits, count: reader.count };
     };
     let { kvs, count } = readPage(makeKey(0));
-    expect([kvs.length, count]).toEqual([100, keys]);
-    for (let keysRead = 100; keysRead < keys; keysRead += 100) {
+    expect([kvs.length, count]).toEqual([100, keyCount]);
+    for (let keysRead = 100; keysRead < keyCount; keysRead += 100) {
       const next = readPage(successor((kvs.at(-1) as KeyValue).key));
-      expect([next.kvs.length, next.count]).toEqual([100, keys - keysRead]);
+      expect([next.kvs.length, next.count]).toEqual([100, keyCount - keysRead]);
       expect(next.kvs.every(({ value }) => text(value) === 'old')).toBe(true);
-      expect(next.looks).toBeLessThan(300);
+      expect(next.visits).toBeLessThan(300);
       ({ kvs, count } = next);
     }
     expect(count).toBe(100);

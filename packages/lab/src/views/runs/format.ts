@@ -11,13 +11,13 @@ const MAX_LENGTH = 60;
 /** Formats an operation, such as `write x = 1`, `read x → 1` or `swap x 1 → 2`. */
 export function formatOperation({ f, key, value, outcome }: OperationSummary): string {
   if (f === 'txn') return valueText(value);
-  const object = key === '' ? '' : ` ${printableText(key)}`;
+  const keySuffix = key === '' ? '' : ` ${printableText(key)}`;
   const name = printableText(f);
-  if (f === 'cas' && Array.isArray(value)) return `swap${object} ${valueText(value[0])} → ${valueText(value[1])}`;
+  if (f === 'cas' && Array.isArray(value)) return `swap${keySuffix} ${valueText(value[0])} → ${valueText(value[1])}`;
   if (f === 'read' || f === 'dequeue')
-    return outcome === 'ok' ? `${name}${object} → ${valueText(value)}` : name + object;
-  if (value === null || value === undefined) return name + object;
-  return key === '' ? `${name} ${valueText(value)}` : `${name}${object} = ${valueText(value)}`;
+    return outcome === 'ok' ? `${name}${keySuffix} → ${valueText(value)}` : name + keySuffix;
+  if (value === null || value === undefined) return name + keySuffix;
+  return key === '' ? `${name} ${valueText(value)}` : `${name}${keySuffix} = ${valueText(value)}`;
 }
 
 export function valueText(value: unknown): string {

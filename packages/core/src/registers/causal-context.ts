@@ -4,7 +4,7 @@
  * size are validated. At worst, forged bytes can make a request wait, give a write a later tag, or change which
  * siblings it replaces.
  */
-import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
+import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO, type HybridTime, VectorClock } from '../clocks/index.ts';
@@ -40,12 +40,12 @@ const TOKEN_FORMAT = 1;
 export const MAX_TOKEN_BYTES = 64 * 1_024;
 const TOKEN = record({ format: varint, configuration: varint, seen: CAUSAL_CONTEXT });
 
-export function encodeToken(configuration: number, seen: CausalContext): Uint8Array {
-  return encoded((writer) => TOKEN.encode(writer, { format: TOKEN_FORMAT, configuration, seen }));
+export function encodeToken(storeId: number, seen: CausalContext): Uint8Array {
+  return encodeToBytes((writer) => TOKEN.encode(writer, { format: TOKEN_FORMAT, configuration: storeId, seen }));
 }
 
 /** An empty token starts a session. Throws `MalformedToken`, or `ForeignToken` if the token is from another store. */
-export function decodeToken(configuration: number, bytes: Uint8Array): CausalContext {
+export function decodeToken(storeId: number, bytes: Uint8Array): CausalContext {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_TOKEN_BYTES) throw malformedTokenError('is too long');
   let token: ReturnType<typeof TOKEN.decode>;
@@ -58,13 +58,14 @@ export function decodeToken(configuration: number, bytes: Uint8Array): CausalCon
     throw malformedTokenError('cannot be read', cause);
   }
   if (token.format !== TOKEN_FORMAT) throw malformedTokenError(`has format ${token.format}, not ${TOKEN_FORMAT}`);
-  if (token.configuration !== configuration) {
+  if (token.configuration !== storeId) {
     throw new PolderError(
       'ForeignToken',
       'The session token is from another store. Start a new session without a token.',
     );
   }
-  if (!isAcceptableTime(token.seen.latest)) throw malformedTokenError('has a timestamp that no member could have issued');
+  if (!isAcceptableTime(token.seen.latest))
+    throw malformedTokenError('has a timestamp that no member could have issued');
   return token.seen;
 }
 
@@ -89,20 +90,20 @@ const CONTEXT = record({ format: varint, configuration: u32, key: u32, seen: CAU
  * Encodes the context of a read. The client passes it to its next write, which then replaces exactly these siblings and
  * gets a later tag.
  */
-export function encodeContext(configuration: number, key: string, seen: CausalContext): Uint8Array {
-  const context = { format: CONTEXT_FORMAT, configuration, key: crc32c(utf8(key)), seen };
-  return encoded((writer) => CONTEXT.encode(writer, context));
+export function encodeContext(storeId: number, key: string, seen: CausalContext): Uint8Array {
+  const context = { format: CONTEXT_FORMAT, configuration: storeId, key: crc32c(utf8(key)), seen };
+  return encodeToBytes((writer) => CONTEXT.encode(writer, context));
 }
 
 /** An empty context replaces nothing. Returns null if the context is damaged, or from another key or store. */
-export function decodeContext(configuration: number, key: string, bytes: Uint8Array): CausalContext | null {
+export function decodeContext(storeId: number, key: string, bytes: Uint8Array): CausalContext | null {
   if (bytes.length === 0) return EMPTY_CAUSAL_CONTEXT;
   if (bytes.length > MAX_CONTEXT_BYTES) return null;
   try {
     const reader = new ByteReader(bytes);
     const context = CONTEXT.decode(reader);
     reader.end();
-    const matchesStoreAndKey = context.configuration === configuration && context.key === crc32c(utf8(key));
+    const matchesStoreAndKey = context.configuration === storeId && context.key === crc32c(utf8(key));
     return context.format === CONTEXT_FORMAT && matchesStoreAndKey && isAcceptableTime(context.seen.latest)
       ? context.seen
       : null;

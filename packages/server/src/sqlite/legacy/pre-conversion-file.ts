@@ -13,11 +13,12 @@ export function preConversionPath(legacyPath: string): string {
 
 /** Durably moves the closed database out of its store directory, or deletes it if `discards` is set. */
 export function moveOutOfStore(legacyPath: string, { discards = false } = {}): void {
-  const keptPath = preConversionPath(legacyPath);
+  const targetPath = preConversionPath(legacyPath);
   // The WAL remains if another connection has the database open.
-  for (const suffix of ['-wal', '']) moveIfPresent(`${legacyPath}${suffix}`, discards ? null : `${keptPath}${suffix}`);
+  for (const suffix of ['-wal', ''])
+    moveIfPresent(`${legacyPath}${suffix}`, discards ? null : `${targetPath}${suffix}`);
   rmSync(`${legacyPath}-shm`, { force: true });
-  for (const directory of [dirname(keptPath), dirname(legacyPath)]) syncDirectorySync(directory);
+  for (const directory of [dirname(targetPath), dirname(legacyPath)]) syncDirectorySync(directory);
 }
 
 function moveIfPresent(from: string, to: string | null): void {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { drawGrowthChart } from './picture.ts';
+import { drawGrowthChart } from './growth-chart.ts';
 
 test('escapes the name of a protocol in the SVG', () => {
   const result = { name: '<script>&', growth: [{ members: 3, messages: 4 }] };

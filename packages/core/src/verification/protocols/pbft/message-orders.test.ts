@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { contentOf } from '../../../consensus/pbft/codec.ts';
+import { bytesToSign } from '../../../consensus/pbft/codec.ts';
 import type { PbftMessage } from '../../../consensus/pbft/index.ts';
 import { createSigner } from './frames.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
@@ -46,7 +46,7 @@ describe('PBFT, messages in an unlikely order', () => {
     cluster.start(2);
     expect(cluster.status(2).view).toBe(0);
     cluster.run(1_500 * MS);
-    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a member that loses power in a new view still fetches a batch that the view carried over (PB15)', () => {
@@ -94,11 +94,11 @@ describe('PBFT, messages in an unlikely order', () => {
     const request = (value: number) => {
       const operation = encodeOperation({ f: 'write', key: 'x', value });
       const unsigned = { type: 'request', client: CLIENT, timestamp: 1, operation } as const;
-      return { ...unsigned, signature: createSigner(CLIENT).sign(contentOf(unsigned)) };
+      return { ...unsigned, signature: createSigner(CLIENT).sign(bytesToSign(unsigned)) };
     };
     for (const id of [4, 3, 2, 1]) cluster.broadcast(request(id), [id]);
     cluster.run(1_000 * MS);
-    expect(cluster.answers(CLIENT, 1).size).toBe(1);
+    expect(cluster.countRepliesByResult(CLIENT, 1).size).toBe(1);
     expect(cluster.ids.map((id) => cluster.status(id))).toMatchObject(cluster.ids.map(() => ({ view: 0, waiting: 0 })));
   });
 });

@@ -3,7 +3,7 @@ import type { FoundChange } from './found-changes.ts';
 import { type RecentLimits, sizeOfVersion } from './recent-changes.ts';
 
 /** A cache of versions that one watch has read from the store and that others will need soon. */
-export class LoadedVersions {
+export class VersionCache {
   readonly #limits: RecentLimits;
   /** The cache has two halves. When `#younger` is full, it replaces `#older`. */
   #younger = new Map<FoundChange, Version>();

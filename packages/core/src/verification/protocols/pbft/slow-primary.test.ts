@@ -32,7 +32,7 @@ describe('PBFT, slow primaries', () => {
     expect(cluster.ids.map((id) => cluster.status(id).view)).toEqual([1, 1, 1, 1]);
     cluster.broadcast(cluster.request(CLIENT, ++timestamp, 'x', timestamp));
     cluster.run(MS);
-    expect(cluster.answers(CLIENT, timestamp).size).toBe(1);
+    expect(cluster.countRepliesByResult(CLIENT, timestamp).size).toBe(1);
   });
 
   it('a primary is kept if requests are fast, or if they are slow only because agreement is slow (PB25)', () => {

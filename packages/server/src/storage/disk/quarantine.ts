@@ -18,7 +18,7 @@ const FINISHED_FOLDER = /^replaced-(\d{1,15})$/;
 /** Matches the state files other than the log. Unrelated files, such as an operator's certificates, are not moved. */
 const STATE_FILE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
 
-export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
+export async function isQuarantineUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
   return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED_FOLDER);
 }
 
@@ -26,28 +26,28 @@ export async function isSetAsideUnfinished(directory: string, fileSystem: FileSy
  * Quarantines the member's files, and returns the folder that now holds them. Throws `DirectoryLocked` or a file system
  * error.
  */
-export async function setAside(directory: string, owner: Owner, fileSystem: FileSystem): Promise<string> {
+export async function quarantineFiles(directory: string, owner: Owner, fileSystem: FileSystem): Promise<string> {
   const lock = await DirectoryLock.acquire(directory, fileSystem);
   try {
-    const unfinished = join(directory, UNFINISHED_FOLDER);
-    await fileSystem.mkdir(unfinished);
+    const unfinishedFolder = join(directory, UNFINISHED_FOLDER);
+    await fileSystem.mkdir(unfinishedFolder);
     await syncDirectory(directory, fileSystem);
-    const moved = await fileSystem.readdir(unfinished);
+    const movedNames = await fileSystem.readdir(unfinishedFolder);
     const names = await fileSystem.readdir(directory);
     for (const name of names) {
       // After a crash, the identity file in the data directory may already be the new one.
-      const isOld = name === IDENTITY_FILE ? !moved.includes(name) : isLogSegment(name) || STATE_FILE.test(name);
-      if (isOld) await fileSystem.rename(join(directory, name), join(unfinished, name));
+      const isOld = name === IDENTITY_FILE ? !movedNames.includes(name) : isLogSegment(name) || STATE_FILE.test(name);
+      if (isOld) await fileSystem.rename(join(directory, name), join(unfinishedFolder, name));
     }
-    await syncDirectory(unfinished, fileSystem);
-    const formerIdentity = await readIdentity(unfinished, fileSystem).catch(() => null);
+    await syncDirectory(unfinishedFolder, fileSystem);
+    const formerIdentity = await readIdentity(unfinishedFolder, fileSystem).catch(() => null);
     await makeIdentity(directory, { ...owner, replaces: true }, fileSystem, formerIdentity?.successor);
     const numbers = names.flatMap((name) => FINISHED_FOLDER.exec(name)?.[1] ?? []).map(Number);
     await keepLargest(numbers.map((number) => join(directory, `replaced-${number}`)));
-    const finished = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
-    await fileSystem.rename(unfinished, finished);
+    const finishedFolder = join(directory, `replaced-${Math.max(0, ...numbers) + 1}`);
+    await fileSystem.rename(unfinishedFolder, finishedFolder);
     await syncDirectory(directory, fileSystem);
-    return finished;
+    return finishedFolder;
   } finally {
     await lock.release();
   }

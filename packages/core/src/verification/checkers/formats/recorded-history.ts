@@ -1,7 +1,7 @@
 import type { HistoryEvent, Where } from '../history.ts';
 
 /** A category of lines or events that the parser skipped. */
-export interface LeftOut {
+export interface SkippedLines {
   /** A description such as "events of the nemesis". */
   readonly what: string;
   readonly count: number;
@@ -14,7 +14,7 @@ export interface RecordedHistory {
   /** Names the line of a position, as in "line 7". Pass it to the checkers as `where`. */
   readonly where: Where;
   /** The lines that the parser skipped, by category. */
-  readonly leftOut: readonly LeftOut[];
+  readonly leftOut: readonly SkippedLines[];
   /**
    * A reason to distrust any verdict on these events, or null. For example, a line that may be an event could not be
    * parsed.

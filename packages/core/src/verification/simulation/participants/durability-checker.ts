@@ -7,7 +7,7 @@ import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 import type { Completion, Json, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
-import type { Message, Participant, ParticipantsOptions, Self, Told } from './participant.ts';
+import type { MemberOutput, Message, Participant, ParticipantsOptions, Self } from './participant.ts';
 
 export class DurabilityChecker<M extends Message, State> extends Archived {
   readonly #options: ParticipantsOptions<M, State>;
@@ -15,7 +15,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   /** The current or most recent incarnation of each member. */
   readonly #incarnations = new Map<number, Participant<M>>();
   /** The messages and responses that each member must still remember after a crash. */
-  #obligations = new Map<number, Told<M>[]>();
+  #obligations = new Map<number, MemberOutput<M>[]>();
   /** Operations without a response, by ID. */
   #pending = new Map<number, Intent>();
   /** Members that have read their disk since their last crash. */
@@ -32,7 +32,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
   /** Creates a participant and records its messages and responses. */
   create(self: Self<M>): Participant<M> {
     const { member, members } = self;
-    const recordOutput = (output: Told<M>): void => this.#onOutput(member, output, initialState);
+    const recordOutput = (output: MemberOutput<M>): void => this.#onOutput(member, output, initialState);
     const onAnswer = (id: number, completion: Completion, value: Json): void => {
       const operation = this.#pending.get(id);
       this.#pending.delete(id);
@@ -99,7 +99,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
     this.#damagedMembers = field(json(), this.#damagedMembers);
   }
 
-  #onOutput(member: number, output: Told<M>, initialState: State): void {
+  #onOutput(member: number, output: MemberOutput<M>, initialState: State): void {
     // An output that is consistent even with the initial state needs no persistence.
     if (this.#remembers(initialState, output)) return;
     const obligations = this.#obligations.get(member) ?? [];
@@ -115,7 +115,7 @@ export class DurabilityChecker<M extends Message, State> extends Archived {
     this.#context.violated('Memory', `member ${member} ${describe(forgottenOutput)}, crashed, and has forgotten it`);
   }
 
-  #remembers(state: State, output: Told<M>): boolean {
+  #remembers(state: State, output: MemberOutput<M>): boolean {
     return requireBoolean('`remembers`', this.#options.remembers?.(output, state));
   }
 }
@@ -124,7 +124,7 @@ function deepCopy<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value));
 }
 
-function describe<M extends Message>(output: Told<M>): string {
+function describe<M extends Message>(output: MemberOutput<M>): string {
   if (output.operation === undefined) return `sent ${abbreviate(output.message)} to member ${output.to}`;
   return `answered a client's "${output.operation.f}" with ${abbreviate(output.value)}`;
 }

@@ -1,6 +1,6 @@
 /** Charts messages per write against cluster size, as an SVG without external resources. */
 import { escapeMarkup } from '@polder/core/clocks';
-import type { Compared } from '@polder/core/simulation';
+import type { ProtocolMeasurements } from '@polder/core/simulation';
 
 const WIDTH_PX = 760;
 const HEIGHT_PX = 420;
@@ -13,7 +13,7 @@ const FONT = "'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',s
 const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size:18px;font-weight:700;fill:#161c24}
 .s{fill:#667180}.g{stroke:#e9ecf0}.e{text-anchor:end}.m{text-anchor:middle}`;
 
-export function drawGrowthChart(results: readonly Compared[]): string {
+export function drawGrowthChart(results: readonly ProtocolMeasurements[]): string {
   const max = Math.max(10, ...results.flatMap(({ growth }) => growth.map(({ messages }) => messages)));
   const decades = Math.ceil(Math.log10(max));
   const x = (members: number): number =>
@@ -44,19 +44,19 @@ ${[...grid, ...axis, ...lines, ...drawLabels(results, x, y)].join('\n')}
 
 /** Returns the labels at the ends of the lines, moved apart where they would overlap. */
 function drawLabels(
-  results: readonly Compared[],
+  results: readonly ProtocolMeasurements[],
   x: (members: number) => number,
   y: (messages: number) => number,
 ): string[] {
   const ends = results.map(({ name, growth }, i) => {
     const { members = 31, messages = 1 } = growth.at(-1) ?? {};
-    return { name, i, fromPx: x(members) + 12, atPx: y(messages) };
+    return { name, i, xPx: x(members) + 12, yPx: y(messages) };
   });
-  ends.sort((a, b) => a.atPx - b.atPx);
+  ends.sort((a, b) => a.yPx - b.yPx);
   let lastPx = Number.NEGATIVE_INFINITY;
-  return ends.map(({ name, i, fromPx, atPx }) => {
-    lastPx = Math.max(atPx, lastPx + LABEL_PX);
-    return `<text x="${fromPx}" y="${lastPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escapeMarkup(name)}</text>`;
+  return ends.map(({ name, i, xPx, yPx }) => {
+    lastPx = Math.max(yPx, lastPx + LABEL_PX);
+    return `<text x="${xPx}" y="${lastPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escapeMarkup(name)}</text>`;
   });
 }
 

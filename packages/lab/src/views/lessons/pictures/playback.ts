@@ -5,7 +5,7 @@ import { beginStep, getProgress, markSeen, type Player } from '../progress.ts';
 import { buildScript, type Frames, type ToPage, type ToWorker } from './script.ts';
 
 /** The frames of the current step. Within one picture, the previous step's frames stay until the new ones arrive. */
-const stepFrames = signal<Frames>({ frames: [], asked: 0 });
+const stepFrames = signal<Frames>({ frames: [], questionFrame: 0 });
 const frameIndex = signal(0);
 const isPlaying = signal(false);
 
@@ -19,7 +19,7 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
   beginStep(viewState);
   worker ??= startWorker();
   isReady = false;
-  if (pictureId !== lesson.picture) stepFrames.value = { frames: [], asked: 0 };
+  if (pictureId !== lesson.picture) stepFrames.value = { frames: [], questionFrame: 0 };
   pictureId = lesson.picture;
   isPlaying.value = true;
   // The summary keeps showing the last step's answer.
@@ -30,11 +30,11 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  newWorker.addEventListener('message', ({ data: { id, frames, asked } }: MessageEvent<ToPage>) => {
+  newWorker.addEventListener('message', ({ data: { id, frames, questionFrame } }: MessageEvent<ToPage>) => {
     if (id !== requestId) return;
     isReady = true;
     batch(() => {
-      stepFrames.value = { frames, asked };
+      stepFrames.value = { frames, questionFrame };
       frameIndex.value = 0;
       isPlaying.value = true;
     });
@@ -51,13 +51,13 @@ export function currentFrame({ lesson }: PicturePosition): unknown {
 /** Shows the next frame, or with `skipToEnd` the last frame before playback pauses. */
 export function advanceFrame(viewState: string, { step }: PicturePosition, skipToEnd: boolean): void {
   if (!isReady) return;
-  const { guess, isSeen } = getProgress(viewState);
-  const { frames, asked } = stepFrames.peek();
-  const last = guess === null && step !== null ? asked : frames.length - 1;
+  const { guess, isAnswerSeen } = getProgress(viewState);
+  const { frames, questionFrame } = stepFrames.peek();
+  const last = guess === null && step !== null ? questionFrame : frames.length - 1;
   if (frameIndex.peek() < last) frameIndex.value = skipToEnd ? last : frameIndex.peek() + 1;
   if (frameIndex.peek() < last) return;
   isPlaying.value = false;
-  if (guess !== null && !isSeen) markSeen(viewState);
+  if (guess !== null && !isAnswerSeen) markSeen(viewState);
 }
 
 export function picturePlayer({ step }: PicturePosition): Player {
@@ -66,12 +66,12 @@ export function picturePlayer({ step }: PicturePosition): Player {
     play: () => (isPlaying.value = true),
     pause: () => (isPlaying.value = false),
     replay: () => {
-      frameIndex.value = stepFrames.peek().asked;
+      frameIndex.value = stepFrames.peek().questionFrame;
       isPlaying.value = true;
     },
-    answer: () => {
-      const { frames, asked } = stepFrames.value;
-      const seenFrames = frames.slice(asked);
+    correctOption: () => {
+      const { frames, questionFrame } = stepFrames.value;
+      const seenFrames = frames.slice(questionFrame);
       const observed = { start: seenFrames[0], frames: seenFrames, end: seenFrames.at(-1) };
       // The cast is safe, because the worker computed these frames for this lesson.
       return step?.question.options.findIndex(([, isRight]) => isRight(observed as never)) ?? null;

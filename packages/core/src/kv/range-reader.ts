@@ -5,14 +5,14 @@
 import { isEmpty, type KeyRange, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { type CountCache, KeyCount } from './key-count.ts';
-import { createPairs, type PairSource } from './range-pairs.ts';
+import { createPairSource, type PairSource } from './range-pairs.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
-import { STEP, type StepSize } from './step-size.ts';
+import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
 import type { VersionsView } from './versioned-store.ts';
 
 const NO_PAIRS: readonly KeyValue[] = [];
 
-export class RangeReading {
+export class RangeReader {
   readonly #range: KeyRange;
   readonly #revision: number;
   readonly #countCache: CountCache;
@@ -22,13 +22,15 @@ export class RangeReading {
   #counter: KeyCount | null = null;
   #count: number | null = null;
 
-  constructor(request: RangeRequest, view: VersionsView, countCache: CountCache, size = STEP) {
+  constructor(request: RangeRequest, view: VersionsView, countCache: CountCache, stepSize = DEFAULT_STEP_SIZE) {
     const { key, rangeEnd, revision = 0, countOnly = false } = request;
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
     this.#countCache = countCache;
-    this.#stepSize = size;
-    this.#pairs = countOnly ? null : createPairs(request, { range: this.#range, revision: this.#revision, size }, view);
+    this.#stepSize = stepSize;
+    this.#pairs = countOnly
+      ? null
+      : createPairSource(request, { range: this.#range, revision: this.#revision, stepSize }, view);
   }
 
   /**

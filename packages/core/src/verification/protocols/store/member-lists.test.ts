@@ -27,7 +27,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
       hosts.run();
       for (const member of oldMembers) expect(hosts.keys(member)).toEqual(keys);
       for (const member of newMembers)
-        expect([hosts.waits(member), hosts.reports.get(member)]).toEqual([true, ['waits']]);
+        expect([hosts.isAwaitingJoin(member), hosts.reports.get(member)]).toEqual([true, ['waits']]);
       const allKeys = [...keys, ...hosts.writeThreeKeys(1)].sort();
 
       // The new members remember that a cluster exists, so they do not bootstrap one later either.

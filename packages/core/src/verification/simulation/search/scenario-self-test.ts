@@ -14,10 +14,10 @@ export const DETERMINISM = 'Determinism';
 const NO_CHECKS_MESSAGE =
   'the scenario checks nothing, so only a crash can fail a seed. Give it a `check` and a `workload`, an `always` or an `eventually`';
 
-export interface ExaminedRun {
+export interface SelfTestedRun {
   readonly report: RunReport;
   /** Problems with the scenario itself, as opposed to the protocol. */
-  readonly flaws: readonly FoundViolation[];
+  readonly scenarioErrors: readonly FoundViolation[];
   readonly evidence: Evidence;
 }
 
@@ -37,16 +37,16 @@ export interface Trial<Types extends ProtocolTypes> {
 /**
  * Runs a seed and the scenario's self-tests. `priorEvidence` holds the coverage that the campaign has collected so far.
  */
-export function* runExamined<Types extends ProtocolTypes>(
+export function* runWithSelfTests<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
-  before: Evidence | undefined,
-): Trials<Types, ExaminedRun> {
+  priorEvidence: Evidence | undefined,
+): Trials<Types, SelfTestedRun> {
   let orders = new EventOrderSketch({ kindOf: () => 0, members: 0 }, []);
   const run = yield {
     begin: () => {
       const newRun = new Run(spec, seed);
-      orders = new EventOrderSketch(newRun.simulation.protocol, before?.orders ?? []);
+      orders = new EventOrderSketch(newRun.simulation.protocol, priorEvidence?.orders ?? []);
       newRun.simulation.trace = (queued) => orders.record(queued);
       return newRun;
     },
@@ -61,9 +61,9 @@ export function* runExamined<Types extends ProtocolTypes>(
   const isValid = violation === null && unknown === null;
   return {
     report,
-    flaws: [
-      ...(judged.length === 0 ? [createFlaw(seed, 'Checks', NO_CHECKS_MESSAGE)] : []),
-      ...(difference === null ? [] : [createFlaw(seed, DETERMINISM, difference)]),
+    scenarioErrors: [
+      ...(judged.length === 0 ? [createScenarioError(seed, 'Checks', NO_CHECKS_MESSAGE)] : []),
+      ...(difference === null ? [] : [createScenarioError(seed, DETERMINISM, difference)]),
     ],
     evidence: {
       judged,
@@ -83,7 +83,7 @@ function isSelfTestSeed(seed: number): boolean {
   return seed === 1 || seed === 8 || seed % 64 === 0;
 }
 
-function createFlaw(seed: number, rule: string, sentence: string): FoundViolation {
+function createScenarioError(seed: number, rule: string, sentence: string): FoundViolation {
   return { seed, rule, sentence, atUs: 0, ofScenario: true };
 }
 
@@ -102,8 +102,8 @@ export function* rerunAndCompare<Types extends ProtocolTypes>(
   const run = yield { begin: () => new Run(spec, first.seed), events: RERUN_EVENTS };
   const second = run.report();
   const change = describeHistoryChange(first, second);
-  const same = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
-  if (same && change === null) return null;
+  const isSameRun = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
+  if (isSameRun && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
   const explanation = canBeSaved
     ? explainDivergence(spec, first.seed, change)
@@ -114,11 +114,11 @@ export function* rerunAndCompare<Types extends ProtocolTypes>(
 /** Compares the client histories, which the hashes of a run do not cover. */
 function describeHistoryChange({ history }: RunReport, second: RunReport): string | null {
   const index = second.history.findIndex((event, i) => JSON.stringify(event) !== JSON.stringify(history[i]));
-  const [one, other] = [history[index], second.history[index]];
-  if (other === undefined) return null;
-  const operation = other.key === '' ? other.f : `${other.f} ${other.key}`;
-  const [before, after] = [one?.value, other.value].map((value) => JSON.stringify(value));
-  if (before === after || one?.type !== 'ok') return `a client's operation "${operation}" diverged`;
+  const [firstEvent, secondEvent] = [history[index], second.history[index]];
+  if (secondEvent === undefined) return null;
+  const operation = secondEvent.key === '' ? secondEvent.f : `${secondEvent.f} ${secondEvent.key}`;
+  const [before, after] = [firstEvent?.value, secondEvent.value].map((value) => JSON.stringify(value));
+  if (before === after || firstEvent?.type !== 'ok') return `a client's operation "${operation}" diverged`;
   return `the operation "${operation}" was answered ${before}, and then ${after}`;
 }
 
@@ -161,30 +161,30 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
   const recordCall = (name: string): void => {
     if (!locations.has(name)) locations.set(name, findCallSite(new Error().stack ?? ''));
   };
-  const restore: (() => void)[] = [];
+  const undoActions: (() => void)[] = [];
   for (const [object, names] of NONDETERMINISTIC) {
     const scope = (object === '' ? globalThis : (globalThis as unknown as Scope)[object]) as Scope | undefined;
     for (const name of names) {
       const original = scope?.[name];
       if (scope === undefined || typeof original !== 'function') continue;
-      const inherits = !Object.hasOwn(scope, name);
-      const called = object === '' ? name : `${object}.${name}`;
+      const isInherited = !Object.hasOwn(scope, name);
+      const qualifiedName = object === '' ? name : `${object}.${name}`;
       if (
         !Reflect.set(
           scope,
           name,
-          spyOn(original as Callable, () => recordCall(called)),
+          spyOn(original as Callable, () => recordCall(qualifiedName)),
         )
       )
         continue;
       // `performance` inherits its functions from its prototype, so the patch is deleted rather than overwritten.
-      restore.push(() => (inherits ? Reflect.deleteProperty(scope, name) : Reflect.set(scope, name, original)));
+      undoActions.push(() => (isInherited ? Reflect.deleteProperty(scope, name) : Reflect.set(scope, name, original)));
     }
   }
   try {
     body();
   } finally {
-    for (const undo of restore.reverse()) undo();
+    for (const undo of undoActions.reverse()) undo();
   }
   return [...locations].map(([name, location]) => `${name}${location}`);
 }
@@ -207,8 +207,8 @@ function spyOn(original: Callable, recordCall: () => void): Callable {
 function findCallSite(stack: string): string {
   const frames = stack.split('\n').filter((line) => /:\d+:\d+\)?$/.test(line));
   const getFile = (frame = ''): string => frame.replace(/^.*?\(?([^\s(]+):\d+:\d+\)?$/, '$1');
-  const own = getFile(frames[0]);
+  const thisFile = getFile(frames[0]);
   // Test runners add a query to a module's URL.
-  const frame = frames.find((line) => getFile(line) !== own)?.replace(/\?[^\s/:]*(?=:\d+:\d+\)?$)/, '');
+  const frame = frames.find((line) => getFile(line) !== thisFile)?.replace(/\?[^\s/:]*(?=:\d+:\d+\)?$)/, '');
   return frame === undefined ? '' : ` ${frame.trim().replace(/(file:\/\/)?[^\s(]*[/\\]/, '')}`;
 }

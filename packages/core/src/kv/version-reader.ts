@@ -1,7 +1,7 @@
 /** Reads the versions of a store or of a view of it, as they were at a revision. */
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
-import { beforeGeneration, beforeRevisions, revisionToGeneration } from './past-key.ts';
+import { generationPrefix, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
@@ -89,8 +89,8 @@ export class VersionReader {
     const found: Version[] = [];
     const lastGeneration = revisionToGeneration(view.revision);
     for (let generation = revisionToGeneration(revision + 1); generation <= lastGeneration; generation++) {
-      const end = to === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, to);
-      view.past.scan(beforeRevisions(generation, from), end, (_, version) => {
+      const end = to === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, to);
+      view.past.scan(pastKeyPrefix(generation, from), end, (_, version) => {
         // Compacted versions are not charged, so that a read costs the same on all members, however far their
         // compaction has progressed.
         if (isCompacted(version, view.compacted)) return true;

@@ -40,8 +40,10 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
   ],
   "Node's executable is not on the disk.": ['fs-filehandle-use-after-close'],
   'Small writes are not coalesced, so the test sees different chunk boundaries.': ['http-1.0-keep-alive'],
-  "HTTP reads sockets as streams, not through Node's handle: events differ, and exceptions also cause parse errors.":
-    ['http-catch-uncaughtexception', 'http-dump-req-when-res-ends'],
+  "HTTP reads sockets as streams, not through Node's handle: events differ, and exceptions also cause parse errors.": [
+    'http-catch-uncaughtexception',
+    'http-dump-req-when-res-ends',
+  ],
   'What keeps a process alive differs: a socket that waits for `lookup` or has never been read, and immediates.': [
     ...['http-agent-timeout-option', 'http-client-timeout-option-with-agent', 'net-connect-paused-connection'],
     ...['process-beforeexit', 'timers-immediate-unref-simple'],
@@ -51,7 +53,9 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
 /** Node tests that are skipped, grouped by reason. */
 export const SKIPPED: Readonly<Record<string, readonly string[]>> = {
   'The test busy-waits on the clock, but virtual time stands still while code runs.': ['timers-immediate-queue'],
-  "The test modifies a parser in Node's pool, which all runs of a process share.": ['http-server-connection-list-when-close'],
+  "The test modifies a parser in Node's pool, which all runs of a process share.": [
+    'http-server-connection-list-when-close',
+  ],
   'A loop writes to a socket until it is full, which takes more than a minute.': [
     'http-outgoing-message-capture-rejection',
   ],

@@ -28,7 +28,7 @@ export function play(plan: Plan): void {
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
   newWorker.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
-    if (data.type === 'waits') latencies.value = { ...data.waits, members: data.members };
+    if (data.type === 'waits') latencies.value = { ...data.latencies, members: data.members };
     else if (data.id === id) addMoment(data.moment);
   });
   return newWorker;
@@ -51,7 +51,7 @@ export function step(direction: 1 | -1): void {
 }
 
 /** Returns the `afterUs` for an action added now: the time since the previous action. */
-export function nowUs(): number {
+export function nextActionDelayUs(): number {
   const moment = moments.value[momentIndex.value];
   const isLast = momentIndex.value >= moments.value.length - 1;
   return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));

@@ -35,17 +35,17 @@ it('a member exposes metrics without a client port', async () => {
 it.each(['raft', 'paxos'] as const)(
   'a %s leader reports each peer’s lag, and an isolated member reports its staleness',
   async (consensus) => {
-    const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
+    const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
     const cluster = {
       members,
       consensus,
       network: new LocalNetwork(),
       timing: { electionTimeoutUs: 500_000, heartbeatUs: 50_000 },
     };
-    const all = await Promise.all(members.map(({ name }) => startLengthCounter({ ...cluster, name })));
-    await all[0]?.propose('text');
-    const leader = all.find((member) => member.status().role === 'leader') as (typeof all)[0];
-    const [stoppedFollower, other] = all.filter((member) => member !== leader) as [typeof leader, typeof leader];
+    const replicas = await Promise.all(members.map(({ name }) => startLengthCounter({ ...cluster, name })));
+    await replicas[0]?.propose('text');
+    const leader = replicas.find((member) => member.status().role === 'leader') as (typeof replicas)[0];
+    const [stoppedFollower, other] = replicas.filter((member) => member !== leader) as [typeof leader, typeof leader];
     const lags = () => Object.fromEntries(leader.health().peers.map(({ name, lagEntries }) => [name, lagEntries]));
     await expect.poll(lags).toEqual({ [stoppedFollower.name]: 0, [other.name]: 0 });
     await stoppedFollower.close();
@@ -56,10 +56,10 @@ it.each(['raft', 'paxos'] as const)(
 
     await expect.poll(() => other.metrics()).toMatch(/^polder_local_read_age_seconds /m);
     await leader.close({ handOver: false });
-    const aloneAtMs = performance.now();
+    const isolatedAtMs = performance.now();
     await expect.poll(() => other.health().hasLeader).toBe(false);
-    const aloneMs = performance.now() - aloneAtMs;
-    expect(other.health().localReadAgeMs).toBeGreaterThan(aloneMs);
+    const isolatedForMs = performance.now() - isolatedAtMs;
+    expect(other.health().localReadAgeMs).toBeGreaterThan(isolatedForMs);
   },
 );
 

@@ -15,20 +15,20 @@ export interface ProgramFile {
  */
 export class ProgramFiles {
   /** The working directory in which the program starts. */
-  readonly start: string;
+  readonly startDirectory: string;
   readonly #roots: readonly string[];
   readonly #entryCache = new Map<string, ProgramFile | null>();
   readonly #contentCache = new Map<string, Uint8Array>();
   readonly #listingCache = new Map<string, readonly string[]>();
 
-  constructor(start: string, roots: readonly string[]) {
-    this.start = start;
+  constructor(startDirectory: string, roots: readonly string[]) {
+    this.startDirectory = startDirectory;
     this.#roots = [...new Set(roots)];
   }
 
   find(path: string): ProgramFile | null {
     return memoize(this.#entryCache, path, () => {
-      const inode = hashToInode(path.startsWith(this.start) ? path.slice(this.start.length) : path);
+      const inode = hashToInode(path.startsWith(this.startDirectory) ? path.slice(this.startDirectory.length) : path);
       if (
         path === '/' ||
         this.#childrenTowardsRoots(path).length > 0 ||
@@ -56,7 +56,7 @@ export class ProgramFiles {
   }
 
   #alwaysPresentDirectories(): readonly string[] {
-    return [this.start, '/tmp'];
+    return [this.startDirectory, '/tmp'];
   }
 
   #isVisible(path: string): boolean {

@@ -2,7 +2,7 @@
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Level } from '@polder/core/registers';
 import type { PlanReport } from '@polder/core/simulation';
-import { seenByUs } from './plan-text.ts';
+import { timeToVisibilityUs } from './plan-text.ts';
 
 interface Point {
   readonly level: Level;
@@ -79,7 +79,7 @@ function buildWritesPanel({ requests, visibility, probedUs }: PlanReport): Panel
   const visibilityHeight = (level: Level): number | null => {
     const sameLevel = visibility.find((each) => each.written === level && each.read === level && each.writer === null);
     if (sameLevel === undefined || sameLevel.probes === 0) return null;
-    const us = seenByUs(sameLevel, probedUs, 0.99);
+    const us = timeToVisibilityUs(sameLevel, probedUs, 0.99);
     return us === null ? 1 : probedUs.indexOf(us) / steps;
   };
   const points = requests.flatMap(({ kind, level, region, latency }) => {
@@ -119,7 +119,7 @@ function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: numb
   const overallPoints = points.filter(({ region }) => region === null);
   const dots = overallPoints.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
   for (const [i, dot] of dots.entries()) {
-    const coveringDots = dots.slice(i + 1).filter((second) => overlaps(second, dot)).length;
+    const coveringDots = dots.slice(i + 1).filter((other) => overlaps(other, dot)).length;
     const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${formatTime(dot.p50Us)}</title>`];
     parts.push(
       `<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * coveringDots}"/>`,

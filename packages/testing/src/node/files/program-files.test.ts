@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { ProgramFiles } from './own-files.ts';
+import { ProgramFiles } from './program-files.ts';
 
 test('a simulated program sees the real files of its package, but not those of sibling directories', () => {
   const parent = temporaryDirectory();

@@ -1,6 +1,6 @@
 import type { PlanReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { drawPlanChart } from './plan-picture.ts';
+import { drawPlanChart } from './plan-chart.ts';
 
 test('escapes the name of a region in the SVG', () => {
   const reads = { kind: 'read', level: 'strong', latency: { p50Us: 1_000, p99Us: 2_000 }, withinVersions: [1] };

@@ -5,26 +5,26 @@ import { useEffect } from 'preact/hooks';
 
 export type RequestState<Value> =
   | { readonly type: 'waiting' }
-  | { readonly type: 'failed'; readonly sentence: string }
+  | { readonly type: 'failed'; readonly message: string }
   | { readonly type: 'found'; readonly value: Value };
 
 /** Sends the request again whenever `key` changes. Responses to earlier requests are ignored. */
 export function useRequest<Value>(request: () => Promise<Value>, key: string): Signal<RequestState<Value>> {
-  const answer = useSignal<RequestState<Value>>({ type: 'waiting' });
+  const requestState = useSignal<RequestState<Value>>({ type: 'waiting' });
   useEffect(() => {
     let isOutdated = false;
     const set = (state: RequestState<Value>): void => {
-      if (!isOutdated) answer.value = state;
+      if (!isOutdated) requestState.value = state;
     };
     request().then(
       (value) => set({ type: 'found', value }),
-      (error: Error) => set({ type: 'failed', sentence: error.message }),
+      (error: Error) => set({ type: 'failed', message: error.message }),
     );
     return () => {
       isOutdated = true;
     };
   }, [key]);
-  return answer;
+  return requestState;
 }
 
 /** The loading or error message that is shown in place of a response. */
@@ -32,7 +32,7 @@ export function RequestStatus({ answer }: { readonly answer: RequestState<unknow
   if (answer.type === 'found') return null;
   return (
     <p class="quiet-text" role="status">
-      {answer.type === 'failed' ? answer.sentence : 'Reading …'}
+      {answer.type === 'failed' ? answer.message : 'Reading …'}
     </p>
   );
 }

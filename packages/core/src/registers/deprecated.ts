@@ -1,0 +1,17 @@
+/** Aliases for the names that earlier releases exported. */
+export {
+  /** @deprecated Use `getRetryTag`. */
+  getRetryTag as repeatedTag,
+  /** @deprecated Use `RegisterRequestOptions`. */
+  type RegisterRequestOptions as Terms,
+  /** @deprecated Use `rejectionOutcome`. */
+  rejectionOutcome as refused,
+  /** @deprecated Use `ServiceReport`. */
+  type ServiceReport as Service,
+  /** @deprecated Use `SiblingRequestOptions`. */
+  type SiblingRequestOptions as SiblingTerms,
+} from './request.ts';
+export type {
+  /** @deprecated Use `DurableSummary`. */
+  DurableSummary as Memory,
+} from './store.ts';
