@@ -39,9 +39,13 @@ describe('starting a member', () => {
       number,
       number
     >;
-    await expect(startReplicated(options)).rejects.toMatchObject({ message: /perhaps verifyDeterminism is meant/ });
+    await expect(startReplicated(options)).rejects.toMatchObject({
+      message: expect.stringMatching(/perhaps verifyDeterminism is meant/),
+    });
     const emptyOptions = {} as unknown as typeof options;
-    await expect(startReplicated(emptyOptions)).rejects.toMatchObject({ message: /options lacks stateMachine/ });
+    await expect(startReplicated(emptyOptions)).rejects.toMatchObject({
+      message: expect.stringMatching(/options lacks stateMachine/),
+    });
   });
 });
 

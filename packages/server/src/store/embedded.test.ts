@@ -104,7 +104,7 @@ describe('a single member', () => {
     for (const request of requests) {
       await expect(member.txn(request)).rejects.toMatchObject({
         code: 'InvalidRequest',
-        message: /nothing was changed/,
+        message: expect.stringMatching(/nothing was changed/),
       });
     }
     expect(await member.put('key', 'value')).toMatchObject({ revision: 2 });
@@ -189,7 +189,11 @@ describe('members in one process', () => {
     const { network, leader } = await startCluster();
     network.cut(leader.name);
     const read = leader.get('key', { timeoutMs: 5 });
-    await expect(read).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied', message: /Try again/ });
+    await expect(read).rejects.toMatchObject({
+      code: 'Timeout',
+      outcome: 'notApplied',
+      message: expect.stringMatching(/Try again/),
+    });
   });
 
   it('a closing leader hands over leadership, unless asked not to', () =>

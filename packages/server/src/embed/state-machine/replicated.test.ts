@@ -198,9 +198,12 @@ describe('a replicated state machine', () => {
     const bank = await start();
     await expect(bank.propose({ account: 'x', amount: -1 })).rejects.toMatchObject({
       outcome: 'unknown',
-      message: /a deposit must be >= 0/,
+      message: expect.stringMatching(/a deposit must be >= 0/),
     });
-    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: a deposit must be >= 0/ });
+    expect(await bank.stopped).toMatchObject({
+      code: 'ApplyFailed',
+      message: expect.stringMatching(/entry \d+: a deposit must be >= 0/),
+    });
   });
 
   it('stops its member if a result cannot be encoded for the dedup table', async () => {
@@ -213,7 +216,10 @@ describe('a replicated state machine', () => {
     const bank = await start({ codecs: { result } });
     const session = await bank.session();
     await expect(session.propose({ account: 'x', amount: 1 })).rejects.toMatchObject({ outcome: 'unknown' });
-    expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: no such number/ });
+    expect(await bank.stopped).toMatchObject({
+      code: 'ApplyFailed',
+      message: expect.stringMatching(/entry \d+: no such number/),
+    });
   });
 
   it('stops its member if its snapshot fails, and has all data after the code is corrected', async () => {
@@ -238,7 +244,7 @@ describe('a replicated state machine', () => {
       }
       expect(await bank.stopped).toMatchObject({
         code: 'SnapshotFailed',
-        message: /after entry \d+: (too large|.*promise)/,
+        message: expect.stringMatching(/after entry \d+: (too large|.*promise)/),
       });
     }
     const corrected = await start({ dataDirectory }, sizes);
@@ -253,7 +259,7 @@ describe('a replicated state machine', () => {
     }
     await expect(start({ dataDirectory, stateMachine: () => new Incompatible() }, sizes)).rejects.toMatchObject({
       code: 'RestoreFailed',
-      message: /entry \d+: unknown format/,
+      message: expect.stringMatching(/entry \d+: unknown format/),
     });
   });
 

@@ -91,7 +91,7 @@ describe('a command', () => {
     const counter = await start({ codecs: { command } });
     await expect(counter.propose({ add: 10 })).rejects.toMatchObject({
       code: 'InvalidCommand',
-      message: /not a digit/,
+      message: expect.stringMatching(/not a digit/),
     });
     expect(await counter.propose({ add: 1 })).toBe(1);
   });
@@ -126,7 +126,11 @@ describe('a command', () => {
       if (add < 0) throw new RangeError('negative increment');
     };
     const { leader, followers } = await startCounters(() => ({ check }));
-    const rejected = { code: 'CommandRefused', outcome: 'notApplied', message: /negative increment/ };
+    const rejected = {
+      code: 'CommandRefused',
+      outcome: 'notApplied',
+      message: expect.stringMatching(/negative increment/),
+    };
     await expect(leader.propose({ add: -1 })).rejects.toMatchObject(rejected);
     const session = await followers[0].session();
     await expect(session.propose({ add: -1 })).rejects.toMatchObject(rejected);

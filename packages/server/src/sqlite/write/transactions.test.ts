@@ -156,7 +156,7 @@ it('pragmas and temporary tables end with their transaction', async () => {
   ).toEqual([0, 1, 1]);
   await expect(script('select * from scratch')).rejects.toMatchObject({
     code: 'StatementRefused',
-    message: /temporary table/,
+    message: expect.stringMatching(/temporary table/),
   });
 });
 

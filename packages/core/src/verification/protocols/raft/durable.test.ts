@@ -90,7 +90,7 @@ describe('members with a durable store', () => {
     cluster.crash(victim);
     cluster.restart(victim);
     cluster.run(1_000_000);
-    expect(cluster.stopped.get(victim)?.message ?? '').not.toContain('a change knows');
+    expect(cluster.stopped.get(victim)?.name).not.toBe('AssertionError');
   });
 
   it('a member installs a new store and removes the old one if it lags behind the leader’s log (R17, R29)', () => {
