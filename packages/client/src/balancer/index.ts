@@ -39,7 +39,7 @@ export class Balancer extends Backends implements Disposable {
     });
     const { runtime = systemRuntime, timeout, budget = retryBudget() } = options;
     super(source, resolved, runtime.platform);
-    const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'timeout');
+    const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'The option timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
     this.fetch = async (input, init) =>
       new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init ?? {}).run();

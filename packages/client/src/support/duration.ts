@@ -6,15 +6,15 @@ import { misused, typeOf } from './error.ts';
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Converts a timeout to milliseconds, capped at what a timer supports. */
-export function toTimeoutMs(timeout: Duration, option: string): number {
-  return Math.min(MAX_TIMER_MS, milliseconds(timeout, option));
+export function toTimeoutMs(timeout: Duration, subject: string): number {
+  return Math.min(MAX_TIMER_MS, milliseconds(timeout, subject));
 }
 
-/** Converts a duration to milliseconds, or throws an error that names the option. */
-export function milliseconds(duration: Duration, option: string): number {
+/** Converts a duration to milliseconds, or throws an error that begins with `subject`, such as "The option ttl". */
+export function milliseconds(duration: Duration, subject: string): number {
   const ms = typeof duration === 'number' ? duration : parseDuration(duration);
   if (Number.isFinite(ms) && ms >= 0) return ms;
   const value =
     typeof duration === 'string' || typeof duration === 'number' ? `"${duration}"` : `(${typeOf(duration)})`;
-  throw misused(`Invalid duration ${value} for option ${option}. Use milliseconds or a string such as "5s".`);
+  throw misused(`${subject} has the invalid duration ${value}. Use milliseconds or a string such as "5s".`);
 }
