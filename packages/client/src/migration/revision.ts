@@ -35,7 +35,8 @@ export async function raiseRevision(
   let latestRevision = current;
   const writeLoop = async (): Promise<void> => {
     while (latestRevision < targetRevision) {
-      latestRevision = Math.max(latestRevision, await write());
+      const revision = await write();
+      latestRevision = Math.max(latestRevision, revision);
       onProgress(latestRevision);
     }
   };

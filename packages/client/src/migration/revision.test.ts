@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest';
+import { raiseRevision } from './revision.ts';
+
+test('progress never goes back when writes complete out of order', async () => {
+  const revisions = [3, 2];
+  const progress: number[] = [];
+  await raiseRevision(
+    1,
+    3,
+    async () => revisions.shift() ?? 4,
+    (revision) => progress.push(revision),
+  );
+  expect(progress).toEqual([3, 3]);
+});
