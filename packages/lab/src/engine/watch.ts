@@ -21,7 +21,8 @@ export function withWatcher<Types extends ProtocolTypes>(
   const getProtocol = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {
     ...spec.options,
-    replicas: (seed: number, members?: number) => instrumentProtocol(getProtocol(seed, members), watcher),
+    replicas: (seed: number, members?: number, edition?: number) =>
+      instrumentProtocol(getProtocol(seed, members, edition), watcher),
   };
   return { ...spec, options };
 }
