@@ -90,6 +90,6 @@ export interface LinkRule {
 /** Applies link faults. A member exposes this to its clients only if it allows fault injection. */
 export interface Faults {
   apply(rules: readonly LinkRule[]): void;
-  /** Descriptions of the current faults. */
+  /** The current faults, such as `m2 out block`. This is a wire format: `/polder/status` serves it to programs. */
   list(): readonly string[];
 }

@@ -65,11 +65,7 @@ export class SourceLines {
    * statement's text, that call takes precedence.
    */
   locateStatement(statement: string, senderLines: readonly SourceLine[]): readonly SourceLine[] {
-    const words = statement
-      .replace(/ with \$1 = .*/s, '')
-      .trim()
-      .split(/\s+/)
-      .slice(0, STATEMENT_WORDS);
+    const words = statement.trim().split(/\s+/).slice(0, STATEMENT_WORDS);
     const escaped = words.map((word) => word.replace(/\W/g, '\\$&')).join('\\s+');
     // In a tagged template, an expression stands for each parameter.
     const text = escaped.replace(/\\\$\d+/g, () => '\\$(?:\\d+|\\{.*?\\})');

@@ -217,8 +217,8 @@ export class Tracer {
     };
   }
 
-  #onStatement(callSite: CallSite, action: Extract<RawAction, { type: 'command' }>): void {
-    const statement = Buffer.from(action.data).toString();
+  #onStatement(callSite: CallSite, command: Extract<RawAction, { type: 'command' }>): void {
+    const { statement = Buffer.from(command.data).toString(), ...action } = command;
     const number = this.report({ ...callSite, lines: this.#lines.locateStatement(statement, callSite.lines) }, action);
     callSite.task.orphans?.push({ number, statement });
   }

@@ -112,6 +112,8 @@ export type ProgramAction<Data = string> =
       readonly type: 'command';
       readonly target: string;
       readonly data: Data;
+      /** The statement alone, if `data` also lists its parameters. Used to find it in the source code. */
+      readonly statement?: string;
       readonly result?: string;
       /** The step that the process's death interrupted, such as `sync shop.db-wal`. */
       readonly cutBefore?: string;

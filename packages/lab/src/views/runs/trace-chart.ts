@@ -190,12 +190,18 @@ export function storyText(steps: readonly StoryStep[]): string {
 
 /** Narrates the steps, with the names that members and clients have in the pictures. */
 export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
-  return narrateStory(steps, maxMoments).map(({ atUs, text }) => ({
+  return narrateStory(steps.map(withPlainCommand), maxMoments).map(({ atUs, text }) => ({
     atUs,
-    text: replaceIdsWithNames(text)
-      .replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2')
-      .replaceAll('is told: equivocate', 'begins to lie'),
+    text: replaceIdsWithNames(text).replaceAll(/\b([Cc])lient p(\d+)/g, '$1lient $2'),
   }));
+}
+
+/** Renames the command `equivocate`, a term that the lab's beginners do not know. */
+function withPlainCommand(step: StoryStep): StoryStep {
+  const { event } = step;
+  if (event.type !== 'fault' || event.fault.type !== 'control' || event.fault.command.type !== 'equivocate')
+    return step;
+  return { ...step, event: { ...event, fault: { ...event.fault, command: { type: 'startLying' } } } };
 }
 
 function stepLabel({ member, event }: StoryStep): string {

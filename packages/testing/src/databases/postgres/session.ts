@@ -211,7 +211,7 @@ export function toStoryAction({ text, values }: Statement, responses: readonly M
   const valueText = (value: Buffer | null): string => value?.toString() ?? 'null';
   const parameters = values.map((value, index) => `$${index + 1} = ${valueText(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${parameters === '' ? '' : ` with ${parameters}`}`;
-  const action = { type: 'command', target: 'PostgreSQL', data } as const;
+  const action = { type: 'command', target: 'PostgreSQL', data, statement: text } as const;
   const error = responses.find(({ type }) => type === 'E');
   if (error !== undefined)
     return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };

@@ -53,8 +53,8 @@ interface FaultDefinition<Payload> {
   readonly repairs?: (fault: Payload) => boolean;
   /** Applies the fault now. */
   readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Payload) => void;
-  /** Returns a short description. */
-  readonly sentence: (fault: Payload) => string;
+  /** Returns a short description. `subject` refers to the affected member at the start of the sentence. */
+  readonly sentence: (fault: Payload, subject: { readonly name: string; readonly possessive: string }) => string;
 }
 
 function defineFault<const F extends Fields>(
@@ -178,7 +178,7 @@ export const FAULTS = {
       kind: 'down',
       until: 'restart',
       happens: (simulation, fault) => simulation.crash(fault.member, fault.power),
-      sentence: (fault) => (fault.power ? `member ${fault.member} loses power` : `member ${fault.member} is killed`),
+      sentence: (fault, subject) => (fault.power ? `${subject.name} loses power` : `${subject.name} is killed`),
     },
   ),
   /**
@@ -193,8 +193,8 @@ export const FAULTS = {
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.member(fault.member).world.files.interruptAt(fault.step, fault.power),
-      sentence: ({ member: id, step, power }) =>
-        `member ${id} will ${power ? 'lose power' : 'be killed'} before step ${step} of the SQLite calls in one event`,
+      sentence: ({ step, power }, subject) =>
+        `${subject.name} will ${power ? 'lose power' : 'be killed'} before step ${step} of the SQLite calls in one event`,
     },
   ),
   restart: defineFault(
@@ -205,7 +205,7 @@ export const FAULTS = {
       kind: 'down',
       repairs: () => true,
       happens: (simulation, fault) => simulation.restart(fault.member),
-      sentence: (fault) => `member ${fault.member} starts again`,
+      sentence: (_, subject) => `${subject.name} starts again`,
     },
   ),
   /**
@@ -219,8 +219,8 @@ export const FAULTS = {
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.terminate(fault.member, fault.graceMs),
-      sentence: (fault) =>
-        `member ${fault.member} gets SIGTERM, and has ${fault.graceMs} ms to stop before its next start`,
+      sentence: (fault, subject) =>
+        `${subject.name} gets SIGTERM, and has ${fault.graceMs} ms to stop before its next start`,
     },
   ),
   /** All members exit simultaneously and restart. They stop gracefully, are killed, or lose power. */
@@ -263,7 +263,7 @@ export const FAULTS = {
         simulation.excuse(fault.member);
         simulation.wipe(fault.member);
       },
-      sentence: (fault) => `member ${fault.member} loses its disk`,
+      sentence: (_, subject) => `${subject.name} loses its disk`,
     },
   ),
   pause: defineFault(
@@ -274,7 +274,7 @@ export const FAULTS = {
       kind: 'paused',
       until: 'resume',
       happens: (simulation, fault) => simulation.pause(fault.member),
-      sentence: (fault) => `member ${fault.member} is paused`,
+      sentence: (_, subject) => `${subject.name} is paused`,
     },
   ),
   resume: defineFault(
@@ -285,7 +285,7 @@ export const FAULTS = {
       kind: 'paused',
       repairs: () => true,
       happens: (simulation, fault) => simulation.resume(fault.member),
-      sentence: (fault) => `member ${fault.member} goes on`,
+      sentence: (_, subject) => `${subject.name} goes on`,
     },
   ),
   clock: defineFault(
@@ -300,8 +300,8 @@ export const FAULTS = {
         world.setDrift(fault.driftPpm);
         world.time.step(fault.stepMs);
       },
-      sentence: ({ member: id, driftPpm, stepMs }) =>
-        `member ${id}'s clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
+      sentence: ({ driftPpm, stepMs }, subject) =>
+        `${subject.possessive} clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
   // A member with a damaged disk may stop, which is safe (zoo rule R24). So the disk faults call `excuse`, after which
@@ -320,7 +320,7 @@ export const FAULTS = {
         simulation.excuse(fault.member);
         simulation.member(fault.member).world.files.failNext(fault.operation, fault.code);
       },
-      sentence: (fault) => `member ${fault.member}'s next ${fault.operation} fails with ${fault.code}`,
+      sentence: (fault, subject) => `${subject.possessive} next ${fault.operation} fails with ${fault.code}`,
     },
   ),
   diskFull: defineFault(
@@ -335,7 +335,7 @@ export const FAULTS = {
         if (fault.full) simulation.excuse(fault.member);
         simulation.member(fault.member).world.files.setFull(fault.full);
       },
-      sentence: (fault) => `member ${fault.member}'s disk ${fault.full ? 'is full' : 'has room again'}`,
+      sentence: (fault, subject) => `${subject.possessive} disk ${fault.full ? 'is full' : 'has room again'}`,
     },
   ),
   diskSlow: defineFault(
@@ -347,7 +347,7 @@ export const FAULTS = {
       until: 'diskSlow',
       repairs: (fault) => fault.times === 1,
       happens: (simulation, fault) => simulation.member(fault.member).world.setDiskSlowness(fault.times),
-      sentence: (fault) => `member ${fault.member}'s disk is ${fault.times} times as slow`,
+      sentence: (fault, subject) => `${subject.possessive} disk is ${fault.times} times as slow`,
     },
   ),
   /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
@@ -361,8 +361,8 @@ export const FAULTS = {
       repairs: (fault) => !fault.stalled,
       happens: (simulation, { member: id, stalled, prefix }) =>
         simulation.member(id).world.setDiskStall(stalled ? prefix : null),
-      sentence: ({ member: id, stalled, prefix }) =>
-        `member ${id}'s disk ${stalled ? `hangs${prefix === '' ? '' : ` on ${prefix}*`}` : 'answers again'}`,
+      sentence: ({ stalled, prefix }, subject) =>
+        `${subject.possessive} disk ${stalled ? `hangs${prefix === '' ? '' : ` on ${prefix}*`}` : 'answers again'}`,
     },
   ),
   /**
@@ -405,7 +405,7 @@ export const FAULTS = {
         simulation.excuse(fault.member);
         simulation.member(fault.member).world.files.misdirectNext(fault.file, fault.offset);
       },
-      sentence: (fault) => `member ${fault.member}'s next write to ${fault.file} lands at byte ${fault.offset}`,
+      sentence: (fault, subject) => `${subject.possessive} next write to ${fault.file} lands at byte ${fault.offset}`,
     },
   ),
   /** Removes the last bytes of a file, although they were synced. It only works on a member that is down. */
@@ -416,8 +416,8 @@ export const FAULTS = {
       costs: 'damage',
       kind: 'disk',
       happens: (simulation, fault) => simulation.truncate(fault.member, fault.file, fault.bytes),
-      sentence: (fault) =>
-        `member ${fault.member}'s ${fault.file} loses its last ${fault.bytes} bytes, which were synced`,
+      sentence: (fault, subject) =>
+        `${subject.possessive} ${fault.file} loses its last ${fault.bytes} bytes, which were synced`,
     },
   ),
   /** An operator's command. It is not a failure, but is scheduled like one. */
@@ -428,7 +428,7 @@ export const FAULTS = {
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.control(fault.member, fault.command),
-      sentence: (fault) => `member ${fault.member} is told: ${describeCommand(fault.command)}`,
+      sentence: (fault, subject) => `${subject.name} is told: ${describeCommand(fault.command)}`,
     },
   ),
 };
@@ -463,7 +463,13 @@ export function applyFault<Types extends ProtocolTypes>(simulation: Simulation<T
 
 /** Returns a short description of a fault. */
 export function describeFault(fault: Fault): string {
-  return getDefinition(fault).sentence(fault);
+  const name = 'member' in fault ? `member ${fault.member}` : '';
+  return getDefinition(fault).sentence(fault, { name, possessive: `${name}'s` });
+}
+
+/** Describes a fault for a diagram, whose column already names the affected member. */
+export function labelFault(fault: Fault): string {
+  return getDefinition(fault).sentence(fault, { name: '', possessive: '' }).trimStart();
 }
 
 /** Returns the members that a fault affects. Empty if it concerns the whole cluster. */

@@ -11,6 +11,7 @@ import {
   type MemberState,
   type SpaceTimeDrawing,
 } from '../../checkers/drawing/index.ts';
+import { labelFault } from '../faults/fault.ts';
 import type { SourceLine } from '../program-action.ts';
 import { formatFault, formatMessage, formatOperation, formatValue } from './format.ts';
 import { formatLocation, getMentionedLines, narrateStory } from './format-program.ts';
@@ -103,7 +104,7 @@ function formatLabel({ event }: StoryStep): string | null {
       return 'stops by itself';
     case 'fault':
       if (event.fault.type === 'partition') return `partition: ${formatFault(event.fault)}`;
-      return formatFault(event.fault).replace(/^member \d+('s)? /, '');
+      return labelFault(event.fault);
     default:
       return null;
   }

@@ -26,6 +26,8 @@ const MAX_JSON_CHARACTERS = 400;
 interface Moment extends StoryMoment {
   /** The text without durations, which differ between occurrences. Null if the moment is never collapsed. */
   readonly pattern: string | null;
+  /** The members, source lines and HTTP statuses involved. Moments that differ in these are never merged. */
+  readonly origin: string;
   readonly isFault: boolean;
   readonly lines: readonly SourceLine[];
 }
@@ -45,12 +47,13 @@ export function narrateStory(
 /** Programs are repetitive, so recurring moments are collapsed whenever `maxMoments` is finite. */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
   const allMoments = groupIntoMoments(steps);
-  const identity = (pattern: string): string => pattern;
+
   let visibleMoments =
     maxMoments === Number.POSITIVE_INFINITY
       ? allMoments
-      : collapseRecurring(allMoments, (pattern, faults) => `${faults} ${pattern}`);
-  if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, identity);
+      : collapseRecurring(allMoments, ({ pattern }, faults) => `${faults} ${pattern}`);
+  if (visibleMoments.length > maxMoments)
+    visibleMoments = collapseRecurring(allMoments, ({ pattern }) => pattern ?? '');
   if (visibleMoments.length > maxMoments) visibleMoments = collapseRecurring(allMoments, withoutValues);
   if (visibleMoments.length > maxMoments) {
     const [first, last] = [
@@ -58,7 +61,11 @@ function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Mo
       visibleMoments.slice((maxMoments >> 2) - maxMoments),
     ];
     const text = `Until here, ${plural(visibleMoments.length - maxMoments, 'moment')} left out.`;
-    visibleMoments = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
+    visibleMoments = [
+      ...first,
+      { atUs: last[0]?.atUs ?? 0, text, pattern: null, origin: '', isFault: false, lines: [] },
+      ...last,
+    ];
   }
   return visibleMoments;
 }
@@ -91,7 +98,8 @@ function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
       : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
     const pattern = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
-    return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
+    const origin = group.map(describeOrigin).join();
+    return { atUs: first.atUs, text, pattern, origin, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
   });
 }
 
@@ -191,14 +199,14 @@ function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>
 /** Keeps only the first of the moments that have the same key, and notes how often it recurs. */
 function collapseRecurring(
   moments: readonly Moment[],
-  getKey: (pattern: string, faultsBefore: number) => string,
+  getKey: (moment: Moment, faultsBefore: number) => string,
 ): Moment[] {
   const groups = new Map<string, Moment[]>();
   let faults = 0;
   const groupsInOrder = moments.map((moment) => {
     if (moment.isFault) faults++;
     if (moment.pattern === null) return [moment];
-    const key = getKey(moment.pattern, faults);
+    const key = getKey(moment, faults);
     const group = groups.get(key) ?? [];
     groups.set(key, group);
     group.push(moment);
@@ -217,9 +225,20 @@ function collapseRecurring(
   });
 }
 
-/** Removes data, and all numbers except member IDs, line numbers and HTTP statuses. */
-function withoutValues(pattern: string): string {
-  return pattern.replace(/`[^`]*`/g, '').replace(/(?<!ember[ -]|:|line |with |gets |\d)\d+/g, '');
+/** Returns a key that is equal for moments of one origin that differ only in data and numbers. */
+function withoutValues({ origin, pattern }: Moment): string {
+  return `${origin} ${pattern?.replace(/`[^`]*`|\d+/g, '')}`;
+}
+
+function describeOrigin({ member, event }: StoryStep): string {
+  if (event.type !== 'did') return String(member);
+  const { deed: action, lines } = event;
+  return JSON.stringify([
+    member,
+    lines.map(formatLocation),
+    'peer' in action && action.peer,
+    'status' in action && action.status,
+  ]);
 }
 
 // ── Actions ───────────────────────────────────────────────────────────────────────────────────────────────────────
