@@ -12,7 +12,7 @@ export type FieldValidators<Given> = { readonly [Name in keyof Given]-?: Validat
 
 /** Creates a validator from a predicate. `description` names the expected value in the error message. */
 export function createValidator(isValid: (value: unknown) => boolean, description: string): Validator {
-  return (value, name) => (isValid(value) ? null : `${name} must be ${description}, and is ${describeArgument(value)}`);
+  return (value, name) => (isValid(value) ? null : `${name} must be ${description}, but is ${describeArgument(value)}`);
 }
 
 export const ANYTHING: Validator = () => null;
@@ -21,14 +21,14 @@ export const FLAG = createValidator((value) => typeof value === 'boolean', 'true
 export const FUNCTION = createValidator((value) => typeof value === 'function', 'a function');
 export const COUNT = createValidator(
   (value) => Number.isSafeInteger(value) && Number(value) >= 0,
-  'a whole number from 0',
+  'a whole number >= 0',
 );
 export const INTEGER = createValidator(Number.isSafeInteger, 'a whole number');
 export const POSITIVE = createValidator(
   (value) => Number.isSafeInteger(value) && Number(value) > 0,
-  'a whole number from 1',
+  'a whole number >= 1',
 );
-export const NON_NEGATIVE = createValidator((value) => typeof value === 'number' && value >= 0, 'a number from 0');
+export const NON_NEGATIVE = createValidator((value) => typeof value === 'number' && value >= 0, 'a number >= 0');
 export const BYTES = createValidator((value) => ArrayBuffer.isView(value), 'a Uint8Array');
 export const OBJECT = createValidator(
   (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
@@ -72,7 +72,7 @@ export function optional(validator: Validator): Validator {
 
 export function listOf(validateItem: Validator): Validator {
   return (value, name) => {
-    if (!Array.isArray(value)) return `${name} must be a list, and is ${describeArgument(value)}`;
+    if (!Array.isArray(value)) return `${name} must be a list, but is ${describeArgument(value)}`;
     return value.reduce<string | null>(
       (problem, item, index) => problem ?? validateItem(item, `${name}[${index}]`),
       null,
@@ -88,7 +88,7 @@ export function fields<Given>(
   const validatorsByField = new Map(Object.entries<Validator>(validators as Readonly<Record<string, Validator>>));
   return (value, name) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      return `${name} must be an object with ${formatList([...validatorsByField.keys()])}, and is ${describeArgument(value)}`;
+      return `${name} must be an object with ${formatList([...validatorsByField.keys()])}, but is ${describeArgument(value)}`;
     }
     const record = value as Readonly<Record<string, unknown>>;
     for (const field of Object.keys(record)) {

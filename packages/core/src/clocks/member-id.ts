@@ -20,6 +20,6 @@ export function checkMemberId(id: string): void {
   if (isMemberId(id)) return;
   throw new PolderError(
     'InvalidMemberId',
-    `The member id must be a well-formed string of 1 to ${MAX_MEMBER_ID_BYTES} bytes, and is ${describeArgument(id)}. Usage: clock.tick('alice')`,
+    `The member id must be a well-formed string of 1 to ${MAX_MEMBER_ID_BYTES} bytes, but is ${describeArgument(id)}. Usage: clock.tick('alice')`,
   );
 }

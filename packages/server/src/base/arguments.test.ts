@@ -20,7 +20,7 @@ describe('starting a member', () => {
       [{ timing: { heartbeatMs: 5 } }, 'options.timing has no field "heartbeatMs": perhaps heartbeatUs is meant'],
       [{ peerTls: { ...tls, caFile: 'x' } }, 'options.peerTls has no field "caFile"'],
       [{ members: [{ name: 'a', id: 1, port: 5 }], name: 'a' }, 'options.members[0] has no field "port"'],
-      [{ quotaBytes: '2GB' }, 'options.quotaBytes must be a number of bytes, and is "2GB"'],
+      [{ quotaBytes: '2GB' }, 'options.quotaBytes must be a number of bytes, but is "2GB"'],
       [{ peerTls: { certFile: 'a' } }, 'options.peerTls lacks keyFile'],
     ];
     for (const [options, message] of nested) {

@@ -25,7 +25,7 @@ describe('an argument', () => {
     const { revision } = member.status();
     // Each expected message, and an untyped call with its arguments.
     const calls: readonly [string, (...args: never[]) => Promise<unknown>, ...unknown[]][] = [
-      ['value must be a string or a Uint8Array, and is missing', (k: string, v: string) => member.put(k, v), 'key'],
+      ['value must be a string or a Uint8Array, but is missing', (k: string, v: string) => member.put(k, v), 'key'],
       ['key must be a string', (k: string) => member.get(k), 5],
       ['key must be a string without lone surrogates', (k: string) => member.put(k, 'v'), 'half \ud800'],
       [

@@ -103,7 +103,7 @@ export class EventLog {
   idOf(event: EventReference): EventId {
     if (typeof event === 'number' && Number.isInteger(event) && event >= 0 && event < this.size) return event;
     if (typeof event === 'number' || LOGGED_EVENT(event, 'event') !== null) {
-      const problem = `event must be an event of this log or an id below ${this.size}, and is ${describeArgument(event)}`;
+      const problem = `event must be an event of this log or an id below ${this.size}, but is ${describeArgument(event)}`;
       throw invalidArgument(problem, QUERY_USAGE);
     }
     const { process, clock } = event;

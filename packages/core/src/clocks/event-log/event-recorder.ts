@@ -106,6 +106,6 @@ export function checkProcessName(process: string): void {
   if (isMemberId(process) && !/\s/.test(process)) return;
   throw new PolderError(
     'InvalidProcessName',
-    `The process name must be a string of 1 to 255 bytes without white space, such as "orders", and is ${describeArgument(process)}.`,
+    `The process name must be a string of 1 to 255 bytes without white space, such as "orders", but is ${describeArgument(process)}.`,
   );
 }

@@ -251,7 +251,7 @@ export class Simulation<Types extends ProtocolTypes> {
     const member = this.#members[id];
     if (member !== undefined && typeof id === 'number') return member;
     throw invalidArgument(
-      `A member id must be a number from 1 to ${this.size}, and is ${describeArgument(id)}`,
+      `A member id must be a number from 1 to ${this.size}, but is ${describeArgument(id)}`,
       'simulation.crash(1)',
     );
   }

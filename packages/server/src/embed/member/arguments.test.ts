@@ -25,17 +25,17 @@ const session = await counter.session();
 afterAll(() => Promise.all([member.close(), counter.close()]));
 
 const calls: [problem: string, call: () => unknown][] = [
-  ["and is missing. Nothing was changed. Usage: network.cut('a')", () => network.cut(untyped())],
-  ["and is an object. Nothing was changed. Usage: network.heal('a')", () => network.heal(untyped(member))],
+  ["but is missing. Nothing was changed. Usage: network.cut('a')", () => network.cut(untyped())],
+  ["but is an object. Nothing was changed. Usage: network.heal('a')", () => network.heal(untyped(member))],
   ['No member named z was started on this network. Its members are a.', () => network.heal('z')],
-  ['a group must be a list, and is "a"', () => network.partition(untyped('a'), untyped('b'))],
-  ['a group must be a list, and is missing', () => network.partition()],
+  ['a group must be a list, but is "a"', () => network.partition(untyped('a'), untyped('b'))],
+  ['a group must be a list, but is missing', () => network.partition()],
   ['Member a is named twice', () => network.partition(['a'], ['a'])],
   ['options.members[0] lacks name', () => startMember({ name: 'a', members: [untyped({ id: 1 })] })],
   ['is a class. The member was not started. Usage:', () => startReplicated(untyped({ stateMachine: Counter }))],
   ['the method apply, but its result is missing', () => startReplicated(untyped({ stateMachine: () => {} }))],
   ['the name of a member must be a string', () => member.membership.remove(untyped())],
-  ['options must be an object, and is 5', () => member.keepAlive(1n, untyped(5))],
+  ['options must be an object, but is 5', () => member.keepAlive(1n, untyped(5))],
   ['options has no field "timeout"', () => session.close(untyped({ timeout: 5 }))],
   ['options.local must be true or false', () => counter.backup('never-written', untyped({ local: 'no' }))],
   ['options must be an object with process, file', () => new CausalService(untyped('orders'))],
