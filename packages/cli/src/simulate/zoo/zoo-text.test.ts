@@ -65,3 +65,8 @@ test('a bug that any trial missed does not count as caught', () => {
   expect(JSON.parse(formatZooJson([tally])).bugs[0].caught).toBe(false);
   expect(formatZooTable([tally])).toContain('1 of 2');
 });
+
+test('the score leaves out the general campaign if no bug is in production code', () => {
+  const bug = { ...createBug('tutorial'), caughtBy: { type: 'seed', seeds: () => null } } as const;
+  expect(formatZooTable([tallyTrials(bug, [successfulTrial(1)], 1)])).toMatch(/1 of 1 caught \(100 %\)$/m);
+});

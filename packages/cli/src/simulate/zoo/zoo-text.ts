@@ -141,8 +141,11 @@ function formatScore(tallies: readonly Tally[]): string {
   const { bugs, caught, ofSeed, byGeneral, notTried } = computeScore(tallies);
   const percent = (count: number, total: number): string => `${Math.round((count / total) * 100)} %`;
   const unfinished = notTried === 0 ? '' : `; ${notTried} incomplete`;
-  const generalScore = `the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
-  return `${caught} of ${bugs} caught (${percent(caught, bugs)}); ${generalScore}${unfinished}`;
+  const generalScore =
+    bugs === ofSeed
+      ? ''
+      : `; the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
+  return `${caught} of ${bugs} caught (${percent(caught, bugs)})${generalScore}${unfinished}`;
 }
 
 function formatCaught(tally: Tally): string {
