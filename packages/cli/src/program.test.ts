@@ -109,7 +109,7 @@ test('if no member answers, status still prints JSON, and commands exit with 3',
   expect((await run('put', 'a', 'b', '--endpoints', unreachable)).code).toBe(3);
 });
 
-test('rejects a cluster file of another version', async () => {
+test('rejects a cluster file with an unsupported version', async () => {
   writeFileSync(join(directory, 'cluster.json'), '{"version":99}');
   const { code, progress } = await run('status', '--data', directory);
   expect(code).toBe(1);

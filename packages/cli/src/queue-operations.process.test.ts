@@ -17,7 +17,7 @@ const QUOTA_BYTES = 2 ** 31 / SCALE;
 const PADDING = 'v'.repeat(1_000);
 const [, section = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
 
-/** Returns the section's command that begins with `start`. */
+/** Returns the runbook command that begins with `prefix`. */
 function findCommand(start: string): string {
   const command = extractCode(section).find((line) => line.trim().startsWith(start));
   if (command === undefined) throw new Error(`The page has no command that begins with "${start}".`);

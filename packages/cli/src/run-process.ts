@@ -12,6 +12,6 @@ export async function runProcess(groups: readonly CommandGroup[]): Promise<void>
   process.stderr.on('error', () => {});
 
   const exitCode = await runCommand(groups, process.argv.slice(2), createProcessTerminal());
-  // Without this, idle HTTP connections would keep the process alive for seconds.
+  // Exit explicitly once stdout is flushed. Otherwise idle HTTP connections would keep the process alive for seconds.
   process.stdout.write('', () => process.exit(exitCode));
 }

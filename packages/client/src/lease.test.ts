@@ -37,7 +37,7 @@ function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly
 
 const neverRespond = (): Promise<number> => new Promise(() => undefined);
 
-test('a lease is renewed after each third of its TTL', async () => {
+test('a lease is renewed at intervals of a third of its TTL', async () => {
   const { lease, sent } = startLease(async () => TTL_MS);
   await clock.sleep(10_000);
   expect(sent).toEqual([3_000, 6_000, 9_000]);

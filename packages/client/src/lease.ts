@@ -39,7 +39,7 @@ export interface KeepLeaseOptions {
   readonly clock?: Clock | undefined;
   /** Whether to send keep-alives. Without them, the lease expires after its TTL. Default: true. */
   readonly isRenewed?: boolean | undefined;
-  /** Creates the abort reason of `lost`. Default: a `ClientError`. */
+  /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
   readonly lossError?: LossError | undefined;
   /**
    * Aborted when the store is closed. The lease is then lost with the signal's reason, but not revoked, because the

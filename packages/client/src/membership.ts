@@ -18,7 +18,7 @@ export type MembershipRequest =
        */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }
-  /** Applies all changes atomically. With `waits`, it first waits for the learners to catch up. */
+  /** Applies all changes atomically. If `waits` is true, the learners must catch up first. */
   | { readonly type: 'change'; readonly changes: readonly NumberedChange[]; readonly waits: boolean }
   /** Changes the address at which a member listens for peers. */
   | {

@@ -46,7 +46,9 @@ export interface RegisterAnswer {
   /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
   readonly stalenessMs: number | null;
+  /** The version tag of the value. A retry of a strong write passes it as its idempotency key. */
   readonly tag: string | null;
+  /** The session token, to be passed with the session's next request. */
   readonly token?: string;
   readonly value?: string | null;
   readonly valueBase64?: string;
@@ -129,8 +131,8 @@ export class PolderMember {
   }
 
   /**
-   * Uses node:https, because `fetch` has no option for certificates. With `sendsProof`, the request authenticates as
-   * the certificate's user.
+   * Uses node:https, because `fetch` has no option for certificates. If `sendsProof` is true, the request carries the
+   * TLS channel binding, which authenticates it as the certificate's user.
    */
   #fetchSecurely(
     url: string,

@@ -86,8 +86,8 @@ export function campaign(
   const subject = `the leadership of "${name}"`;
   return withSession(located, { waitingFor: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
     const { store, stopSignal, waitSignal } = session;
-    // `lead` ends a term when its signal aborts, so `waitSignal` may abort that signal only until this process is
-    // elected.
+    // Aborting the signal passed to `lead` ends the term, so `waitSignal` is forwarded to `candidacy` only until this
+    // process is elected.
     const candidacy = new AbortController();
     const withdraw = (): void => candidacy.abort();
     waitSignal.addEventListener('abort', withdraw);

@@ -34,7 +34,7 @@ export interface GuardOptions {
 }
 
 /**
- * Returns the command's exit code, as a shell reports it. If `stop` or `lost` has aborted, also waits for the rest of
+ * Returns the command's exit code, as a shell reports it. If either signal has aborted, also waits for the rest of
  * the process group.
  */
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {

@@ -91,7 +91,7 @@ describe('lock with a command', () => {
     ['SIGINT', 130, WITH_CHILD],
     ['SIGHUP', 129, WITH_CHILD],
     ['SIGTERM', 137, ['--grace-ms', '50', ...IGNORES_SIGNALS]],
-  ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, args) => {
+  ] as const)('%s stops the command and its children with exit code %i, and releases the lock', async (signal, code, args) => {
     const run = polder('lock', 'signal', ...LONG_TTL, ...args);
     await run.waitForOutput('started');
     expect(await run.stop(signal)).toBe(code);

@@ -10,7 +10,7 @@ import { campaign, type HoldOptions, type LockOptions, lock, observe } from './c
 const MAX_TTL_SECONDS = 86_400;
 /** The longest delay of a Node timer. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
-/** Flags that many programs have. If `lock` consumed them, it would succeed without running the command as typed. */
+/** Flags that many programs accept. If `lock` consumed them, it would succeed without running the command as typed. */
 const AMBIGUOUS_FLAGS = ['-h', '--help', '--json'];
 const SEPARATOR_ADVICE = 'Put -- before a command that has flags: polder lock NAME -- COMMAND ARGUMENTS';
 

@@ -30,7 +30,7 @@ test('matches responses to requests in any order, and ignores a second response'
   expect([(await first).type, (await second).type, problems]).toEqual(['a_ok', 'b_ok', []]);
 });
 
-test('a timeout is error 0, and a late response is not a failure of the node', async () => {
+test('a timeout has error code 0, and a late response is not a protocol violation', async () => {
   const { client, reply, problems } = setUp();
   const call = client.call('n1', { type: 'a' });
   const rejection = expect(call).rejects.toMatchObject({ code: 0, message: 'n1 did not answer a within 1000 ms' });
@@ -40,7 +40,7 @@ test('a timeout is error 0, and a late response is not a failure of the node', a
   expect(problems).toEqual([]);
 });
 
-test('an error keeps its code, and one without a code counts as a crash', async () => {
+test('an error response keeps its code, and a missing code counts as a crash', async () => {
   const { client, reply } = setUp();
   const [first, second] = [client.call('n1', { type: 'a' }), client.call('n1', { type: 'a' })];
   reply({ type: 'error', code: 22, text: 'no', in_reply_to: 1 });
@@ -49,7 +49,7 @@ test('an error keeps its code, and one without a code counts as a crash', async 
   await expect(second).rejects.toMatchObject({ code: 13 });
 });
 
-test('a response without a request is a failure of the node', () => {
+test('a response without a request is a protocol violation', () => {
   const { reply, problems } = setUp();
   reply({ type: 'a_ok' });
   reply({ type: 'a_ok', in_reply_to: 5 });

@@ -27,6 +27,7 @@ export interface WorkersOptions {
 interface Worker {
   readonly index: number;
   readonly node: string;
+  /** The ID of the logical process in the history, as in Jepsen. */
   process: number;
   client: RpcClient;
   session: Session;
@@ -94,7 +95,7 @@ export class Workers {
       if (!(error instanceof InvalidReplyError)) throw error;
       this.#options.onWrongReply(node, error.message);
     }
-    // After an unknown outcome the operation may still run, so a new process replaces this one.
+    // An operation with an unknown outcome may still be running, so the worker continues under a new process ID.
     if (operation?.outcome === 'info' || operation === null) {
       worker.client.close();
       worker.process += this.#options.count;

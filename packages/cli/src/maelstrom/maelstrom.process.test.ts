@@ -177,7 +177,7 @@ describe.concurrent('detects the bugs of broken nodes', () => {
   });
 });
 
-describe.concurrent('a protocol violation names the node and what was expected', () => {
+describe.concurrent('the report of a protocol violation names the node and what was expected', () => {
   test.each([
     ['prints-to-stdout', 'n1 wrote line 2, which is not JSON; expected one message'],
     ['writes-latin1', 'n1 wrote line 2, which is not UTF-8'],

@@ -74,7 +74,7 @@ test("a client's request that a node forwards has latency, and does not cross a 
   expect(journal.counts()).toMatchObject({ servers: { sent: 2 }, clients: { sent: 0 }, lostToPartitions: 1 });
 });
 
-test('services count as servers, and a message to a client that left is sent but not received', () => {
+test('services count as servers, and a message to a detached client is sent but not received', () => {
   const { network, journal } = createNetwork(0);
   network.detach('c1');
   network.send(message('n1', 'c1'));

@@ -58,7 +58,7 @@ export class Network {
       this.#options.journal.recordLost(message);
       return;
     }
-    // The client may have timed out and left. Its late response is dropped.
+    // The client may have timed out and detached, in which case the late response is dropped.
     const receive = this.#receivers.get(message.dest);
     if (receive === undefined) return;
     this.#options.journal.recordReceived(message, sender);
@@ -83,7 +83,7 @@ export interface JournalCounts {
 
 export type JournalEvent = 'send' | 'receive' | 'lose';
 
-/** Counts all messages, and passes each event to `record`. */
+/** Counts all messages, and passes each event to `onEvent`. */
 export class Journal {
   readonly #record: (event: JournalEvent, message: Message) => void;
   readonly #clients = { sent: 0, received: 0 };

@@ -35,7 +35,7 @@ export function errorBody(code: number, text: string): Body {
 
 export type ParsedLine =
   | { readonly type: 'message'; readonly message: Message }
-  /** The problem, as the end of a sentence that starts with "wrote a line that". */
+  /** `problem` completes the sentence "The node wrote a line that …". */
   | { readonly type: 'garbage'; readonly problem: string };
 
 const SHAPE = '{"src": ..., "dest": ..., "body": {"type": ...}}';

@@ -68,7 +68,7 @@ test('an interrupted run, or one without successful operations, is undecided', (
   expect(silent.reasons.at(-1)).toContain('n1 answered none of its 2 requests');
 });
 
-test('messages per operation ignore the final reads', () => {
+test('the number of messages per operation excludes the final reads', () => {
   const report = buildReport(options, outcome({}));
   expect(report.messages.serversPerOperation).toBe(2.5);
   expect(formatReport(report)).toContain('messages: 5 between servers (2.5 per operation), 2 with clients');

@@ -27,6 +27,7 @@ export interface Report {
     /** The mean number of server-to-server messages per operation. */
     readonly serversPerOperation: number | null;
   };
+  /** How long the final reads took to become correct, or null if they never did or there are none. */
   readonly convergedMs: number | null;
   readonly errors: Readonly<Record<string, number>>;
   /** A reminder that the run cannot be replayed. */

@@ -111,7 +111,7 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     }
   });
 
-  test('an old value is visible until its replacement, regardless of writes to other keys', () => {
+  test('an overwritten value may still be read, however many writes to other keys came in between', () => {
     const service = createSeqKv(6);
     service.handle('n1', write('x', 1));
     for (let value = 0; value < 3 * MAX_VERSION_LAG; value++) service.handle('n1', write('y', value));

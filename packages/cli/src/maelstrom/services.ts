@@ -8,7 +8,7 @@ export interface Service {
   handle(client: string, request: Body): Body;
 }
 
-/** Creates the services that nodes can use, by their ID. */
+/** Creates the services that nodes can use, keyed by service ID. */
 export function createServices(seed: number): ReadonlyMap<string, Service> {
   return new Map<string, Service>([
     ['seq-kv', new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential))],

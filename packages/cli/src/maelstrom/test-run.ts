@@ -259,7 +259,7 @@ export class TestRun {
       id,
       program: this.#options.program,
       onMessage: (message) => {
-        // The client may have timed out and left. A late response to it is not a failure of the node.
+        // The client may have timed out and detached. A late response is not a protocol violation.
         if (this.#network.has(message.dest) || isClient(message.dest)) this.#network.send(message, id);
         else {
           const destinations = `${this.#nodeIds.join(', ')}, clients and services`;

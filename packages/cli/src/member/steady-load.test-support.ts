@@ -1,4 +1,4 @@
-/** A light load on a cluster whose members change. Records the history of the clients. */
+/** Puts a light load on a cluster during membership changes, and records the clients' history. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';

@@ -72,7 +72,7 @@ export class FieldReader {
     throw planError(this.pathOf(name), `must be a string of 1 to 100 printable characters, not ${formatValue(value)}`);
   }
 
-  /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */
+  /** Treats an absent field as an empty object, so that every nested field gets its default. */
   object(name: string, knownNames: readonly string[]): FieldReader {
     return new FieldReader(this.has(name) ? this.get(name) : {}, this.pathOf(name), knownNames);
   }

@@ -1,6 +1,6 @@
 /**
- * Compares a plan with Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). PBS predicts a store with the same
- * delays, in which a request waits for one member (R = W = 1) or for a majority.
+ * Compares a plan with Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). PBS models a store with the
+ * plan's delays, in which a request waits for one member (R = W = 1) or for a majority.
  */
 import {
   getMemberRegions,

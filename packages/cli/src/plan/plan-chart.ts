@@ -115,7 +115,7 @@ function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: numb
     const attributes = `r="3.5" fill="#fff" stroke="${COLOURS[level]}" stroke-width="1.5"`;
     parts.push(`<circle cx="${xPx(p50Us)}" cy="${yPx(height)}" ${attributes}>${title}</circle>`);
   }
-  // Drawn last, so that the dots of single regions do not cover the overall ones.
+  // The overall dots are drawn last, so that the per-region dots do not cover them.
   const overallPoints = points.filter(({ region }) => region === null);
   const dots = overallPoints.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
   for (const [i, dot] of dots.entries()) {

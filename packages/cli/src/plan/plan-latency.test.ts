@@ -4,7 +4,7 @@ import { parseLatency } from './plan-latency.ts';
 test.each([
   ['exponentialMs', { mean: 36 }],
   ['paretoMs', { alpha: 3 }],
-])('%s accepts "least" as a deprecated name of "min", but not both', (kind, otherFields) => {
+])('%s accepts "min" or its deprecated alias "least", but not both', (kind, otherFields) => {
   const read = (fields: object) => parseLatency({ [kind]: { ...otherFields, ...fields } }, 'oneWay');
   expect(read({ least: 30 })).toEqual(read({ min: 30 }));
   expect(read({ min: 30 })).toMatchObject({ minUs: 30_000 });

@@ -5,10 +5,13 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** The timeout for checking whether a key that the key-value store lacks is a register. Only a hint depends on it. */
+/** The timeout of `isRegister`. It is short, because the result only adds a hint to a "key not found" error. */
 const HINT_TIMEOUT_MS = 1_000;
 
-/** Sends a request to the first member that accepts a connection, and to no other. Throws a `CommandError`. */
+/**
+ * Sends a request to the first member that accepts a connection, without failing over afterwards. Throws a
+ * `CommandError` on failure.
+ */
 export async function callRegisters(
   located: LocatedCluster,
   operation: RegisterOperation,

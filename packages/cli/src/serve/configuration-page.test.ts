@@ -1,6 +1,6 @@
 /**
- * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve`: npm run commands. Defaults that are
- * private to the server or core package are checked in that package's `documented-defaults.test.ts`.
+ * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve` (run `npm run commands`). Defaults that
+ * are private to the server or core package are checked in that package's `documented-defaults.test.ts`.
  */
 import type { RaftTiming } from '@polder/core';
 import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
@@ -17,7 +17,7 @@ const MIB = 1024 * 1024;
 
 /** What the page says about a setting, in addition to its help text. */
 interface Note {
-  /** Whether all members need the same value. Default: they do not. */
+  /** The text for the column that says whether all members need the same value. Default: "no". */
   readonly mustMatch?: string;
   /** Overrides the default value that the help text states. */
   readonly default?: string;
@@ -162,7 +162,7 @@ function buildRow(field: string, note: Note): string[] {
   ];
 }
 
-test('every field of the file and every flag has one row', () => {
+test('every configuration field and every flag has exactly one row', () => {
   expect(fields.toSorted()).toEqual(FIELDS.toSorted());
   const others = options.filter((option) => !fields.some((field) => findOption(field) === option));
   expect(others.map(({ long }) => long)).toEqual(['--config', '--experimental-watch-progress-notify-interval']);

@@ -16,7 +16,7 @@ const PREFIX = 'POLDER_';
 const CLIENT_VARIABLES = ['ENDPOINTS', 'CACERT', 'CERT', 'KEY', 'USER', 'PASSWORD'];
 /** Kubernetes injects variables for each service into pods: POLDER_SERVICE_HOST, POLDER_PORT_2379_TCP_ADDR, … */
 const KUBERNETES_VARIABLE = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|UDP|SCTP)(?:_\w+)?$/;
-/** The form of the POLDER_PORT that Kubernetes injects. */
+/** Matches the value of the POLDER_PORT variable that Kubernetes injects. */
 const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
 
 export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnly | 'dataDirectory'>, unknown>> & {

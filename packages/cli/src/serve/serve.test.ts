@@ -18,7 +18,7 @@ test('a failed start names the error code to look up in the documentation', asyn
   });
 });
 
-test.runIf(process.platform === 'linux')('a member whose directory cannot be created says so', async () => {
+test.runIf(process.platform === 'linux')('reports a data directory that cannot be created', async () => {
   const flags = { name: 'm1', members: 'm1=1@127.0.0.1:1/127.0.0.1:2', data: '/proc/polder/data' };
   await expect(serve(resolveServeConfig(flags, {}), false)).rejects.toThrow(
     'm1 did not start (ReadOnlyDirectory): Cannot create /proc/polder/data (ENOENT).',

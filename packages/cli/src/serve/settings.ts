@@ -75,7 +75,7 @@ const SETTINGS = {
 
 export type Setting = keyof typeof SETTINGS;
 
-/** All fields that a member's file may have. */
+/** All fields that a member's configuration file may have. */
 export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELDS];
 
 /** Returns undefined if the value was not given. Throws if it is invalid. */

@@ -2,7 +2,7 @@
 import type { MemberConfig } from '@polder/server';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** Fields of a member's file. `certFile` is also the flag `--cert-file` and the variable `POLDER_CERT_FILE`. */
+/** The TLS fields of the config file. `certFile` corresponds to `--cert-file` and `POLDER_CERT_FILE`. */
 export const TLS_FIELDS = [
   'certFile',
   'keyFile',
@@ -62,7 +62,7 @@ function readTlsFiles(readSetting: SettingReader, fields: readonly [TlsField, Tl
     return null;
   if (certFile === undefined) throw missingSettingError(fields[0], 'TLS needs a certificate');
   if (keyFile === undefined) throw missingSettingError(fields[1], 'the certificate needs its private key');
-  // As in etcd, a trusted CA alone also requires client certificates.
+  // Client authentication needs a CA. Conversely, as in etcd, setting a CA is enough to require client certificates.
   if (requiresClientCert && trustedCaFile === undefined)
     throw missingSettingError(fields[2], 'a CA is needed to verify client certificates');
   if (crlFile !== undefined && trustedCaFile === undefined) {

@@ -7,8 +7,8 @@ import { runInNewContext } from 'node:vm';
  */
 export function tuneV8(): void {
   // V8 counts the buffers of requests and log entries towards its heap limit. A member's heap is small, so large values
-  // would trigger a full GC every 16 MB, which costs half of the member's CPU. With this flag, the heap may grow by 300
-  // % first.
+  // would trigger a full GC every 16 MB, which costs half of the member's CPU. This flag lets the heap grow by 300%
+  // between full GCs.
   setFlagsFromString('--heap-growing-percent=300');
   // After a burst of requests, V8 would pretenure some objects of every later request. They would keep the rest of the
   // request alive, and each minor GC would take three times as long.
@@ -16,8 +16,9 @@ export function tuneV8(): void {
   // A minor GC copies the newest log entries and changes, and pauses every request. By default V8 starts one when the
   // young generation is 80% full. Going below 25% barely shortens the pauses further, and costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
-  // Most functions of a member run once per batch and take few of their branches. With V8's default of 3,000, a member
-  // with few clients would run partly optimized code for tens of thousands of requests, and use a fifth more CPU.
+  // Optimize functions sooner. Most of a member's functions run once per batch and take few of their branches. With
+  // V8's default of 3,000, a member with few clients would run partly optimized code for tens of thousands of requests,
+  // and use a fifth more CPU.
   setFlagsFromString('--invocation-count-for-turbofan=500');
 }
 

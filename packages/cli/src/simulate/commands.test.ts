@@ -60,7 +60,7 @@ test('wrong usage exits with 2, explains on stderr what to do and prints no data
   }
 });
 
-test('rejects an export that is not a scenario, and lists those that are', async () => {
+test('rejects an export that is not a scenario, and lists the module’s scenarios', async () => {
   const path = writeFile(
     'mine.mjs',
     'export default 1; export const one = { spec: 1, run: 1, record: 1, replay: 1, shrink: 1 };',

@@ -21,7 +21,7 @@ export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpa
   return [...spans, ...openSpans.map((span) => closeSpan(span, null))].sort((a, b) => a.fromUs - b.fromUs);
 }
 
-/** Whether `fault` ends an open span that affects `members`. `until` is the fault type that closes the span. */
+/** Whether `fault` ends an open span that affects `members`. `endedBy` is the fault type that closes the span. */
 export function endsFault(fault: Fault, until: string, members: readonly number[]): boolean {
   const { ends = [fault.type] } = FAULTS[fault.type];
   return ends.includes(until) && (!('member' in fault) || members.includes(fault.member));

@@ -35,7 +35,7 @@ test('also draws other violations, and histories with unknown operations', () =>
   expect(drawRun({ history: [], faultTimes: [], violation: null })).toContain('no operations');
 });
 
-test('prints the events that led to a violation first, and draws only the operations among them', () => {
+test('lists the events leading to a violation first, then draws only the operations involved', () => {
   const step = (id: number, atUs: number, member: number, event: StoryStep['event']): StoryStep => {
     return { id, atUs, member, causes: [], asked: -1, event };
   };

@@ -1,4 +1,6 @@
-/** Shows progress on stderr: a line that is overwritten in a terminal, or a new line every few seconds. */
+/**
+ * Shows progress on stderr. On a TTY it keeps overwriting one line; otherwise it prints a new line every few seconds.
+ */
 import type { Terminal } from '../terminal.ts';
 
 const REWRITE_EVERY_MS = 200;

@@ -7,7 +7,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
 export type ScenarioSource =
   | { readonly type: 'builtIn'; readonly name: BuiltIn }
-  /** `path` is absolute. `exported` is the name of the module's export. */
+  /** `path` is absolute. */
   | { readonly type: 'file'; readonly path: string; readonly exported: string };
 
 export type BuiltIn = SearchName;

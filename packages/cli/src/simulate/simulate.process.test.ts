@@ -164,7 +164,7 @@ test('finds a violation in a scenario file, then shrinks, saves and replays it',
   );
 });
 
-test('finds the lowest seed with any number of threads', async () => {
+test('finds the lowest failing seed with any number of threads', async () => {
   const findSeed = async (threads: string): Promise<number> => {
     const args = ['--scenario', 'own.mjs', '--export', 'calm', '--seeds', '40', '--threads', threads, '--json'];
     const { out } = await polder('hunt', ...args);
@@ -215,14 +215,14 @@ test('a resumed campaign reports that an earlier violation no longer occurs, and
   expect(code).toBe(1);
 });
 
-test('a scenario that throws ends the hunt with 2, and the error names the seed', async () => {
+test('a scenario that throws ends the hunt with exit code 2, and the error names the seed', async () => {
   const { code, out, progress } = await polder('hunt', '--scenario', 'own.mjs', '--export', 'faulty', '--seeds', '2');
   expect(code).toBe(2);
   expect(out).toBe('');
   expect(progress).toMatch(/Seed [12] could not run: Error: the scenario itself is wrong/);
 });
 
-test('a callback that never returns ends the hunt, which names the seed, the callback and the line', async () => {
+test('a hanging callback ends the hunt, and the error names the seed, the callback and the line', async () => {
   const { code, out, progress } = await polder('hunt', '--scenario', 'endless.mjs', '--for', '1s');
   expect(code).toBe(2);
   expect(out).toBe('');

@@ -58,6 +58,7 @@ async function chooseSource(
   throw new CommandError(ExitCode.noCluster, text);
 }
 
+/** Downloads the snapshot with an idle timeout, and returns its SHA-256 hash. */
 async function download(url: string, tempPath: string): Promise<string> {
   const idleTimeout = new AbortController();
   const timer = setTimeout(
@@ -71,7 +72,7 @@ async function download(url: string, tempPath: string): Promise<string> {
   }
 }
 
-/** Returns the code in a member's JSON error response, if the body is one. */
+/** Returns the error code if `body` is a member's JSON error response, and undefined otherwise. */
 function parseErrorCode(body: string): unknown {
   try {
     return JSON.parse(body).error.code;

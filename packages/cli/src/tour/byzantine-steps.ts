@@ -49,7 +49,7 @@ export class ByzantineSteps {
   }
 
   async #start(): Promise<void> {
-    // Only the tour needs the server in this process, so other commands need not load it.
+    // Import the server lazily, so that commands other than the tour do not load it.
     const { startMember } = await import('@polder/server');
     const { cluster, members } = await newPlan(MEMBERS, undefined);
     const pairs = members.map(() => generateKeyPairSync('ed25519'));

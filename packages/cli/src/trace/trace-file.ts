@@ -15,7 +15,7 @@ import { joinLogs } from './joined-logs.ts';
 
 /** The file extension of the members' event logs. */
 export const EVENT_LOG_EXTENSION = '.shiviz';
-/** GoVector writes a file with this ending for each process. */
+/** GoVector writes a file with this suffix for each process. */
 const GOVECTOR_ENDING = '-Log.txt';
 
 /** The advice for users who have one log per process. */
@@ -25,7 +25,7 @@ export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';
 const PATTERN_CODES = ['NoEvents', 'MalformedPattern', 'UnknownPattern'];
 
 export interface TraceOptions extends Partial<ShiVizPatterns> {
-  /** A label, or the number of a trace in the file, from 1. */
+  /** Selects a trace in the file, by label or by 1-based position. */
   readonly trace?: string;
 }
 

@@ -94,7 +94,7 @@ test('summary reports the file, line and expected value of the first malformed c
   expect(query.progress).toContain('should be');
 });
 
-test('past, future and concurrent list events with their lines (S11)', async () => {
+test('the commands `past`, `future` and `concurrent` list events with their line numbers (S11)', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
   expect((await run('past', path, 'orders:2')).out.split('\n')).toEqual([
     '4 of 7 events happened before orders:2',
@@ -221,7 +221,7 @@ test('reads GoVector’s per-process logs from their directory, and gives advice
   expect(code).toBe(1);
   expect(out).toContain(`${a}:5: a: it counts 2 events of "b", which has none in this log`);
   expect(out).toContain('give the directory of the logs, or join them: cat LOG1 LOG2 > all.log');
-  // Without the other log, nobody knows what the clock should be.
+  // The expected clock cannot be computed without the other log.
   expect(out).not.toContain('should be');
   expect((await run('summary', a, a)).progress).toContain('give their directory, or join them');
 });

@@ -5,13 +5,13 @@ import { writeAtomically } from '../cluster/cluster-file.ts';
 import type { CredentialFiles } from '../cluster/credentials.ts';
 
 export interface LocalCertificates {
-  /** Fields for a member's file. All members run on the same host, so they share a certificate. */
+  /** Fields for a member's configuration file. All members run on the same host, so they share a certificate. */
   readonly member: Readonly<Record<string, string>>;
   readonly client: Required<CredentialFiles>;
 }
 
 export async function makeCertificates(directory: string): Promise<LocalCertificates> {
-  // Loaded here because nothing else needs this library.
+  // Import the library lazily, because nothing else needs it.
   const { generate } = await import('selfsigned');
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const write = (name: string, content: string): string => {

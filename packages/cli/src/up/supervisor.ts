@@ -1,4 +1,4 @@
-/** Runs the members of a cluster on this machine, keeps their files, and serves the commands that control them. */
+/** Runs the members of a cluster on this machine, maintains their configuration files, and serves control requests. */
 import { randomBytes } from 'node:crypto';
 import { accessSync, constants, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,9 @@ import { MemberProcess } from './member-process.ts';
 import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
-/** Generous, because members start slowly on a busy machine. A member that dies is noticed immediately. */
+/**
+ * The timeout is generous, because members start slowly on a busy machine. A member that dies is noticed immediately.
+ */
 const READY_TIMEOUT_MS = 120_000;
 const SHUTDOWN_TIMEOUT_MS = 15_000;
 const POLL_MS = 50;
@@ -44,7 +46,7 @@ export interface UpOptions {
   readonly data?: string;
   /** The first port of a new cluster; 0 for any free ports. Default: 2379 if enough ports are free there. */
   readonly basePort?: number;
-  /** Whether members replace themselves. Default: as at the last start. */
+  /** Whether a member that loses its data rejoins as a new member. Default: the setting of the previous start. */
   readonly autoReplace?: boolean;
   readonly breakable: boolean;
   readonly logLevel: string;
@@ -260,7 +262,7 @@ export class Supervisor {
     this.#writeFile();
   }
 
-  /** Drops a removed member. Its data stays. */
+  /** Stops supervising a member that was removed from the cluster. Its data directory is kept. */
   async #removeMember(name: string): Promise<void> {
     const removedMember = this.#members.find(({ entry }) => entry.name === name);
     if (removedMember === undefined) return;

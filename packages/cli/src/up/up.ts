@@ -49,7 +49,10 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
   }
 }
 
-/** Starts the lab page. It is loaded only once the members are ready, because they need the CPU until then. */
+/**
+ * Serves the lab page. Its modules are loaded only once the members are ready, so as not to compete with their startup
+ * for CPU.
+ */
 async function openPage(directory: string): Promise<PageServer | null> {
   const [{ LiveView }, { servePage }, { locate }] = await Promise.all([
     import('../lab/live/live-view.ts'),
@@ -65,7 +68,7 @@ interface DefaultCluster {
   readonly file: ClusterFile;
 }
 
-/** The cluster that commands use by default, if there is one. It may have ended. */
+/** Returns the cluster that commands use by default, if any. That cluster may no longer be running. */
 function findDefaultCluster(): DefaultCluster | null {
   const directory = readPointer();
   if (directory === null) return null;
@@ -77,7 +80,7 @@ function findDefaultCluster(): DefaultCluster | null {
   }
 }
 
-/** Makes the path absolute, because members may run in another directory. */
+/** Creates the event log directory, and makes its path absolute because members may have another working directory. */
 function withEventLogs(options: UpFlags): UpFlags {
   if (options.eventLog === undefined) return options;
   const eventLog = resolve(options.eventLog);

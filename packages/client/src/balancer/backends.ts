@@ -40,7 +40,7 @@ export class Backends {
     else this.set(source);
   }
 
-  /** Aborted, with the reason, when the stream of registered services ends. The last known backends still get calls. */
+  /** Aborted, with the reason, when service discovery ends. Requests still go to the last known backends. */
   get lost(): AbortSignal {
     return this.#lostController.signal;
   }

@@ -104,7 +104,7 @@ describe('fetch', () => {
     expect(requests).toEqual([]);
   });
 
-  test('retries a failed GET once on each other backend', async () => {
+  test('retries a failed GET once on each remaining backend', async () => {
     const backends = await Promise.all([
       startBackend(respondWithStatus(503)),
       startBackend(dropConnection),
@@ -210,7 +210,7 @@ describe('registered services', () => {
     return { push, end: (error: Error) => writer.abort(error), source: stream.readable.values() };
   }
 
-  test('calls wait for the first list, and follow its changes', async () => {
+  test('calls wait for the first backend list, and then track its changes', async () => {
     const [first, second] = [await startBackend(), await startBackend()];
     const { push, source } = createServiceStream();
     using api = balancer(source);
@@ -234,7 +234,7 @@ describe('registered services', () => {
     expect(invalidErrors).toHaveLength(3);
   });
 
-  test('if the source fails, the last list stays in use and `lost` is aborted', async () => {
+  test('if the source fails, the last list stays in use and the `lost` signal aborts', async () => {
     const { push, end, source } = createServiceStream();
     using api = balancer(source);
     await push({ address: 'a:1' });

@@ -83,7 +83,7 @@ test('calls go to all backends, and to new ones as they are registered', async (
   expect(api.status()).toMatchObject([{ calls: 0 }]);
 });
 
-test('retries an idempotent call once on each other backend, and never retries other calls', async () => {
+test('retries an idempotent call once on each remaining backend, and never retries other calls', async () => {
   const backends = await Promise.all([1, 2, 3].map(() => startBackend(status.UNAVAILABLE)));
   const api = balancer(backends.map(({ address }) => address));
   expect(await say(connect(api))).toBe(status.UNAVAILABLE);

@@ -65,7 +65,7 @@ it('keeps the results of value() and follow() up to date', async () => {
   }
 });
 
-it('fails over if a member does not respond, and reports why if none does', async () => {
+it('fails over if a member does not respond, and reports the reason if no member responds', async () => {
   const deadUrl = `http://127.0.0.1:${await freePort()}`;
   await using other = await connect([deadUrl, url]);
   expect((await other.get('page/limit')).entry?.text).toBe('7');
@@ -110,7 +110,7 @@ it('rejects features that a web page cannot use, and invalid connection options'
   await Promise.all(next.slice(0, 5));
 });
 
-it('is at most 16 kB, minified and compressed, and uses no Node APIs', async () => {
+it('bundles to at most 16 kB, minified and compressed, and uses no Node APIs', async () => {
   const input = fileURLToPath(new URL('./index.ts', import.meta.url));
   const bundle = await rolldown({ input, platform: 'browser' });
   const { output } = await bundle.generate({ minify: true });

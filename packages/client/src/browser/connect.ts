@@ -13,10 +13,13 @@ import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 
 export type WebConnectOptions = Pick<ConnectOptions, 'signal' | 'timeout' | 'user' | 'prefix'>;
 
-/** The subset of a store that works in browsers. `lease` always fails, and so does `transact` with `once`. */
+/** The subset of a store that works in browsers. `lease` always fails, as does `transact` with the `once` option. */
 export type WebStore = BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable;
 
-/** Browsers open at most six HTTP/1.1 connections to a server. Each watch occupies one, and other requests need one. */
+/**
+ * Browsers open at most six HTTP/1.1 connections to a server. Each watch occupies a connection, and one must stay free
+ * for other requests.
+ */
 const MAX_WATCHES = 5;
 
 /** Ignores `isBackground`, because timers in browsers have no `unref`. */

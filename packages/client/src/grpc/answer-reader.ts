@@ -20,7 +20,7 @@ export class AnswerReader {
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
-  /** `hasPairs` is true if the response is a `RangeResponse`, whose pairs can be decoded incrementally. */
+  /** The key-value pairs of a `RangeResponse` are decoded incrementally. */
   constructor(hasPairs: boolean) {
     this.#hasPairs = hasPairs;
   }

@@ -21,8 +21,8 @@ const RANGE_METHOD = '/etcdserverpb.KV/Range';
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /**
- * Bytes of a response that are read per event-loop iteration. Decoding them takes a few milliseconds if the pairs are
- * small. Node would read up to 2 MB, which would delay the program's other requests.
+ * The maximum number of response bytes read per event-loop iteration. Decoding this much takes a few milliseconds if
+ * the key-value pairs are small. Node would read up to 2 MB, which would delay the program's other requests.
  */
 const BYTES_PER_TICK = 128 * 1024;
 /**
@@ -95,9 +95,11 @@ export class GrpcClient {
       };
       const timer = setTimeout(() => fail(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
       session.on('error', fail);
-      // The session gets no event if the server ends the connection after the client's part of the handshake.
+      // Listen on the socket too, because the session gets no event if the server closes the connection after the
+      // client's part of the handshake.
       socket.on('error', fail);
-      // Only the server's settings prove that it speaks HTTP/2. Even a paused process accepts connections.
+      // Wait for the server's SETTINGS frame, the only proof that it speaks HTTP/2. Even a paused process accepts
+      // connections.
       session.once('remoteSettings', () => {
         clearTimeout(timer);
         session.setMaxListeners(0);

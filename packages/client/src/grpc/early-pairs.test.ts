@@ -70,7 +70,7 @@ it('a response that arrives in chunks equals the message that was sent, and has 
   );
 });
 
-it('a pair with a wrong length has the same outcome as in a response that arrives in one chunk', () => {
+it('a pair with a corrupt length decodes the same whether or not the response is chunked', () => {
   const message = new Uint8Array(
     RangeResponse.encode({ header: undefined, kvs: PAIRS, more: true, count: 9n }).finish(),
   );

@@ -1,6 +1,6 @@
 /**
- * Decodes the pairs of a large range response while it is arriving. Decoding them all at the end would block the event
- * loop for 0.1 s per 300,000 keys. `decodeRangeResponse` collects the result.
+ * Decodes the key-value pairs of a large range response incrementally, as the response arrives. Decoding them all at
+ * the end would block the event loop for 0.1 s per 300,000 keys. `decodeRangeResponse` collects the result.
  */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { RangeResponse } from '../generated/etcdserverpb/rpc.ts';

@@ -15,7 +15,8 @@ import type { Event } from '../generated/mvccpb/kv.ts';
 import { takeDecoded } from './early-pairs.ts';
 import { readPair } from './pair-decoder.ts';
 
-// A tag is the field's number times 8, plus its wire type: 0 for a varint, 2 for a nested message.
+// Protobuf tags, named after their wire type and field number. A tag is the field number times 8, plus the wire type: 0
+// for a varint, 2 for a nested message.
 const VARINT_1 = 8;
 const VARINT_2 = 16;
 const VARINT_3 = 24;
@@ -85,7 +86,7 @@ export function decodeWatchResponse(message: Uint8Array): WatchResponse {
   return response;
 }
 
-/** Returns null at an unknown field. */
+/** Returns null if the message has an unknown field. */
 function readRange(reader: BinaryReader, length: number): RangeResponse | null {
   const end = reader.pos + length;
   const response: RangeResponse = { header: undefined, kvs: [], more: false, count: 0n };
@@ -109,7 +110,7 @@ function readOperation(reader: BinaryReader, length: number): ResponseOp {
   return ResponseOp.decode(reader, length);
 }
 
-/** Returns null at an unknown field. */
+/** Returns null if the message has an unknown field. */
 function readEvent(reader: BinaryReader, length: number): Event | null {
   const end = reader.pos + length;
   const event: Event = { type: 0, kv: undefined, prevKv: undefined };

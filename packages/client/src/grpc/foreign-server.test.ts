@@ -1,4 +1,4 @@
-/** The client against HTTP/2 servers that violate gRPC, as a misconfigured proxy does. */
+/** Tests the client against HTTP/2 servers that violate the gRPC protocol, as a misconfigured proxy might. */
 import { once } from 'node:events';
 import { createServer, type Http2Server, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';

@@ -82,7 +82,7 @@ test('a connection is closed if the peer stops responding, and calls in flight f
   expect(errors).toMatchObject([{ code: 14, message: expect.stringContaining('has been unresponsive') }]);
 });
 
-test('a client pings a server half as often after each connection that had too many pings', async () => {
+test('a client doubles its ping interval whenever the server disconnects it for too many pings', async () => {
   const { port } = server.address() as AddressInfo;
   const sessions: ServerHttp2Session[] = [];
   server.on('session', (session) => sessions.push(session));

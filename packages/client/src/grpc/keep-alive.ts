@@ -38,10 +38,10 @@ export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): Gr
   return new GrpcError(GrpcCode.unavailable, text);
 }
 
-/** A client may be busy for a while. etcd also waits 20 s for the ack of a ping. */
+/** The timeout is generous, because a client may be busy for a while. etcd also waits 20 s for a ping ack. */
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
-/** An `Http2Session` of node:http2, or a connection that behaves like one. */
+/** The connection that `KeepAlive` pings: an `Http2Session` of node:http2, or anything that behaves like one. */
 export interface Pinged {
   readonly destroyed: boolean;
   ping(callback: (error: Error | null) => void): unknown;
@@ -62,12 +62,12 @@ export class KeepAlive {
     session.once('close', () => this.#stop());
   }
 
-  /** The number of unreleased holds. */
+  /** The number of `hold()` calls that have not been released yet. */
   get holders(): number {
     return this.#holders;
   }
 
-  /** Keeps pinging while at least one hold exists. Returns a function that releases this hold. */
+  /** Enables pings until the returned release function is called. Pings stop once every caller has released. */
   hold(): () => void {
     this.#holders++;
     if (this.#timer === null) this.#setTimer(this.#timing.everyMs, () => this.#ping());
@@ -80,7 +80,7 @@ export class KeepAlive {
     };
   }
 
-  /** Must be called when other data arrives, because a large response may delay the ack of a ping. */
+  /** Records that data has arrived. Call it for every chunk, because a large response may delay the ack of a ping. */
   onHeard(): void {
     this.#hasReceivedData = true;
   }

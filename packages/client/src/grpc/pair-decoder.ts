@@ -25,8 +25,8 @@ export function readPair(reader: BinaryReader, length: number): KeyValue {
  */
 export function decodePair(reader: BinaryReader, length: number): KeyValue | null {
   const { pos } = reader;
-  // Read `buf` directly, because the reader's methods would check each byte again. It is private only in the type
-  // declarations.
+  // Read `buf` directly, because the reader's methods would check each byte again. The field is private only in the
+  // type declarations.
   const buf = reader['buf'];
   const end = pos + length;
   const pair: KeyValue = {

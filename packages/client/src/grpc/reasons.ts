@@ -1,4 +1,5 @@
 export const ASKS_FOR_CERTIFICATE = 'it asks for a certificate: provide a certificate and key (--cert, --key)';
+/** The hint for a server that closes a TLS connection without giving a reason. */
 export const MAY_DISTRUST =
   'perhaps it does not trust the certificate of this client, which may be revoked, expired or from another CA: see the member’s log';
 

@@ -1,4 +1,4 @@
-/** Compares two stores in the order of their keys. */
+/** Compares two stores in key order. */
 import { createHash } from 'node:crypto';
 import { NO_LEASE } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';

@@ -43,15 +43,17 @@ export interface CopyProgress {
 
 /** The result of a completed copy. */
 export interface Copied {
+  /** The number of keys that were copied. */
   readonly keys: number;
-  /** Keys that were not copied because they have a lease. Their owners create them again. */
+  /** The number of keys that were skipped because they have a lease. Their owners recreate them. */
   readonly leased: number;
   /** SHA-256 of all copied keys and values, which is the same in both stores. */
   readonly digest: string;
   readonly sourceRevision: number;
   readonly targetRevision: number;
   /**
-   * False if the source changed during the last comparison, because a program still writes to it or a lease expired.
+   * Whether the source stayed unchanged during the final comparison. If not, a program is still writing to it, or a
+   * lease expired.
    */
   readonly isQuiet: boolean;
 }

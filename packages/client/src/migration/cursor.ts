@@ -28,12 +28,11 @@ export class Cursor {
     this.#nextPage = this.#read(new Uint8Array(0));
   }
 
-  /** The entry at the cursor. It is undefined if `fill` must be called, or at the end. */
+  /** The entry at the cursor. It is undefined if the next page has yet to be loaded, or at the end. */
   get entry(): Entry | undefined {
     return this.#page[this.#index];
   }
 
-  /** Whether `fill` would read another page. */
   get needsFill(): boolean {
     return this.entry === undefined && this.#nextPage !== null;
   }
@@ -63,7 +62,7 @@ export class Cursor {
   #read(from: Uint8Array): Promise<RangeResult> {
     const options = { limit: this.#limit, signal: this.#context.signal };
     const page = retryTransient(this.#context, () => this.#store.range({ from }, options));
-    // Avoid an unhandled rejection if the page is never used. If it is used, `fill` throws the error.
+    // Avoid an unhandled rejection if the page is never used. If it is used, `loadPage` throws the error.
     page.catch(() => undefined);
     return page;
   }

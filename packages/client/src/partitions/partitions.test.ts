@@ -31,7 +31,7 @@ const [A, B] = [0, 1].map(
   (cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => clusterIndex(name) === cluster) ?? '',
 );
 
-test('the cluster of a key never changes', () => {
+test('the mapping from keys to clusters never changes', () => {
   // Stored data depends on these values.
   expect(['', 'a', 'a/b', 'services/api/1', 'queues/x', 'müller/1'].map((name) => clusterIndex(name, 5))).toEqual([
     1, 4, 4, 1, 2, 2,

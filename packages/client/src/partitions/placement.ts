@@ -1,9 +1,9 @@
 /**
  * Records which clusters form a partitioned store, and in which order.
  *
- * Each cluster stores a random id. The cluster with the lowest id becomes the first and also stores the ids of all
- * clusters; the others store the id of the first. This lets programs list the clusters in any order, and detects an
- * incomplete list.
+ * Each cluster stores a random id. The cluster with the lowest id is called the *first cluster*, and also stores the
+ * ids of all clusters. Every other cluster stores the first cluster's id. This lets programs list the clusters in any
+ * order, and makes an incomplete list detectable.
  */
 
 import { key, put } from '../store/operations.ts';
@@ -64,7 +64,8 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
 }
 
 /**
- * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned` fails until `endMove`.
+ * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned()` fails until
+ * `endRepartition` is called.
  */
 export async function beginMove({ stores, placedCount, before }: Placement<BasicStore>): Promise<void> {
   await writePlacement(await readClusterRecords(stores), { before: before ?? placedCount });

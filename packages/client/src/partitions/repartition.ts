@@ -86,7 +86,7 @@ async function beginRound(context: CallContext, store: BasicStore): Promise<Clus
   return { store, fence: key(PARTITION_KEY).unchangedSince(readResult) };
 }
 
-/** Moves each key of `from` that now belongs on another cluster. Resolves with the number of moved keys. */
+/** Moves each key of `source` that now belongs on another cluster. Resolves with the number of moved keys. */
 async function moveFrom(context: CallContext, clusters: readonly Cluster[], from: Cluster): Promise<number> {
   const batches = clusters.map((to) => new Batch(context, from, to));
   const cursor = new Cursor(context, from.store);

@@ -20,7 +20,7 @@ function parseQueueNames(metrics: string): string[] {
 test.each([
   ['numbered', (index: number) => `tenant/${index}`],
   ['scattered', (index: number) => (Math.imul(index + 1, 0x9e3779b1) >>> 0).toString(16)],
-])('reports thousands of %s queues at a bounded cost per queue, in requests and keys counted', async (_, makeName) => {
+])('reports thousands of %s queues with a bounded number of requests and counted keys per queue', async (_, makeName) => {
   const names = Array.from({ length: 2_500 }, (_, index) => makeName(index));
   const store = await createStore(names);
   let cost = { requests: 0, countedKeys: 0 };
@@ -60,7 +60,7 @@ test('does not recount the keys of a very large queue for each queue that sorts 
   expect(largeRangeReads).toBeLessThan(10);
 });
 
-test('rejects a store with more keys below `queues/` than it can search, instead of omitting queues', async () => {
+test('fails instead of omitting queues if there are too many keys under `queues/` to search', async () => {
   const store = await createStore(['mail']);
   await store.put('queues/other', '');
   const rangeResult = await store.range({ prefix: 'queues/other' });

@@ -78,8 +78,8 @@ export class Catalogue {
   }
 
   /**
-   * Repeatedly reads the first key that belongs to no known queue. A store counts all keys of a range regardless of the
-   * limit, so the reads cover only the gaps between the key prefixes of known queues.
+   * Finds all queues by repeatedly reading the first key that belongs to no known queue. A range read counts all keys
+   * in its range regardless of the limit, so the reads cover only the gaps between the key prefixes of known queues.
    */
   async #discover(): Promise<ReadonlySet<string>> {
     const names = new Set(this.#knownNames);
@@ -117,7 +117,7 @@ function isInUse({ waiting, running, failed, workers, isPaused }: QueueCounts): 
   return isPaused || waiting + running + failed + workers > 0;
 }
 
-/** Returns the queue that has `key` in one of its folders, or null. */
+/** Returns the name of the queue whose folders (key prefixes) contain `key`, or null. */
 function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
   // The queue name is either percent-encoded or, in the first legacy layout, stored verbatim with its slashes.

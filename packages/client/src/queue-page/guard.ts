@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { misused } from '../support/error.ts';
 
 export class Guard {
-  /** The trusted hosts from the option `hosts`, including ports. */
+  /** The trusted hosts from `options.hosts`, including ports. */
   readonly #hosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
@@ -45,7 +45,7 @@ export class Guard {
     const site = headers['sec-fetch-site'];
     if (site !== undefined) return site === 'same-origin';
     const origin = parseHost(headers.origin?.replace(/^https?:\/\//, ''));
-    // A proxy may have replaced the host.
+    // Accept the configured hosts too, because a proxy may have rewritten the Host header.
     return headers.origin !== 'null' && [host, ...this.#hosts].some((trustedHost) => trustedHost.host === origin?.host);
   }
 }

@@ -37,7 +37,7 @@ async function pause(options: QueuePageOptions, headers: Record<string, string>,
 }
 
 describe('authorization', () => {
-  test('the page requires the option allow, and rejects invalid options', () => {
+  test('the page requires `options.allow`, and rejects invalid options', () => {
     for (const options of [
       {},
       { allow: true },
@@ -51,7 +51,7 @@ describe('authorization', () => {
   });
 
   test.each([false, undefined, 'admin', Promise.resolve(false)])(
-    'denies access if allow returns %s',
+    'denies access if `allow` returns %s',
     async (result) => {
       const options = { allow: () => result as boolean };
       const page = await (await serve(queuePage(store, options)))('?queue=mail');
@@ -61,15 +61,16 @@ describe('authorization', () => {
   );
 
   test('a read-only visitor sees no buttons, and can change nothing', async () => {
+    // The access level 'look' means read-only.
     const options: QueuePageOptions = { allow: async (_, access) => access === 'look' };
     const { body } = await (await serve(queuePage(store, options)))('?queue=mail');
     expect([body.includes('a private letter'), body.includes('method="post"')]).toEqual([true, false]);
     expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
   });
 
-  test('an error thrown by allow goes to onError and is hidden from the visitor', async () => {
+  test('an error thrown by `allow` goes to `onError` and is hidden from the visitor', async () => {
     const errors: unknown[] = [];
-    const error = new Error('password of the sessions');
+    const error = new Error('session store password');
     const send = await serve(
       queuePage(store, { allow: () => Promise.reject(error), onError: (each) => errors.push(each) }),
     );
@@ -77,7 +78,7 @@ describe('authorization', () => {
     expect([status, body.includes('password'), errors]).toEqual([500, false, [error]]);
   });
 
-  test('queues missing from the option queues are neither shown nor changed', async () => {
+  test('queues not listed in `options.queues` are neither shown nor changed', async () => {
     const options = { allow, queues: ['video'] };
     const send = await serve(queuePage(store, options));
     expect(visibleText(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);

@@ -23,13 +23,16 @@ import {
   renderQueue,
 } from './views.ts';
 
-/** An access level: `look` allows viewing queues, jobs and errors, and `change` allows the actions. */
+/**
+ * An access level. `'look'` is read access to queues, jobs and errors. `'change'` is write access, which the buttons
+ * need.
+ */
 export type Access = 'look' | 'change';
 
 export interface QueuePageOptions<Request extends IncomingMessage = IncomingMessage> extends QueueMetricsOptions {
   /**
-   * Authorizes a request. Only `true` grants access. The page asks for `look` first and then for `change`, which also
-   * decides whether it shows buttons.
+   * Authorizes a request. Only `true` grants access. It is called first with `'look'` (read) and then with `'change'`
+   * (write). The second result also decides whether buttons are shown.
    */
   readonly allow: (request: Request, access: Access) => boolean | Promise<boolean>;
   /**
@@ -37,7 +40,7 @@ export interface QueuePageOptions<Request extends IncomingMessage = IncomingMess
    * entry.
    */
   readonly hosts?: readonly string[] | undefined;
-  /** Receives the errors of `allow`, and other errors that visitors must not see. Default: a process warning. */
+  /** Receives errors thrown by `allow`, and other errors that visitors must not see. Default: a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
@@ -74,7 +77,7 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   options: QueuePageOptions<Request>,
 ): (request: Request, response: ServerResponse) => void {
   checkOptions('queuePage', options, ['queues', 'onError'], {
-    allow: requireType('function'), // `Guard` checks the hosts.
+    allow: requireType('function'), // `RequestGuard` checks the hosts.
     hosts: () => undefined,
   });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
@@ -120,7 +123,8 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChang
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
-  // `again` marks a polling request. It skips lists that have buttons, so that rows do not move while the user clicks.
+  // The query parameter `again` marks a polling request. Such a request skips lists that have buttons, so that rows do
+  // not move while the user clicks.
   const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
   const [counts, jobs] = await Promise.all([queue.counts(), hasList ? loadJobs(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
@@ -147,7 +151,7 @@ async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route
 async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJob | null> {
   const job = await queue.get(id);
   if (job?.state !== 'failed') return job;
-  // `get` does not return the stack trace, so look it up with `failed`.
+  // `queue.get()` does not return the stack trace, so look it up with `queue.failed()`.
   const failedJobs = await queue.failed({ fromId: id, limit: PAGE_SIZE });
   return { ...job, details: failedJobs.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
 }

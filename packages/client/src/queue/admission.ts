@@ -125,7 +125,8 @@ export class Admission {
       );
     }
     if (inUse === 0) {
-      // Legacy producers may have added jobs to this group, and those jobs had to wait for the current layout's jobs.
+      // Wake up the legacy backlog, because legacy producers may have added jobs to this group that had to wait for the
+      // current layout's jobs.
       const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
       operations.push(
         del(`${keys.slots}${group}`),

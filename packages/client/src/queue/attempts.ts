@@ -153,7 +153,8 @@ export class Attempts<T> {
             this.#context.store.txn([heldCondition()], [write], [], limits),
           );
         } catch (error) {
-          // Callers often do not await `report`. They learn from the signal that the job is lost.
+          // Do not throw if the job was lost: callers often do not await `report`, and learn of the loss from the
+          // signal.
           if (!signal.aborted) throw error;
         }
       },
@@ -231,7 +232,8 @@ export class Attempts<T> {
     try {
       recordJobEnd(this.#keys.name, end);
     } catch {
-      // Getters of the error and the metrics SDK are user code, which must not stop the worker.
+      // Ignore the error: the metrics SDK and any getters on the job's error are user code, which must not stop the
+      // worker.
     }
     const onEnd = this.#onEnd;
     if (onEnd !== undefined) callListenerSafely('onEnd of work', () => onEnd(end));

@@ -33,6 +33,7 @@ export interface ListedJob {
 }
 
 interface StoredList {
+  /** The time of the claim. */
   readonly ms: number;
   readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
 }
@@ -94,7 +95,7 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 }
 
 /**
- * Requeues a claimed job as `next`. The job keeps its group slot. If the job is already finished, because the program
+ * Requeues a claimed job as `newEntry`. The job keeps its group slot. If the job is already finished, because the program
  * committed `job.done` or cancelled the job, its remaining keys are deleted instead (Q2).
  */
 export function requeue(

@@ -173,7 +173,8 @@ export class Dispatcher<T> {
     // Backpressure: acks must not pile up behind new claims.
     const isFull =
       this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
-    // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
+    // Skip jobs that this round acks: a stale index view can list a job that the round requeues, and a transaction must
+    // not both put and delete a key.
     const candidates = isFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
     const unrecordedStarts = this.#slots
       .takeUnrecordedStarts()

@@ -7,7 +7,7 @@ import { checkGrowOnlySet } from './sets.ts';
 import { checkUniqueIds } from './unique-ids.ts';
 import type { Operation } from './workload.ts';
 
-test('echo: every payload is returned unchanged, in any order of keys', () => {
+test('echo: every payload must be returned unchanged, ignoring key order', () => {
   const unchangedEcho = { f: 'echo', value: { a: 1, b: 2 }, result: { b: 2, a: 1 } };
   expect(checkEcho(history(unchangedEcho)).result).toBe('valid');
   const { result, reasons } = checkEcho(history(unchangedEcho, { f: 'echo', value: 'a', result: 'b', node: 'n3' }));

@@ -26,7 +26,7 @@ export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): 
   };
 }
 
-/** Every final read must be the sum of all acknowledged deltas and any deltas with an unknown outcome. */
+/** Every final read must equal the sum of all acknowledged deltas plus some subset of those with an unknown outcome. */
 export function checkCounter(history: readonly Operation[]): Findings {
   const adds = history.filter(({ f }) => f === 'add');
   const acknowledgedSum = adds

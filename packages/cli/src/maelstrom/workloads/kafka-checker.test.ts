@@ -74,7 +74,7 @@ test('offsets from two processes may be in any order', () => {
   expect(countAnomalies(send(1, 1), send(2, 0, { process: 1 }), drain([0, 2], [1, 1]))).toEqual({});
 });
 
-test('finds listed offsets that were never committed, unless a commit has an unknown outcome', () => {
+test('reports listed offsets that were never committed, unless a commit has an unknown outcome', () => {
   const commit = { f: 'commit', value: null, result: { k: 0 } };
   const assign = { f: 'assign', value: ['k'], result: { k: 1 } };
   const sendAndDrain = [send(1, 0), drain([0, 1])];

@@ -15,7 +15,7 @@ interface KeyLog {
   readonly polledOffsets: Set<number>;
   readonly acknowledgedOffsets: Set<number>;
   readonly offsetsByMessage: Map<string, Set<number>>;
-  /** The known offsets in order. Computed after the complete history was read. */
+  /** The known offsets in ascending order. Computed after the whole history has been read. */
   sortedOffsets: number[];
 }
 

@@ -80,7 +80,7 @@ describe('lists', () => {
     expect(listAnomalies(committed(['append', 1, 1], ['r', 1, [1]], ['append', 1, 2], ['r', 1, [1, 2]]))).toEqual([]);
   });
 
-  test('finds contradictory orders, repeated elements, partial and aborted transactions, and missing own appends', () => {
+  test('finds incompatible orders, duplicates, intermediate and aborted reads, and internal anomalies', () => {
     expect(listAnomalies(...appends, committed(['r', 1, [1, 2, 3]]), committed(['r', 1, [2, 3, 1]]))).toEqual([
       'incompatible-order',
     ]);

@@ -63,7 +63,9 @@ export const isInteger = (value: unknown): value is number => Number.isSafeInteg
 export const isPresent = (value: unknown): value is unknown => value !== undefined;
 export const isRecord = isObject;
 
-/** Returns the verdict: invalid if there are violations, unknown if there are undecided reasons, otherwise valid. */
+/**
+ * Returns the verdict: invalid if there are violations, unknown if `undecidedReasons` is not empty, otherwise valid.
+ */
 export function toFindings(
   violations: readonly string[],
   undecidedReasons: readonly string[],
@@ -114,7 +116,10 @@ export interface Invocation {
  * never completes.
  */
 export interface Operation extends Invocation {
-  /** The client's process. It runs one operation at a time, and ends after an unknown outcome. */
+  /**
+   * The client's logical process, as in Jepsen. A process runs one operation at a time, and is retired after an unknown
+   * outcome.
+   */
   readonly process: number;
   readonly node: string;
   /** Whether this is a final read, after the faults. These reads show whether the nodes have converged. */

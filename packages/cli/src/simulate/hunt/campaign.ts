@@ -1,4 +1,4 @@
-/** Distributes seeds to threads. A free thread gets the next few seeds. */
+/** Distributes seeds to threads. Each idle thread claims the next chunk of seeds. */
 import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
 import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread } from '../threads/worker-thread.ts';
@@ -7,8 +7,9 @@ import { SeedLedger } from './seed-ledger.ts';
 
 export interface CampaignOptions {
   readonly source: ScenarioSource;
+  /** The first seed. */
   readonly from: number;
-  /** Infinity if only `forMs` limits the campaign. */
+  /** The number of seeds to run, or Infinity if only time limits the campaign. */
   readonly seeds: number;
   /** The time limit after which no new seed starts. */
   readonly forMs: number;

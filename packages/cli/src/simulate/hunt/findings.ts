@@ -42,7 +42,7 @@ export interface FindingsOptions {
 /** The violations of one hunt. Call `record` as soon as each is found, and `explain` when the search has ended. */
 export class Findings {
   readonly #options: FindingsOptions;
-  /** The lowest failing seed so far, by rule. The key is '' unless `perRule` is set. */
+  /** The lowest failing seed so far, by rule. The key is '' unless `savesTracePerRule` is set. */
   readonly #lowestSeeds = new Map<string, number>();
   /** The saved traces, under the same keys as `#lowestSeeds`. */
   readonly #savedTraces = new Map<string, { readonly violation: FoundViolation; readonly trace: Trace }>();
@@ -70,7 +70,8 @@ export class Findings {
     if (trace === null || (previous !== undefined && previous.violation.seed < seed)) return;
     this.#save(violation, trace);
     this.#savedTraces.set(groupKey, { violation, trace });
-    // Delete the superseded trace. Threads find seeds in any order, and the final set of files must not depend on it.
+    // Delete the superseded trace, so that the final set of files does not depend on the order in which threads find
+    // seeds.
     if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
   }
 

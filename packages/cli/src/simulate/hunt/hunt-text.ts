@@ -13,12 +13,13 @@ import type { WrittenFinding } from './findings.ts';
 
 export interface HuntResult {
   readonly report: CampaignReport;
+  /** The wall-clock duration. */
   readonly realSeconds: number;
   /** The number of threads, or null for merged parts that ran elsewhere. */
   readonly threads: number | null;
   readonly interrupted: boolean;
   readonly findings: readonly WrittenFinding[];
-  /** Why the search ended early, after it had found a violation. */
+  /** The error that ended the search early. Set only if a violation had already been found. */
   readonly failure?: string;
 }
 
@@ -234,7 +235,7 @@ function formatSpeed(simulatedSeconds: number, realSeconds: number): string {
   return `, ${factor >= 10 ? formatCount(factor) : factor.toPrecision(2)}× real time`;
 }
 
-/** Printed names for the fault types whose names in traces and `--json` do not explain themselves. */
+/** Display labels for fault types whose identifiers in traces and `--json` are not self-explanatory. */
 const FAULT_LABELS = new Map([
   ['weather', 'network change'],
   ['control', 'operator command'],

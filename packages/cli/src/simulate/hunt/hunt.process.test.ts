@@ -1,4 +1,4 @@
-/** Runs the built command in a user's project, where things go wrong after a violation was found. */
+/** Runs the built command in a user's project, with scenarios that crash or hang after a violation has been found. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -75,8 +75,8 @@ test('prints the violation and saves the trace before shrinking, so both survive
 });
 
 test.each([
-  ['while it shrinks', 'spinsWhenShort', ''],
-  ['while it continues with other seeds', 'spinsLater', '--keep-going'],
+  ['during shrinking', 'spinsWhenShort', ''],
+  ['during a later seed', 'spinsLater', '--keep-going'],
 ])('Ctrl-C %s prints the violation and keeps its trace', async (_, name, extraFlags) => {
   const { code, out } = await hunt(name, extraFlags, 'SIGINT');
   expect(out).toContain('Seed 1 violates the invariant "Never":');

@@ -67,6 +67,7 @@ class Hunt {
   readonly #terminal: Terminal;
   readonly #signal: AbortSignal;
   readonly #findings: Findings;
+  /** Whether the scenario's runs can be rewound, which `polder lab` requires. */
   #canRewind = false;
 
   constructor(

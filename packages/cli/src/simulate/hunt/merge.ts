@@ -16,6 +16,7 @@ interface PartFile extends ResumeFile {
 
 /** Parts that are missing, incomplete or excluded from the merge. */
 interface MergeProblems {
+  /** The indexes of the parts that have no file. */
   readonly missing: readonly number[];
   /** Files of other campaigns, with the reason. */
   readonly foreign: readonly string[];

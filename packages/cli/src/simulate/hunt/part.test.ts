@@ -87,7 +87,7 @@ test('merges the results of all parts, even if the scenario’s path differs', (
   expect([code, stderr]).toEqual([0, '']);
 });
 
-test('lists missing, unfinished and foreign parts, and exits with 2', () => {
+test('lists missing and unfinished parts and parts of other campaigns, and exits with 2', () => {
   expect(merge(writePart({ index: 1 }), writePart({ index: 3 }))).toMatchObject({
     code: 2,
     stderr: 'Missing: part 2, 4 of 4.',

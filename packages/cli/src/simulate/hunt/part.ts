@@ -11,13 +11,16 @@ import { polderCommand, shellWord } from '../../shell-word.ts';
 const MAX_PARTS = 10_000;
 
 interface Seeds {
+  /** The first seed. */
   readonly from: number;
+  /** The number of seeds. */
   readonly seeds: number;
 }
 
 export interface PartSelector {
   /** The 1-based index of the part. */
   readonly index: number;
+  /** The total number of parts. */
   readonly count: number;
 }
 

@@ -35,7 +35,7 @@ test('rejects the progress of another scenario or of changed code', () => {
   expect(() => assertSameCampaign(path, saved, { ...identity, hash: 'def' })).toThrow('seed 1 runs differently');
 });
 
-test('rejects an incomplete file, and files of other versions and programs', () => {
+test('rejects a file that is incomplete, has another version, or comes from another program', () => {
   for (const [content, message] of [
     ['{"polder":"hunt","versi', 'Cannot resume'],
     ['{"polder":"hunt","version":9}', 'version 9, not 1'],

@@ -31,6 +31,7 @@ export interface CampaignProgress {
   /** The finished seeds. */
   readonly done: readonly SeedRange[];
   readonly report: CampaignReport;
+  /** The wall-clock time of all sessions so far. */
   readonly realMs: number;
 }
 

@@ -9,7 +9,7 @@ export class SeedLedger {
   #nextSeed: number;
   #remaining: number;
 
-  /** Tracks a range of `seeds` seeds (possibly Infinity) that starts at `from`. Seeds in `done` are skipped. */
+  /** Tracks `seedCount` seeds (possibly Infinity), starting at `firstSeed`. Seeds in `doneRanges` are skipped. */
   constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
     this.#nextSeed = from;
     this.#lastSeed = from + seeds - 1;

@@ -138,7 +138,8 @@ function toJsonSchema(schema: unknown): unknown {
 }
 
 function watchExpress({ application, Router }: Express): void {
-  // A layer keeps its mount path only as a matcher, and a mounted application only in a closure.
+  // Record mounts as they happen, because an Express layer keeps its mount path only as a matcher, and a mounted
+  // application only in a closure.
   const mountPaths = new WeakMap<object, string>();
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>

@@ -76,7 +76,7 @@ export function isCredential(name: string): boolean {
   return /^(?:e_?mail|user_?name|password)$/i.test(name);
 }
 
-/** Returns the owner and name of the new field, or [] if it cannot be added. */
+/** Adds an empty field at `path`. Returns its parent object and name, or [] if the field cannot be added. */
 function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
   const name = path.at(-1) ?? '';
   const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);

@@ -1,4 +1,4 @@
-/** Finds the databases that package.json names, and how their tables are created. */
+/** Detects the service's databases from package.json, and finds out how their tables are created. */
 import { readDocumentedVariables, type Servers } from './environment.ts';
 import { literal } from './literal.ts';
 import type { Project } from './project.ts';
@@ -13,6 +13,7 @@ export interface SqlFiles {
 
 export interface Databases extends Servers {
   readonly sqlite: boolean;
+  /** The PostgreSQL extensions that JavaScript migrations create. */
   readonly extensions: readonly string[];
   readonly sql: SqlFiles | null;
   /** A human-readable description of what applies the migrations, or null if there are none. */

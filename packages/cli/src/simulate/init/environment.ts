@@ -30,7 +30,7 @@ const REDIS_VARIABLE = /^(?:\w+_)?REDIS_?([A-Z_]+)$/;
 const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
 /** Shorter values, such as `true` or a port, are not redacted, because they also occur by chance. */
 const MIN_SECRET_LENGTH = 6;
-/** Long enough for libraries that require 32 characters. */
+/** This value is long enough for libraries that require a secret of 32 characters. */
 const SECRET = 'a-secret-that-is-only-for-the-simulator';
 
 /** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */

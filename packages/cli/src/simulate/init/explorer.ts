@@ -273,7 +273,7 @@ export class Explorer {
   async #sendAndRecord(route: Route): Promise<TriedRoute> {
     const reply = await this.#send(route);
     if (route.method === 'POST' && isSuccess(reply)) this.#creationResponses.set(route.path, reply.text);
-    // The body of a server error rarely names the cause.
+    // Prefer the error that the service printed, because the body of a 5xx response rarely names the cause.
     const cause = (reply.status ?? 0) >= 500 ? this.#printedError : null;
     return { ...route, status: reply.status, detail: isSuccess(reply) ? '' : (cause ?? reply.text) };
   }

@@ -20,8 +20,8 @@ const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ign
 const MAX_DEPTH = 5;
 
 /**
- * Returns the ways to start the service, the best first. Throws a `CommandError` if there is none. `namedFile` is the
- * entry file, if the user has specified one.
+ * Returns the candidate start commands, most likely first. Throws a `CommandError` if there are none. `namedFile` is
+ * the entry file, if the user has specified one.
  */
 export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
   const toCommands = (path: string, origin: string): StartCommand[] =>

@@ -13,13 +13,13 @@ test('a trace has a hash for every thousand events', () => {
   expect(trace.hashes.length).toBeGreaterThan(2);
 });
 
-test('the recorded run has no divergence', async () => {
+test('replaying a recorded run does not diverge', async () => {
   const { report, divergence, shrunk } = await replayTrace(raft, trace, true, ignore);
   expect(report.violation).toBeNull();
   expect([divergence, shrunk]).toEqual([null, null]);
 });
 
-test('finds the range of events in which a run diverges, and its times', async () => {
+test('finds the event range and the time range in which a run diverges', async () => {
   const hashes = trace.hashes.map((hash, i) => (i >= 2 ? hash + 1 : hash));
   const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
   expect(divergence).toMatchObject({ afterEvent: 2_000, beforeEvent: 3_000 });
@@ -33,7 +33,7 @@ test('a run that ends earlier than the recorded one diverges', async () => {
   expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * HASH_EVERY, beforeUs: null });
 });
 
-test('rejects a trace of another scenario, or with more members', async () => {
+test('rejects a trace that belongs to another scenario, or has more members than the scenario', async () => {
   await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false, ignore)).rejects.toThrow(
     'belongs to scenario "paxos"',
   );

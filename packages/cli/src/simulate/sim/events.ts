@@ -1,4 +1,4 @@
-/** The events that `polder sim` prints, by simulated time. Each becomes a line of JSON. */
+/** The events that `polder sim` prints, in order of simulated time. With `--json`, each becomes one line. */
 import type { Fault, RunReport } from '@polder/core/simulation';
 
 export interface MemberStatusRow {
@@ -17,6 +17,7 @@ export type SimEvent =
       readonly atUs: 0;
       readonly seed: number;
       readonly members: number;
+      /** The duration of the fault phase. */
       readonly forUs: number;
     }
   | { readonly type: 'fault'; readonly atUs: number; readonly fault: Fault; readonly words: string }

@@ -85,7 +85,8 @@ class Narrator {
   }
 
   onEvent(atUs: number): void {
-    // No event has occurred since the status was due, so the current status is still correct.
+    // Emit any overdue status reports. No event has occurred since they were due, so the current status is still
+    // accurate for them.
     while (atUs >= this.#nextStatusUs) {
       this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#collectStatus() });
       this.#nextStatusUs += STATUS_EVERY_US;

@@ -12,6 +12,7 @@ import { formatEvent } from './sim-text.ts';
 
 export interface SimFlags {
   readonly members: number;
+  /** The duration of the fault phase, in simulated milliseconds. */
   readonly for: number;
   readonly seed?: number;
   readonly json?: boolean;

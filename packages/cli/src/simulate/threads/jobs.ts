@@ -105,7 +105,9 @@ export interface Divergence {
 
 export interface DetectionResult {
   readonly caught: boolean;
+  /** The number of seeds that were tried. */
   readonly seeds: number;
+  /** The seed that caught the bug, if any did. */
   readonly seed: number;
   readonly seconds: number;
   readonly violation: TracedViolation | null;

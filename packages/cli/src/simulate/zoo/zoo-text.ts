@@ -115,6 +115,7 @@ function formatDetails({ bug, violation }: Tally): string[] {
   return [`    ${bug.breaks}`, ...reasonLines, ...violationLines];
 }
 
+/** The `score` object of the `--json` output. */
 interface Score {
   readonly bugs: number;
   /** Number of bugs in the port of the original tutorial code, which the general random search does not test. */

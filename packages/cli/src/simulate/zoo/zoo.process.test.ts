@@ -42,7 +42,7 @@ test.each([
   expect(out).toMatch(pattern);
 });
 
-test('--json has the seed and the story', async () => {
+test('--json includes the seed and the events that led to the violation', async () => {
   const [row] = JSON.parse(await runZoo('b8-joins-nobody', '--json')).bugs;
   expect(row).toMatchObject({ caught: true, seed: 1 });
   expect((row.story as StoryStep[]).at(-1)?.event).toMatchObject({ type: 'violation', sentence: row.violation });
