@@ -8,7 +8,7 @@ import { extractSortKey, parseDueMs, parseTimestamp } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;
-/** Entries record the size of payloads that have at least this length. */
+/** An entry records its payload's size only if the payload has at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
 /**
  * Payloads of at least this length are padded, so that `add` rejects a job that would be too large to dead-letter with
@@ -40,8 +40,8 @@ export interface NewJob extends Omit<Payload, 'value'> {
   /** The value as JSON. */
   readonly json: string;
   /**
-   * The name of a converted legacy job's group slot, which the legacy rescuer looks for. `turn` is the stored field
-   * name.
+   * The name of a converted legacy job's group slot. The legacy rescuer searches payloads for this name. `turn` is the
+   * stored field name.
    */
   readonly turn?: string | undefined;
 }
@@ -52,8 +52,9 @@ export interface JobEntry {
   /** JOB in `keys.ts`: the encoded id and the original sort key, which together are unique. */
   readonly job: string;
   readonly priority?: StoredJobOptions['priority'];
-  /** GROUP in `keys.ts`: the encoded key. */
+  /** GROUP in `keys.ts`: the job's `key` option, encoded. */
   readonly group?: string | undefined;
+  /** The concurrency limit of the job's group. Default: 1. */
   readonly limit?: number | undefined;
   /** Whether the job holds one of its group's concurrency slots. */
   readonly isAdmitted?: true | undefined;

@@ -38,7 +38,7 @@ function connect(beforeTxn?: (bytes: number) => Promise<void>): Store {
 const randomLatency = (): Promise<void> => clock.sleep(1 + 20 * clock.random());
 
 test.each(['normal', 'high', 'low'] as const)(
-  'an old job with %s priority starts although newer ones were claimed first',
+  'an old job with %s priority starts although newer jobs were claimed first',
   async (priority) => {
     const queue = connect().queue<string>('a');
     await queue.pause();
@@ -127,7 +127,7 @@ test('addAll of large jobs keeps pace with a slow link', async () => {
   expect(await queue.addAll(Array.from({ length: 120 }, () => ({ value: 'x'.repeat(100_000) })))).toBe(120);
 });
 
-test('readyForMs includes a keyed job that no worker has seen, but not one blocked by a running job', async () => {
+test('readyForMs counts a keyed job that no worker has seen, unless a running job blocks it', async () => {
   const store = connect();
   const control = new QueueControl({ store, clock }, new QueueKeys('a'), new SortKeyGenerator(clock));
   await store.queue('a').addAll([1, 2].map((value) => ({ value, key: 'ann' })));
@@ -195,9 +195,9 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
 });
 
 test.each([
-  ['an earlier time keeps', 0, 'aabc'],
-  ['a later time forfeits', '2h', 'abca'],
-])('a job that is rescheduled during backoff to %s its position in its group (Q5)', async (_, after, expected) => {
+  ['earlier keeps', 0, 'aabc'],
+  ['later forfeits', '2h', 'abca'],
+])('a job in backoff that is rescheduled to run %s its position in its group (Q5)', async (_, after, expected) => {
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];

@@ -51,7 +51,7 @@ export class QueueKeys {
 
   constructor(name: string) {
     this.name = name;
-    // The name is encoded, because another queue's name may start with this one and a slash.
+    // The name is encoded, so that the keys of a queue named `a/b` do not fall under the prefix of queue `a`.
     const queuePrefix = `queues/${encodeURIComponent(name)}/`;
     const root = `${queuePrefix}.v3/`;
     this.root = root;

@@ -145,10 +145,7 @@ export class JobLookup {
     }
   }
 
-  /**
-   * Returns the first waiting entries. Those in `backlog` wait for a slot of their group; those in `front` are ready or
-   * delayed.
-   */
+  /** Returns the first waiting entries. The entries in `backlog` are waiting for a slot of their group. */
   async waiting(limit: number): Promise<{ readonly front: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#keys;
     const folders = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];

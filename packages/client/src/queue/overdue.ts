@@ -27,7 +27,10 @@ export function groupToJoin({ group, isAdmitted, turn }: JobEntry): string | und
   return isAdmitted || turn !== undefined ? undefined : group;
 }
 
-/** Returns the first overdue jobs of each group and each priority, those of high priority first. Each group stays in order (Q5). */
+/**
+ * Returns the oldest overdue jobs of each group and each priority, sorted by descending priority. Each group stays in
+ * order (Q5).
+ */
 export async function findJobsToExpedite({ context, keys, signal }: WorkerScope, nowMs: number): Promise<Entry[]> {
   const buckets = new Map<string, { readonly rank: number; readonly max: number; readonly entries: Entry[] }>();
   const to = `${keys.delayed}${formatTime(Math.floor(nowMs) + 1)}`;

@@ -36,7 +36,7 @@ export class JobPermits {
   readonly #onFailed: (error: unknown) => void;
   #reservation: Reservation | null = null;
   #slice: Slice | null = null;
-  /** Writes to a slice are sequential, or an earlier count could replace a later one. */
+  /** Serializes the writes to a slice, so that an earlier count cannot overwrite a later count. */
   #writeQueue = Promise.resolve();
   #isReserving = false;
   #wantedCount = 0;
@@ -58,9 +58,7 @@ export class JobPermits {
     return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > PERMIT_VALIDITY_MS;
   }
 
-  /**
-   * Returns how many of the wanted jobs may be claimed now. If none, `onReserved` is called once permits are reserved.
-   */
+  /** Returns how many jobs may be claimed now. If the result is 0, `onReserved` is called once permits are reserved. */
   acquire(wantedCount: number, onReserved: () => void): number {
     this.#wantedCount = wantedCount;
     if (this.isExpired) this.settle(0);

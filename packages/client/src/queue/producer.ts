@@ -130,8 +130,8 @@ export class Producer {
   }
 
   /**
-   * Builds one step for all jobs, because a transaction may write a group's keys only once. The step replaces the
-   * previous one.
+   * Builds one step for all jobs, because a transaction may write a group's keys only once. The new step replaces the
+   * step built by the previous add.
    */
   #buildStep({ jobs, probeHits }: TransactionAdds): Step {
     const { keys, sortKey } = jobs[0] as QueuedJob;
@@ -153,7 +153,7 @@ export class Producer {
 
   /**
    * Gives a grouped job a new sort key at commit time, so that it sorts after the jobs of any transaction whose writes
-   * this one has read (Q5).
+   * the current transaction has read (Q5).
    */
   #assignCommitSortKey(job: QueuedJob): QueuedJob {
     const dueMs = parseDueMs(job.sortKey);

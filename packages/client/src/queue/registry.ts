@@ -119,7 +119,8 @@ export class Registration {
       if (changedKeys?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();
     };
-    // One span covers both registries. The legacy folder, which has the pause key, sorts right after the current one.
+    // One span covers both registries. The legacy registry, which holds the pause key, sorts right after the current
+    // registry.
     const span = { from: workers, to: folderEnd(legacy.workers) };
     listAndWatch(this.#context, span, { signal: this.#stopWatching.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),

@@ -1,7 +1,7 @@
 /**
- * Performs all writes of a worker while it has one registration. A *round* is one transaction that acknowledges the
- * jobs that ended and claims the next ones. Rounds are sequential and numbered, so each commits at most once however
- * often it is retried, and none commits after the registration is gone.
+ * Performs all writes of a worker during one registration. A *round* is one transaction that acknowledges finished jobs
+ * and claims new jobs. Rounds are sequential and numbered, so each round commits at most once, no matter how often it
+ * is retried, and no round commits after the registration is gone.
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';

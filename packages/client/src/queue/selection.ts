@@ -23,7 +23,8 @@ export interface SelectionContext {
   readonly rank: number;
   readonly workerCount: number;
   /**
-   * Whether this worker sees other workers' claims as they happen. If so, waiting for them is cheaper than colliding.
+   * Whether this worker sees other workers' claims as they happen. If so, waiting for those claims is cheaper than
+   * colliding.
    */
   readonly isLive: boolean;
   readonly nowMs: number;
@@ -49,8 +50,8 @@ export function select(lanes: readonly (readonly Candidate[])[], demand: Demand,
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
     const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
-    // This delay has no cap, or all workers would compete for the same jobs whenever the store is slow. It does not
-    // apply to free slots, which steal immediately.
+    // This delay is uncapped, because a cap would make all workers compete for the same jobs whenever the store is
+    // slow. The delay does not apply to free slots, which steal immediately.
     const pagedDelayMs = STEAL_AFTER_MS + 2 * claimMs * distance;
     return candidate.seenMs + (isLive ? liveDelayMs : pagedDelayMs) - nowMs;
   };

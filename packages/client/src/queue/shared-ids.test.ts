@@ -23,7 +23,8 @@ beforeEach(() => {
 afterEach(() => clock.stop());
 
 /**
- * Leaves `v1` waiting for its retry, and `v2` for its due time. Resolves with an array that records each started value.
+ * Leaves `v1` waiting for its retry, and `v2` waiting for its due time. Resolves with an array that records the value
+ * of each job that starts.
  */
 async function leaveTwoWaiting(): Promise<readonly string[]> {
   const started: string[] = [];

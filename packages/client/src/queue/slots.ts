@@ -24,7 +24,7 @@ const PREFETCH_PER_SAMPLE = 4;
 const RELEASE_MS = 500;
 /** If the claim did not record a job as started, its start is recorded once it has run this long. */
 const RECORD_START_MS = 100;
-/** Maximum jobs per claim. Their payloads are read in one transaction, which may have 128 operations. */
+/** Maximum jobs per claim. Their payloads are read in one transaction, which is limited to 128 operations. */
 const MAX_CLAIM = 100;
 /** Weight of the newest duration in the moving average. */
 const SMOOTHING = 0.2;

@@ -12,7 +12,7 @@ import {
 } from '../store/operations.ts';
 import type { Entry, RangeResult, Span } from '../store/types.ts';
 
-/** Maximum bytes in a transaction of several jobs. A request may have 1.5 MiB. */
+/** Maximum bytes in a transaction of several jobs. The request size limit is 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_FLAT_OPERATIONS = 16;
 

@@ -42,7 +42,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
         { signal: releaseController.signal, isBackground: true },
         onState,
       ).catch(
-        // Without votes, a shared breaker works as a local one.
+        // Without votes, a shared breaker behaves like a local breaker.
         () => listener([]),
       );
       const release = (): void => releaseController.abort();

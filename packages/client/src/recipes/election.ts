@@ -74,7 +74,7 @@ interface Leader {
   readonly token: number;
 }
 
-/** Yields the current leader, and the newest one after each change. */
+/** Yields the current leader, and yields again whenever the leader changes. */
 export function leader(
   context: RecipeContext,
   name: string,

@@ -33,7 +33,7 @@ export async function* watchStates(
   const stopController = new LinkedController(context.closing, signal);
   const latest = new LatestValue<State>();
   listAndWatch(context, span, { signal: stopController.signal }, (state) => latest.set(state)).then(
-    // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
+    // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
     () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
     (error: unknown) => latest.end({ error }),
   );

@@ -87,8 +87,8 @@ async function drainPendingWork({ pendingWork }: RecipeContext): Promise<void> {
 }
 
 /**
- * Like `withRecipes`, for browsers. Unsupported recipes throw an explanatory error, for programs without a type
- * checker.
+ * Like `withRecipes`, for browsers. Unsupported recipes throw an explanatory error, which helps programs that are not
+ * type-checked.
  */
 export function withBrowserRecipes(
   store: BasicStore,

@@ -38,7 +38,7 @@ function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void
 }
 
 describe('a waiter for a lock', () => {
-  test('a waiter gets the lock although its first watches fail without a leader', async () => {
+  test('a waiter gets the lock although its first watches fail with NoLeader', async () => {
     const lock = await otherProcess().lock('a');
     failWatches(NO_LEADER, 2);
     const pendingLock = store.lock('a');
@@ -117,7 +117,7 @@ describe('a transaction', () => {
 });
 
 describe('a registration', () => {
-  test('registering fails with Taken while another process holds the id, and keeps that entry', async () => {
+  test('registering fails with Taken while another process holds the id, and leaves its entry intact', async () => {
     await otherProcess().register('api', '1', 'first');
     expect(await failureOf(store.register('api', '1', 'second'))).toMatchObject({ code: 'Taken' });
     expect((await store.get('services/api/1')).entry?.json()).toBe('first');

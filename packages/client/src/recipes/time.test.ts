@@ -106,7 +106,7 @@ test('work that is still running at close keeps its lease, so that no successor 
   await leading;
 });
 
-test('closing waits 2 s for a lock that is still held, and not for a lost one', async () => {
+test('closing waits 2 s for a held lock, but does not wait for a lost lock', async () => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
@@ -335,7 +335,7 @@ test('an add that is in flight when the store closes fails with an unknown outco
   expect(await secondClient.store.queue('mail').add('x', { id: '1' })).toMatchObject({ isNew: false });
 });
 
-test('a job is added in time even if the first member that gets it is unresponsive', async () => {
+test('a job is added in time even if the first member contacted is unresponsive', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   let isSilent = true;
   process.chooseFault = ({ type }) => {

@@ -75,7 +75,7 @@ export interface StoreResponse extends RangeResponse {
 export interface Transport {
   /** Aborted when the transport is closed. Its reason is the error that later calls throw. */
   readonly closed: AbortSignal;
-  /** Sends a request. Until the timeout, it retries failures that certainly had no effect. */
+  /** Sends a request. Failures that are known to have had no effect are retried until the timeout. */
   call(
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },

@@ -2,7 +2,7 @@
  * Resolves the outcome of a transaction whose response was lost, for `transact` with `once`.
  *
  * The transaction also writes a random id to a marker key, on the condition that the marker is unchanged since the
- * previous transaction. After a lost response, the client tries to overwrite the marker. Either that succeeds, which
+ * previous transaction. After a lost response, the client tries to overwrite the marker. Either the overwrite succeeds and
  * permanently fences off the transaction, or the marker shows whether the transaction committed. Reading the marker would not be
  * enough, because the transaction may still be in flight.
  *
@@ -83,7 +83,7 @@ export class CommitMarkers {
     }
   }
 
-  /** Reuses a free marker if possible, because each is a key that stays until this client closes. */
+  /** Reuses a free marker if possible, because each marker occupies a key until this client closes. */
   async #acquire(lease: Lease, requestOptions: () => RequestOptions): Promise<Marker> {
     for (let marker = this.#freeMarkers.pop(); marker !== undefined; marker = this.#freeMarkers.pop()) {
       if (marker.lease !== lease) continue;

@@ -248,7 +248,7 @@ export function spanContains({ from, to }: KeySpan, key: Uint8Array): boolean {
   return compareBytes(from, key) <= 0 && (to.length === 0 || compareBytes(key, to) < 0);
 }
 
-/** `Buffer.compare` is missing in browsers. */
+/** Replaces `Buffer.compare`, which browsers lack. */
 function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const mismatchIndex = a.findIndex((byte, index) => byte !== b[index]);
   return mismatchIndex < 0 || mismatchIndex >= b.length

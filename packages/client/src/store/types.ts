@@ -74,13 +74,13 @@ export interface Lease extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** Ownership of a lock or of leadership. */
+/** A handle that represents ownership of a lock or of leadership. */
 export interface Held extends AsyncDisposable {
   /** A fencing token: higher than that of every earlier holder. */
   readonly token: number;
   /** Aborted before the lease can expire. */
   readonly signal: AbortSignal;
-  /** A condition that fences a transaction: it fails once ownership is lost. */
+  /** The fencing condition. A transaction that includes this condition fails once ownership is lost. */
   readonly held: Condition;
   release(): Promise<void>;
 }
@@ -88,7 +88,7 @@ export interface Held extends AsyncDisposable {
 export interface Value<T> extends AsyncIterable<T>, AsyncDisposable {
   readonly value: T;
   readonly revision: number;
-  /** False when no member with a leader has responded for 10 s, so that the value may be stale. */
+  /** False if the value may be stale: 10 s have passed without a response from a member that has a leader. */
   readonly isCurrent: boolean;
   update(change: (value: T) => T): Promise<T>;
   close(): Promise<void>;
@@ -108,7 +108,7 @@ export interface Job<T> {
   /** A fencing token: higher than that of every earlier attempt. */
   readonly token: number;
   readonly signal: AbortSignal;
-  /** A condition that fences a transaction: it fails once this attempt has lost the job. */
+  /** The fencing condition. A transaction that includes this condition fails once this attempt has lost the job. */
   readonly held: Condition;
   /** An operation that acks the job atomically with the other writes of a transaction. */
   readonly done: Operation;
@@ -119,11 +119,12 @@ export interface Job<T> {
 }
 
 /**
- * The result of an attempt.
+ * The result of an attempt. `outcome` is one of:
  *
- * `outcome` is `again` if the attempt failed and the job will be retried, and `failed` if the job was dead-lettered. It
- * is `interrupted` if the worker lost the job or is stopping, or if the job was postponed or cancelled. `waitedMs` is
- * the time from when the job was due until the attempt started.
+ * - `'done'`: the job completed.
+ * - `'again'`: the attempt failed, and the job will be retried.
+ * - `'failed'`: the job was dead-lettered.
+ * - `'interrupted'`: the worker lost the job or is stopping, or the job was postponed or cancelled.
  */
 export interface JobEnd<T> {
   readonly id: string;
@@ -131,7 +132,9 @@ export interface JobEnd<T> {
   readonly attempt: number;
   readonly outcome: 'done' | 'again' | 'failed' | 'interrupted';
   readonly error?: unknown;
+  /** The time from the job's due time to the start of the attempt. */
   readonly waitedMs: number;
+  /** The duration of the attempt. */
   readonly tookMs: number;
 }
 
@@ -141,7 +144,7 @@ interface ConcurrencyAlias {
 }
 
 export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
-  /** Stops the worker gracefully: no new job starts, and `work` resolves when the running ones have finished. */
+  /** Stops the worker gracefully: no new job starts, and `work` resolves when the running jobs have finished. */
   readonly signal?: AbortSignal | undefined;
   /** Maximum number of jobs that this worker runs concurrently. Default: 1. */
   readonly concurrency?: number | undefined;
@@ -313,8 +316,8 @@ export type ScheduleTimes =
 
 export interface ScheduledRun extends Held {
   /**
-   * When the run was due, as a Unix timestamp in milliseconds. A run that catches up on several missed ones has the
-   * earliest due time.
+   * When the run was due, as a Unix timestamp in milliseconds. A catch-up run reports the due time of the earliest
+   * missed run.
    */
   readonly dueMs: number;
 }
@@ -391,7 +394,9 @@ export interface BasicStore {
   watch(
     keyOrSpan: Bytes | Span,
     options?: {
+      /** The revision at which the watch starts. */
       readonly from?: number | undefined;
+      /** Whether each change includes the key's previous entry. */
       readonly previous?: boolean | undefined;
       readonly signal?: AbortSignal | undefined;
       /** Whether the process may exit while the watch is open, like an unref'd timer. Default: false. */
@@ -399,8 +404,8 @@ export interface BasicStore {
     },
   ): AsyncIterable<Change>;
   /**
-   * Grants a lease and keeps it alive. With `isRenewed: false` it expires after `ttl`, so its keys act as server-side
-   * timers.
+   * Grants a lease and keeps it alive. Pass `isRenewed: false` to disable keep-alives: the lease then expires after
+   * `ttl`, so its keys act as server-side timers.
    */
   lease(options: { readonly ttl: Duration; readonly isRenewed?: boolean | undefined }): Promise<Lease>;
   close(): Promise<void>;
@@ -417,8 +422,9 @@ export interface Store extends BasicStore, AsyncDisposable {
     options?: RequestOptions & { readonly once?: boolean | undefined },
   ): Promise<T>;
   /**
-   * Lists and watches the span: yields all its entries immediately, and again after each change. During an outage,
-   * registered services stay in the map until they have had time to register again. `isOld` is true meanwhile.
+   * Lists and watches the span: yields all its entries immediately, and again after each change. After an outage,
+   * registered services stay in the map for a grace period in which they can register again. `isOld` marks a service
+   * list as possibly stale: it includes such services, or the store is not responding.
    */
   follow(
     span: Span,
@@ -446,7 +452,7 @@ export interface Store extends BasicStore, AsyncDisposable {
       readonly value?: string | undefined;
     },
   ): Promise<void>;
-  /** Yields the current leader, and again after each change. It yields null while there is no leader. */
+  /** Yields the current leader, and yields again whenever the leader changes. Yields null while there is no leader. */
   leader(
     name: string,
     options?: { readonly signal?: AbortSignal | undefined },

@@ -2,7 +2,7 @@ import { parseDuration } from '@polder/resilience/duration';
 import type { Duration } from '../store/types.ts';
 import { misused, typeOf } from './error.ts';
 
-/** The longest delay that a timer supports, 24 days. A longer one would fire immediately. */
+/** The longest delay that a timer supports, 24 days. A timer with a longer delay would fire immediately. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Converts a timeout to milliseconds, capped at what a timer supports. */

@@ -10,7 +10,7 @@ it('linked controllers share one listener per signal, which is removed when all 
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-it('aborts with the reason of the first signal, but not after its release', () => {
+it('aborts with the reason of the first aborted signal, unless the controller was released', () => {
   const [first, second] = [new AbortController(), new AbortController()];
   const [linked, released] = [new LinkedController(first.signal, second.signal), new LinkedController(first.signal)];
   released.release();

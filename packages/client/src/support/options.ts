@@ -69,7 +69,7 @@ const SHARED_VALIDATORS = {
     }
   },
   initial: () => undefined,
-  /** The queue validates these two, so that browsers need not load the code. */
+  /** The queue validates `transaction` and `priority`, so that browsers need not load those validators. */
   transaction: () => undefined,
   priority: () => undefined,
   tls: (value, name) => {
@@ -77,7 +77,7 @@ const SHARED_VALIDATORS = {
   },
   user: requireStringFields(['name', 'password']),
   onConnection: requireType('function'),
-  /** The queue page validates this one. */
+  /** The queue page validates this option. */
   queues: () => undefined,
 } satisfies Record<string, Validator>;
 
@@ -92,8 +92,8 @@ const ALIASES = new Map<string, OptionName>([
 
 /**
  * Throws `Misused` for unknown options and invalid values. Returns the options with each deprecated alias resolved to
- * its current name. `callChecks` validates the options specific to this call. They are kept out of the shared table so
- * that browsers need not load them.
+ * its current name. `extraValidators` covers the options specific to this call. These validators are kept out of the
+ * shared table so that browsers need not load them.
  */
 export function checkOptions<Options extends object>(
   functionName: string,

@@ -25,7 +25,7 @@ const histograms = new WeakMap<
 >();
 
 /**
- * Runs `add` or `addAll` in a producer span. The span is active meanwhile, so `activeTrace` returns it as the creation context that is
+ * Runs `add` or `addAll` in a producer span. The span is active meanwhile, so `activeTraceparent` returns it as the creation context that is
  * stored with each job. `run` gets no span if the program has no SDK.
  */
 export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) => Promise<T>): Promise<T> {

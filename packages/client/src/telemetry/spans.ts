@@ -39,7 +39,7 @@ export function activeTrace(): string | undefined {
   return span === undefined ? undefined : toTraceMetadata(span.spanContext())['traceparent'];
 }
 
-/** Parses a `traceparent`, as `activeTrace` returns it. */
+/** Parses a `traceparent`, as `activeTraceparent` returns it. */
 export function parseTraceparent(trace: string): SpanContext | null {
   const [, traceId, spanId, flags] = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/.exec(trace) ?? [];
   if (traceId === undefined || spanId === undefined || flags === undefined) return null;

@@ -41,7 +41,7 @@ export class ScriptedServer {
   memberListResponses = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   leaderlessResponses = 0;
-  /** The error that every put and transaction gets. `writes` counts those requests. */
+  /** The error that every put and transaction gets. `writeCount` counts those requests. */
   writeStatus = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
   writes = 0;
 

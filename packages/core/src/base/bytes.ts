@@ -8,7 +8,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export const EMPTY_BYTES = new Uint8Array(0);
 
 /**
- * V8 stores typed arrays up to this size on its own heap. For a longer array, or a view of a short one, it calls the
+ * V8 stores typed arrays up to this size on its own heap. For a longer array, or a view of a short array, it calls the
  * system allocator, which takes ten times as long.
  */
 const SMALL_BYTES = 64;
@@ -177,7 +177,7 @@ export class ByteWriter {
   }
 
   /**
-   * Returns the current message without copying it, and starts the next one after it. Useful for many small messages
+   * Returns the current message without copying it, and starts the next message after it. Useful for many small messages
    * with similar lifetimes: they share one buffer, which is freed only when all of them are unreachable.
    */
   take(): Uint8Array {

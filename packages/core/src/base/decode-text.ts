@@ -52,7 +52,7 @@ function decodeBytes(bytes: Uint8Array): string {
 function detectEncoding(bytes: Uint8Array, leadingHex: string): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (leadingHex.startsWith('fffe')) return 'utf-16le';
   if (leadingHex.startsWith('feff')) return 'utf-16be';
-  // In UTF-16 every other byte of an ASCII character is 0. UTF-8 text has no such bytes.
+  // In UTF-16, one of the two bytes of each ASCII character is 0. UTF-8 text normally has no zero bytes.
   const zeros = [0, 0];
   const sample = bytes.subarray(0, SAMPLE_BYTES);
   for (const [index, byte] of sample.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1;

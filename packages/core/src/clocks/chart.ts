@@ -52,8 +52,8 @@ export interface ChartArrow {
 }
 
 /**
- * A period during which a process is in one state. `cut` means that it cannot reach a majority, and `alone` that it is
- * a leader cut off by a partition.
+ * A period during which a process is in one state. `cut` means that the process cannot reach a majority. `alone` means
+ * that the process is a leader isolated by a partition.
  */
 export interface ChartSpan {
   readonly lane: number;

@@ -46,8 +46,8 @@ export class DottedVersionVectorSet<Value> {
   }
 
   /**
-   * Returns the set after a write at `id`. The new value replaces the values in `context`, which the client had seen;
-   * others stay. Throws `InvalidMemberId`, `ClockLimit`, `SiblingLimit`, `ClockOverflow`.
+   * Returns the set after a write at `id`. The new value replaces the values that the client had seen (`context`). All
+   * other values are kept. Throws `InvalidMemberId`, `ClockLimit`, `SiblingLimit`, `ClockOverflow`.
    */
   update(context: VectorClock, id: string, value: Value): DottedVersionVectorSet<Value> {
     checkArgument(CLOCK, context, 'context', "set.update(set.join(), 'alice', value)");

@@ -96,7 +96,7 @@ describe('the clock', () => {
     expect(unwrapTime(clock.receive({ physicalMs: 1_500, logical: 0 }, 1_000)).physicalMs).toBe(1_500);
   });
 
-  test('after physical time jumped back too far, nothing is sent until it has caught up, and rejections are counted (G10)', () => {
+  test('after physical time jumps back too far, sends are rejected and counted until it recovers (G10)', () => {
     const clock = new HybridClock({ maxDriftMs: 500 });
     clock.send(10_000);
     expect(clock.send(9_499)).toEqual({ type: 'drift', aheadMs: 501, maxDriftMs: 500 });

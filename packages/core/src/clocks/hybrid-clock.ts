@@ -72,7 +72,10 @@ export class HybridClock {
     return this.#rejectedReceives;
   }
 
-  /** Returns the time of a local or send event, later than all before it. `physicalMs`: the current wall time. */
+  /**
+   * Returns the time of a local or send event, which is later than all previous times of this clock. `physicalMs` is
+   * the current wall time.
+   */
   send(physicalMs: number): HybridReading {
     const reading = this.#advance(this.#last, physicalMs);
     if (reading.type === 'drift') this.#rejectedSends++;
@@ -101,7 +104,7 @@ export class HybridClock {
   }
 
   /**
-   * Merges the four cases of figure 5 into two: `latest` is the later of this clock's time and the received one, and
+   * Merges the four cases of figure 5 into two: `latest` is the later of this clock's time and the received time, and
    * the new time is physical time or the successor of `latest`.
    */
   #advance(latest: HybridTime, physicalMs: number): HybridReading {

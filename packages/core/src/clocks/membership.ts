@@ -41,6 +41,7 @@ export class Membership {
     return ~low;
   }
 
+  /** Returns a copy with `id` inserted at `slot`. */
   with(id: string, slot: number): Membership {
     return new Membership(this.ids.toSpliced(slot, 0, id));
   }

@@ -80,8 +80,9 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
 }
 
 /**
- * Throws like `readVectorClock`, and also on trailing bytes. `known` is a clock that probably has the same members,
- * such as the receiver's own. If it does, no id is decoded and both clocks share their membership.
+ * Throws like `readVectorClock`, and also on trailing bytes. `known` is a hint: a clock that probably has the same
+ * members, such as the receiver's own clock. If the members match, no id is decoded and both clocks share their
+ * membership.
  */
 export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');

@@ -293,7 +293,7 @@ describe('hostile and impossible input', () => {
   });
 });
 
-test('clocks are deeply equal only if they are equal, and a copy of their fields is not read as the empty clock', () => {
+test("deep equality matches clock equality, and fromJson rejects a copy of a clock's fields", () => {
   const [alice, bob] = [VectorClock.empty.tick('alice'), VectorClock.empty.tick('bob')];
   expect(alice).not.toEqual(bob);
   expect(alice.merge(bob)).toEqual(VectorClock.fromJson({ bob: 1, alice: 1, carol: 0 }));

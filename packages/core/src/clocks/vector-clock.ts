@@ -28,7 +28,7 @@ const NO_MEMBERS = new Membership([]);
 export class VectorClock {
   /** May be swapped for another clock's equal membership, so that the next comparison takes the fast path. */
   #membership: Membership;
-  /** The members in ascending order. This and `slotCounts` are own properties, so that deep equality tells clocks apart. */
+  /** The members in ascending order. `ids` and `slotCounts` are own properties, so that deep equality tells clocks apart. */
   readonly ids: readonly string[];
   private readonly slotCounts: readonly number[];
 

@@ -28,8 +28,8 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   /** The message types that only leaders send. */
   readonly leaderTypes: readonly Message['type'][];
   /**
-   * The message types that only voters send. If such a sender's ID still looks unclaimed here, the entry that claims it
-   * is in flight, perhaps in this very message.
+   * The message types that only voters send. If the sender's ID still looks unclaimed here, the entry that claims the
+   * ID is in flight, perhaps in this very message.
    */
   readonly voterTypes: readonly Message['type'][];
   /** The message type with which a leader transfers leadership. */
@@ -61,7 +61,7 @@ export class Admission<Message extends { readonly type: string }> {
         context.emit(stopAsRemovedEffect(context.member));
       return null;
     }
-    // A leader that removed itself transfers leadership. That request may arrive after the entry that removed it.
+    // A leader that removed itself transfers leadership. The transfer request may arrive after the removal entry.
     const isFinalTransfer = message.type === transferType && from === leader();
     if (status === null || (status === 'unclaimed' && !voterTypes.includes(message.type)))
       clusterIdentity.reject(from, directory, cluster);

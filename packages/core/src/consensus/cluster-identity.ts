@@ -56,7 +56,7 @@ export interface ClusterIdentityOptions {
  *
  *   the first leader generates the id ──► members adopt it with its first entries ──► final once an entry is committed
  *
- * No directory bootstraps two clusters, because that needs a log without a configuration. Every frame carries the id.
+ * A directory can bootstrap only once, because bootstrapping needs a log without a configuration. Every frame carries the id.
  *
  * Several members may start to bootstrap concurrently. The consensus protocol lets one of them win, but only among
  * members that were started with the same list. So a member that has an entry ignores founders with another list.

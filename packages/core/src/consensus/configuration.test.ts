@@ -24,7 +24,7 @@ const withoutJoint = (configuration: Configuration): Configuration =>
 const voters = (configuration: Configuration): readonly number[] => votingSets(configuration)[0] ?? [];
 
 describe('a membership change', () => {
-  it('adds a learner in one step, because it does not vote', () => {
+  it('adds a learner in one step, because learners do not vote', () => {
     const next = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
     expect(next.joint).toBe(false);
     expect(votingSets(next)).toEqual([[1, 2, 3]]);

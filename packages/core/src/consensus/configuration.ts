@@ -40,7 +40,7 @@ export function memberOf(configuration: Configuration, id: number): ConfiguredMe
   return configuration.members.find((member) => member.id === id);
 }
 
-/** Returns the other initial members, if this member is one of them. */
+/** Returns the other initial members, or an empty list if `id` is not an initial member. */
 export function initialPeers(configuration: Configuration, id: number): readonly number[] {
   const isInitial = memberOf(configuration, id)?.directory === 0;
   const peers = configuration.members.filter((member) => isInitial && member.directory === 0 && member.id !== id);

@@ -50,7 +50,9 @@ export class Eligibility extends Archived {
     this.#leaderSeenUs = this.#context.nowUs;
   }
 
-  /** An impaired member campaigns as a last resort, because no other member's log may be up to date enough to win. */
+  /**
+   * An impaired member campaigns as a last resort, because it may be the only member whose log is recent enough to win.
+   */
   get mayCampaign(): boolean {
     if (!this.knowsMembers) return false;
     if (this.#fitness !== 'impaired') return this.#fitness === 'sound';

@@ -105,8 +105,9 @@ export function applyEpochChange(
 }
 
 /**
- * Returns the next epoch's membership on the way to a configuration, or null if they already match or the configuration
- * is joint. Only one member per epoch becomes a voter, because each must first catch up from a quorum of the others.
+ * Returns the next epoch's membership on the way to `configuration`, or null if the membership already matches or the
+ * configuration is joint. Only one member per epoch becomes a voter, because each new voter must first catch up from a
+ * quorum of the others.
  */
 export function nextMembership(
   { epoch, first, members, voters }: Membership,

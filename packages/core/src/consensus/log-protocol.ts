@@ -8,7 +8,7 @@ export interface ReplicaOptions<Rules> {
   /** This member's ID, from 1. In every member field, 0 means "none". */
   readonly member: number;
   /**
-   * The initial members, identical on each of them. Empty for a member that joins a running cluster. Once the cluster
+   * The initial member list, the same on all initial members. Empty for a member that joins a running cluster. Once the cluster
    * has had a leader, the log determines the membership.
    */
   readonly members: readonly number[];
@@ -24,7 +24,7 @@ export interface ReplicaOptions<Rules> {
    */
   readonly goesOnAs?: number;
   /**
-   * Whether this member is connected to the given one. A bootstrapping member waits for all connected peers to reply.
+   * Whether this member is connected to the given peer. A bootstrapping member waits for all connected peers to reply.
    * Default: always false.
    */
   readonly reaches?: (member: number) => boolean;

@@ -1,7 +1,7 @@
 /**
  * The first layout, whose keys are `queues/NAME/jobs/ID/PART`:
  *
- * - `value`: the program's value.
+ * - `value`: the job's payload.
  * - `progress`: attempts so far, and how long the job must still wait.
  * - `claim`: attached to the lease of the worker that runs the job.
  * - `delay`: attached to a lease that expires when the job may start.
@@ -90,7 +90,7 @@ export class FirstLayout {
     return this.#state.size > 0;
   }
 
-  /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `frontMs` or later. */
+  /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `queueHeadMs` or later. */
   take(count: number, frontMs: number): ConvertibleJob[] {
     const { context, keys, sortKeys } = this.#scope;
     const batch: ConvertibleJob[] = [];

@@ -1,9 +1,9 @@
 /**
- * The second layout, in which each job is one key that moves between prefixes. Its producers and workers may run beside current ones during a
+ * The second layout, in which each job is one key that moves between prefixes. Its producers and workers may run alongside those of the current release during a
  * deployment. Below `queues/NAME/`:
  *
  * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that has a slot of its group.
- * - `high/SORT_KEY` and `low/SORT_KEY`: both kinds, with that priority.
+ * - `high/SORT_KEY` and `low/SORT_KEY`: a job of either kind that has high or low priority.
  * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
  * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
  * - `calls/GROUP/SORT_KEY`: a wake-up, because the job with this sort key has joined the backlog or is finished. `calls/GROUP/more`: a wake-up for any other reason.
@@ -26,7 +26,9 @@ export interface LegacyJob extends Payload {
 export type LegacyClaimList = readonly (readonly [sortKey: string, job: LegacyJob])[];
 
 export class LegacyKeys {
+  /** The prefix of ready or delayed jobs that hold no group slot. */
   readonly due: string;
+  /** The prefix of ready or delayed jobs that hold a group slot. */
   readonly next: string;
   readonly high: string;
   readonly low: string;

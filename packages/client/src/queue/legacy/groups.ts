@@ -57,7 +57,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const previousSlots = slots?.text.split(',') ?? [];
   const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
   const inUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
-  // Each of these jobs writes another wake-up when it finishes.
+  // Each job that holds a slot writes another wake-up when it finishes.
   conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [nextEntry] = backlogPage.entries;

@@ -59,10 +59,7 @@ export class LegacyLookup {
     return null;
   }
 
-  /**
-   * Returns the first waiting jobs. The jobs in `backlog` are waiting for a slot of their group. The jobs in `front`
-   * are ready or delayed.
-   */
+  /** Returns the first waiting jobs. The jobs in `backlog` are waiting for a slot of their group. */
   async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
     const { lanes, backlog: backlogFolder, firstLayoutJobs: first } = this.#keys.legacy;
     const list = async (folder: string): Promise<JobView[]> => {
@@ -122,7 +119,7 @@ export class LegacyLookup {
   }
 }
 
-/** `stored` must contain all keys of the second layout's claim lists. */
+/** `entries` must contain all keys of the second layout's claim lists. */
 export function parseLegacyClaims(stored: readonly Entry[]): JobView[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored

@@ -33,7 +33,7 @@ export async function requeueLegacyClaims(
 }
 
 /**
- * Whether the program completed the job, but its worker died before releasing the group slot. A job that was requeued
+ * Whether the handler completed the job, but its worker died before releasing the group slot. A job that was requeued
  * for a retry has the same marker but keeps its slot (Q5), so the only way to tell the two apart is to search for the
  * job.
  */

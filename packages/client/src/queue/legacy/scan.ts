@@ -9,10 +9,7 @@ import { folderEnd } from '../keys.ts';
 const FIRST_PAGE = 100;
 const PAGE_BYTES = 2_000_000;
 
-/**
- * Yields the entries under the key prefix `folder` in order. `maxNeeded` is the most entries that the caller will
- * consume.
- */
+/** Yields the entries under the key prefix `folder` in order. The caller will consume at most `maxNeeded` entries. */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,

@@ -56,7 +56,7 @@ export async function schedule(
       if (runner.failure === null) return;
       const { error } = runner.failure;
       callListenerSafely('onError of schedule', () => onError(error));
-      // During the backoff another process can take over, in case the failure is local to this one.
+      // During the backoff another process can take over, in case the failure is specific to this process.
       await runner.backOff(stopController.signal);
     }
   } finally {

@@ -11,7 +11,10 @@ const OUTAGE_MS = 4_000;
  */
 const RECOVERY_MS = 10_000;
 
-/** Tracks whether a member with a leader still responds. It polls one key, however many values the program watches. */
+/**
+ * Tracks whether the store is reachable, that is, whether any member that has a leader responds. The probe polls only
+ * one key, no matter how many values the program watches.
+ */
 export class HealthProbe {
   readonly #context: RecipeContext;
   readonly #keys = new Set<string>();
@@ -37,7 +40,7 @@ export class HealthProbe {
     );
   }
 
-  /** Starts probing if necessary. `key` must be one that the program has permission to read. */
+  /** Starts probing if necessary. The program must have permission to read `key`. */
   addKey(key: string): void {
     this.#lastResponse = new Moment(this.#context.clock);
     this.#keys.add(key);

@@ -5,7 +5,7 @@ import { ClientError } from '../../support/error.ts';
 
 /** A key on a lease that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
-  /** The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. */
+  /** The fencing token: the key's creation revision. Each new owner gets a higher token. */
   readonly token: number;
   /** Aborted when the key may be gone, or when one of `abortSources` is aborted. */
   readonly signal: AbortSignal;

@@ -67,7 +67,7 @@ test.each([
   ['retry', 'rejects', async () => throwError()],
   ['onEnd', 'throws', throwError],
   ['onEnd', 'rejects', async () => throwError()],
-])('a worker continues with a warning if its option %s %s', async (option, _, callback) => {
+])('a worker warns and continues if its `%s` callback %s', async (option, _, callback) => {
   const queue = connect().queue<string>('a');
   await queue.addAll([{ value: 'bad' }, { value: 'good' }]);
   const started: string[] = [];
@@ -81,7 +81,7 @@ test.each([
   expect(warnings).toContainEqual(expect.stringContaining(`option ${option} of work`));
 });
 
-test('a schedule continues with a warning if its option onError throws', async () => {
+test('a schedule warns and continues if its `onError` callback throws', async () => {
   let runs = 0;
   void connect().schedule('a', () => ++runs === 1 && throwError(), { every: '1d', onError: throwError });
   await clock.sleep(MINUTE);

@@ -33,7 +33,7 @@ export interface AcquireOptions {
 }
 
 /**
- * Resolves when this waiter is among the first `holders` waiters. If its lease expires first, it rejoins at the back of
+ * Resolves when this waiter is among the first `maxHolders` waiters. If its lease expires first, it rejoins at the back of
  * the queue.
  */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
@@ -92,8 +92,8 @@ class Waiter {
       const predecessors = this.#findPredecessors(ownEntry, result);
       if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
-      // Each waiter watches only its predecessor, which avoids a thundering herd. With several holders, any of them may
-      // leave, so it watches all keys.
+      // Each waiter watches only its predecessor, which avoids a thundering herd. If there are several holders, any
+      // holder may leave, so the waiter watches all keys.
       const watchTarget = holders === 1 ? (predecessors.at(-1) as Entry).key : span;
       await waitForDeletion(this.#context, watchTarget, result.revision, signal);
       result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));

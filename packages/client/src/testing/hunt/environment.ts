@@ -1,7 +1,7 @@
 /**
  * Connects the client's simulation tests to `@polder/testing`, which supplies the seeds, virtual time, randomness and
- * reports. The server and all client processes run on one simulated host, because the checkers read the state of all of
- * them.
+ * reports. The server and all client processes run on one simulated host, because the checkers read the state of every
+ * process.
  */
 import { counted, type Host, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
 import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
@@ -15,7 +15,7 @@ export interface Environment {
   readonly clock: HostClock;
   /** Adds a line to the report that is printed if the run fails. */
   log(text: string): void;
-  /** Ends the run with a violation. Only the first one counts. */
+  /** Ends the run with a violation. Only the first violation counts. */
   violate(invariant: string, message: string): void;
 }
 

@@ -12,7 +12,7 @@ test.each(SEEDS)('the recipes keep their invariants under general faults: seed %
   expect((await play(scenario, seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
 });
 
-test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
+test('runs are deterministic: equal seeds give equal hashes, and different seeds do not', async () => {
   const [firstRun, sameSeedRun, otherSeedRun] = [
     await play(scenario, 7),
     await play(scenario, 7),

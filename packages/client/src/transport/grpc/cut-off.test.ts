@@ -31,7 +31,7 @@ test.each(['leader', 'follower'] as const)(
   },
 );
 
-test('a read that is pending at a partitioned member fails over to another one', async () => {
+test('a read that is pending at a partitioned member fails over to another member', async () => {
   const { network, follower } = await startThreeMembers();
   await using store = await connect([follower.clientUrl ?? '']);
   network.cut(follower.name);

@@ -61,8 +61,8 @@ export class Endpoints {
   }
 
   /**
-   * Returns the endpoints in dial order. Configured ones come first, because advertised addresses may be unreachable
-   * from here. Within each group, the least recently failed comes first.
+   * Returns the endpoints in dial order. Configured endpoints come first, because advertised addresses may be
+   * unreachable from this host. Within each group, the least recently failed endpoint comes first.
    */
   inDialOrder(): Endpoint[] {
     const lastFailureNumber = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;

@@ -27,9 +27,9 @@ export interface FailoverOptions {
   readonly tls: ConnectOptions['tls'];
   readonly user: User | undefined;
   readonly onConnection?: (event: ConnectionEvent) => void;
-  /** Whether to use only the given addresses. By default, those in the member list are used too. */
+  /** Whether to use only the given addresses. By default, the addresses in the member list are used too. */
   readonly isStatic?: boolean | undefined;
-  /** If false, `connection` rejects as soon as no member is reachable. Default: true. */
+  /** If false, `getConnection` rejects as soon as no member is reachable. Default: true. */
   readonly waitForReady?: boolean | undefined;
   /** Whether to skip members that have no leader. Default: true. */
   readonly needsLeader?: boolean | undefined;
@@ -107,7 +107,7 @@ export class Failover {
     }
   }
 
-  /** Sends new requests to another member. Requests in flight may still complete on this one. */
+  /** Sends new requests to another member. Requests in flight may still complete on the old connection. */
   failOver(connection: MemberConnection, reason: string): void {
     // The client has already failed over from this connection.
     if (this.#current !== connection) return;
@@ -252,7 +252,7 @@ export class Failover {
     const { endpoint, clusterId } = connection;
     this.#clusterId = clusterId;
     endpoints.onConnected(endpoint);
-    // The previous connection has reached its stream limit, or it would still be in use.
+    // A previous connection can still be current here only if it has reached its stream limit.
     this.#current?.retire();
     this.#current = connection;
     this.#connections.add(connection);
@@ -284,7 +284,7 @@ export class Failover {
     const failures = [...this.#failures.values()];
     const authFailure = failures.find(({ code }) => code === 'Unauthenticated');
     if (authFailure !== undefined) return authFailure;
-    // A member without a leader may soon have one.
+    // A member that reports `NoLeader` is reachable, and an election may soon succeed.
     const isAnyMemberReachable = failures.some(({ code }) => code === 'NoLeader');
     if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.problem;
     const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>

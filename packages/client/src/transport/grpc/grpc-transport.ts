@@ -11,6 +11,7 @@ import { grantLease } from './leases.ts';
 
 export interface GrpcTransportOptions {
   readonly clock: Clock;
+  /** The connections for ordinary requests. */
   readonly members: Failover;
   /** Separate connections for watches and leases, so that large responses cannot delay them (head-of-line blocking). */
   readonly streams: Failover;

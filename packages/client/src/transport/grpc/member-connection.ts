@@ -92,7 +92,7 @@ export class MemberConnection {
     this.#grpc.onClosed(listener);
   }
 
-  /** Sends a unary request. With `isRead` it is safe to retry, so it fails as soon as the member looks unhealthy. */
+  /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails as soon as the member looks unhealthy. */
   async call(
     method: string,
     message: Uint8Array,
@@ -144,7 +144,10 @@ export class MemberConnection {
     this.#login = null;
   }
 
-  /** Fetches the member list. It doubles as a health probe, because only a member with a leader returns it. */
+  /**
+   * Fetches the member list. The request doubles as a health probe, because it succeeds only if the member has a
+   * leader.
+   */
   async refresh(timeoutMs: number, isRetry = false): Promise<void> {
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
@@ -193,7 +196,7 @@ export class MemberConnection {
   }
 
   /**
-   * Throws if the cluster requires a login. This takes a key read, because etcd serves its member list without
+   * Throws if the cluster requires a login. The check reads a key, because etcd serves its member list without
    * authentication.
    */
   async #checkAccess(): Promise<void> {

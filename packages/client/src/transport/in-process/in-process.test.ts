@@ -18,7 +18,7 @@ async function collectChanges(
 }
 
 describe('the store of a member in this process', () => {
-  test('adds its prefix to keys, and hides it', async () => {
+  test('adds its prefix to stored keys, and strips the prefix from results', async () => {
     const member = await startTrackedMember();
     const [shop, unprefixed] = [inProcess(member, { prefix: 'shop/' }), inProcess(member)];
     await unprefixed.put('shoo', 'before');

@@ -183,7 +183,7 @@ class MemberTransport implements Transport {
     } finally {
       watchController.release();
     }
-    // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
+    // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
     if (signal?.aborted !== true && this.#closeController.signal.aborted) throw storeClosedError();
   }
 }

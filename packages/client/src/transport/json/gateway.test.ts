@@ -1,4 +1,4 @@
-/** Tests the JSON gateway client against scripted responses, such as a proxy in front of a member may send. */
+/** Tests the JSON gateway client against scripted responses, including responses that a reverse proxy may send. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -105,7 +105,6 @@ export class Gateway implements Connection {
     }
   }
 
-  /** `headersTimeoutMs` is the timeout for the response's headers. */
   async #post(
     path: string,
     message: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * Sends requests, and retries with backoff those that are safe to retry: reads, and writes that certainly had no
- * effect.
+ * Sends requests, and retries them with backoff if that is safe: reads are always safe to retry, and so are writes that
+ * are known to have had no effect.
  */
 
 import type { RequestOptions } from '../../store/types.ts';
@@ -27,7 +27,7 @@ export class Calls {
   readonly #closeSignal: AbortSignal;
   readonly #writeBarriers = new Set<Promise<unknown>>();
 
-  /** `closed` is aborted when the store is closed. */
+  /** `closeSignal` is aborted when the store is closed. */
   constructor(members: Connections, clock: Clock, closed: AbortSignal) {
     this.#members = members;
     this.#clock = clock;

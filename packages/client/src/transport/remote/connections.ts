@@ -5,7 +5,7 @@ import type { CallLimits } from '../grpc/member-connection.ts';
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
-  /** Sends a unary request. With `isRead` it is safe to retry, so it fails as soon as the member looks unhealthy. */
+  /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails as soon as the member looks unhealthy. */
   call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array>;
   /** Sends one request and yields the stream of responses. */
   stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void>;
@@ -20,7 +20,7 @@ export interface Connections {
   readonly clusterId: bigint;
   /** Why the last attempts to connect failed. */
   readonly problem: ClientError | null;
-  /** Waits for a connection until `signal` is aborted, and rejects with its reason. */
+  /** Waits for a connection. If `signal` is aborted first, rejects with the abort reason. */
   connection(signal: AbortSignal): Promise<Connection>;
   /** Abandons the connection, so that new requests go to another member. */
   failOver(connection: Connection, reason: string): void;

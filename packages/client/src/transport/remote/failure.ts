@@ -69,7 +69,7 @@ export function isAuthDisabled({ message }: GrpcError): boolean {
   return message.includes('authentication is not enabled');
 }
 
-/** Converts the reason for which a server cancelled a watch, which comes without a status code, to an error. */
+/** Converts a server's reason for cancelling a watch to an error. The reason comes without a status code. */
 export function watchCancelError(reason: string): ClientError | GrpcError {
   if (/range is empty/.test(reason)) return misused('The span of the watch is empty: its end is not after its start.');
   const code = /permission denied|auth/.test(reason) ? GrpcCode.permissionDenied : GrpcCode.unavailable;

@@ -37,6 +37,7 @@ export interface WatchParameters {
   readonly from: number | Promise<StorePosition>;
   /** The id of the cluster that a numeric `from` refers to, or 0n if it is unknown. */
   readonly clusterId: bigint;
+  /** Whether each change includes the key's previous entry. */
   readonly previous: boolean;
   readonly signal: AbortSignal | undefined;
   /** Aborted when the store is closed. */
@@ -62,7 +63,7 @@ export async function* watchChanges(parameters: WatchParameters): AsyncGenerator
     if (keepAliveTimer !== null) clearInterval(keepAliveTimer);
     watchController.release();
   }
-  // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
+  // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
   if (signal?.aborted !== true && closed.aborted) throw closed.reason;
 }
 
@@ -134,7 +135,7 @@ class Watch {
 
   /**
    * Detects a restore from a backup. Servers silently accept a watch from a future revision, so a restored store would
-   * look like an idle one. The read is linearizable, because this member may merely lag behind.
+   * look like an idle store. The read is linearizable, because this member may merely lag behind.
    */
   async #checkHistory(connection: Connection): Promise<void> {
     const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#stopSignal };
@@ -171,7 +172,7 @@ class Watch {
     }
   }
 
-  /** Yields the events of a response, which always has all events of each of its revisions. */
+  /** Yields the events of a response. The events of a revision are never split across responses. */
   *#report(events: readonly Event[]): Generator<Change, void, void> {
     for (const [index, event] of events.entries()) {
       const revision = Number(event.kv?.modRevision);

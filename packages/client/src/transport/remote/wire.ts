@@ -159,7 +159,7 @@ function compareToWire({ key, rangeEnd, result, target: name, value }: StoreComp
   return { key, rangeEnd, result: RESULTS[result], target, targetUnion };
 }
 
-/** `revision` is that of the enclosing transaction, if the response is part of one. */
+/** For a response that is part of a transaction, pass the transaction's `revision`. */
 export function responseFromWire(
   response: Partial<RangeResponse & DeleteRangeResponse & TxnResponse>,
   revision = revisionOf(response),

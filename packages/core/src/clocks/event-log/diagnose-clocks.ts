@@ -8,7 +8,7 @@ interface Finding {
   readonly reason: string;
   /** See `ClockProblem.absent`. */
   readonly absent: string | null;
-  /** The events that this event was compared with. If any of them is itself wrong, it is blamed instead. */
+  /** The events that this event was compared with. If one of those events is wrong, that event is blamed instead. */
   readonly comparedWith: readonly EventId[];
   readonly expected: readonly number[];
 }

@@ -13,7 +13,7 @@ export interface EventRange {
  * Counting is fast, because events are listed only on request.
  */
 export class EventRanges {
-  /** The ranges in the log's order of processes, without empty ones. */
+  /** The non-empty ranges, in the same order as the log's processes. */
   readonly ranges: readonly EventRange[];
   readonly count: number;
   readonly #find: (process: string, sequence: number) => EventId | null;

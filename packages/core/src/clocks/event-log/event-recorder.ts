@@ -67,9 +67,9 @@ export class EventRecorder {
   }
 
   /**
-   * Records a receive event. `sent` is the result of `extractClock`, or null if the message has no clock. Throws
-   * `ClockLimit`, or `ForgottenPast` if `sent` covers events of this process that it has not recorded. Nothing is
-   * recorded if it throws.
+   * Records a receive event. `sent` is the sender's clock from `extractClock`, or null if the message has no clock.
+   * Throws `ClockLimit`, or `ForgottenPast` if `sent` covers more events of this process than the recorder has
+   * recorded. Nothing is recorded if the call throws.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
     checkArgument(CLOCK_OR_NULL, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");

@@ -1,4 +1,4 @@
-/** Finds the pattern of a log without a header from the positions of its clocks. */
+/** Infers the pattern of a headerless log from the positions of its clock lines. */
 import {
   DEFAULT_PARSER,
   HOST_FIRST_PARSER,
@@ -23,7 +23,7 @@ interface Mismatches {
   above: number;
   /** Number of clock lines that have no text line below them. */
   below: number;
-  /** Like `above` and `below`, but tolerating events without text. */
+  /** Like `noTextAbove` and `noTextBelow`, but tolerating events without text. */
   aboveLenient: number;
   belowLenient: number;
 }

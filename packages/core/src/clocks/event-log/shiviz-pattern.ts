@@ -1,6 +1,6 @@
 /**
  * The patterns of ShiViz (Beschastnikh, Wang, Brun, Ernst: "Debugging Distributed Systems", 2016). One regular
- * expression, with the groups `host`, `clock` and `event`, matches the events of a log. Another one matches the
+ * expression, with the groups `host`, `clock` and `event`, matches the events of a log. A second expression matches the
  * delimiter between traces. A log file can start with both, one per line.
  */
 import { PolderError } from '../../base/error.ts';

@@ -162,7 +162,7 @@ describe('logs of other tools', () => {
     expect(readLogs(DEFAULT_BODY.replace('hears', '=== x ==='))).toHaveLength(1);
   });
 
-  test('a pattern may have other named groups, and may be in the file or given separately, on one line or more (SV5)', () => {
+  test('a custom pattern may have extra named groups, and may be in the file or passed in (SV5)', () => {
     const parser = '\\[(?<date>[^\\]]*)\\] \\[(?<host>\\S*)\\] (?<clock>{.*}) (?<key>\\w+): (?<event>.*)';
     const body = '[10:00] [a] {"a" : 1} x: asks\n[10:01] [b] {"a" : 1, "b" : 1} x: hears\n';
     for (const traces of [readLogs(`${parser}\n\n${body}`), readLogs(body, { parser })]) {

@@ -3,7 +3,7 @@
  * from 1; 0 is no ballot. With S = FIRST_FIXED_OWNER_BALLOT:
  *
  *   below S    of n members, the p-th owns p, p + n, p + 2n, … This works only while the membership is fixed.
- *   from S on  member m owns S + m and every PERIOD-th ballot after it, whatever the membership.
+ *   from S on  member m owns S + m and every BALLOT_STRIDE-th ballot after it, whatever the membership.
  *
  * A cluster begins with the lower ballots, which the first release also uses, and changes its membership only in
  * fixed-owner ballots (from S on). So a member that knows of a change has promised such a ballot, and its own next

@@ -28,7 +28,7 @@ export interface ElectionCallbacks {
 }
 
 /**
- * Phase 1 (PMS §2.2) and the choice of a leader (§3). A candidate promises its own ballot last. Until a majority has promised, it
+ * Phase 1 ("Paxos Made Simple", or PMS, §2.2) and the choice of a leader (§3). A candidate promises its own ballot last. Until a majority has promised, it
  * can still follow a leader with a lower ballot.
  *
  *              no leader heard                 a majority has promised
@@ -133,11 +133,11 @@ export class Election extends Archived {
     // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
     if (handover > 0 && (!this.#leaseReads || handover >= this.#promisedBallot)) return false;
     const leader = this.#liveLeader;
-    // A lease granted to the last leader still holds, even if this member no longer follows it.
+    // A lease granted to the last leader still holds, even if this member no longer follows that leader.
     return leader === 0 ? this.#leaseReads && this.#hasRecentLeaderContact : leader !== candidate;
   }
 
-  /** Follows the leader of this ballot. Returns false if this member has promised a higher one. */
+  /** Follows the leader of this ballot. Returns false if this member has promised a higher ballot. */
   follow(from: number, ballot: number): boolean {
     // A campaign that a leader requested is not ended by late messages from that leader.
     if (this.#candidacy !== null && this.#candidacy.handover > 0 && ballot < this.#candidacy.ballot) return false;
@@ -187,8 +187,8 @@ export class Election extends Archived {
   }
 
   /**
-   * Campaigns early if the leader's process seems to have died. With leases the full timeout must pass, because leaders
-   * rely on it.
+   * Campaigns early if the leader's process seems to have died. With lease reads, the member waits the full timeout,
+   * because leases depend on that delay.
    */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
@@ -227,7 +227,7 @@ export class Election extends Archived {
     this.#prepareOrPromise(this.#candidacy);
   }
 
-  /** A learner without a leader may have been removed. Members that know this reply with `removed`. */
+  /** A learner without a leader may have been removed. Members that know of the removal reply with `removed`. */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
   }
@@ -274,8 +274,8 @@ export class Election extends Archived {
   }
 
   /**
-   * Sends prepares to newly discovered voters. The candidate makes its own promise once no other is needed for any
-   * quorum.
+   * Sends prepares to newly discovered voters. The candidate makes its own promise last, once every quorum has enough
+   * promises from peers.
    */
   #prepareOrPromise(candidacy: Candidacy): void {
     const { member } = this.#context;

@@ -38,7 +38,7 @@ export interface LeadershipOptions {
 const PROGRESS = part(() => new Progress(0, 0));
 
 /**
- * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first one
+ * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first index
  * not known to be chosen. An instance is created when a majority has promised, and dropped when this member stops
  * leading.
  */
@@ -82,7 +82,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#trackPeers();
   }
 
-  /** Stops sending to removed members, and begins to send to new ones. */
+  /** Stops sending to removed members, and begins to send to new members. */
   #trackPeers(): void {
     const { membership } = this.#options;
     for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#untrackMember(member);
@@ -233,8 +233,8 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Returns the index up to which everything is chosen, that is, accepted by a majority of the voters. It stops at a
-   * configuration, which must be learned first, because it determines the next entry's voters.
+   * Returns the index up to which everything is chosen, that is, accepted by a majority of the voters. The scan stops
+   * at a configuration entry, because that configuration determines the next entry's voters and must take effect first.
    */
   advanceChosenIndex(): number {
     const { slots, membership } = this.#options;

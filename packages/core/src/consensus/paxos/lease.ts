@@ -11,7 +11,7 @@ const ROUND = record<Round>({ round: varint, sentUs: varint });
 
 /**
  * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). A member that acknowledges a heartbeat round
- * makes no promise to other candidates for one election timeout after receiving it. No other leader can be elected in
+ * makes no promise to other candidates for one election timeout after receiving the heartbeat. No other leader can be elected in
  * that time, so the leader serves reads locally.
  */
 export class Lease extends Archived {

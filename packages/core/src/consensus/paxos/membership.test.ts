@@ -154,7 +154,7 @@ describe('a candidate that has accepted a change', () => {
   };
   const configuration = encodeConfiguration(LEARNER_4);
 
-  it('needs the promises of the old voters and of the new ones (R14, PI19)', () => {
+  it('needs promises from both the old and the new voters (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered, configuration });
     candidate.advanceClock(ELECTION_US);
     candidate.promise(2);

@@ -15,7 +15,7 @@ const MAX_ACK_DELAY_MS = 2_000;
 
 export interface ListedJob {
   readonly state: 'waiting' | 'running' | 'failed';
-  /** Attempts counted against the job's limit, excluding the running one. */
+  /** Attempts counted against the job's limit, excluding the running attempt. */
   readonly chargedAttempts: number;
 }
 
@@ -33,7 +33,7 @@ export class Auditor {
     this.#safety = safety;
   }
 
-  /** Lists all jobs, checks the lists, and updates the model with outcomes that it could not know. */
+  /** Lists all jobs, checks the lists, and records in the model the outcomes that were previously unknown. */
   async snapshot(): Promise<Snapshot> {
     const simulation = this.#simulation;
     const { queue } = simulation.observer;

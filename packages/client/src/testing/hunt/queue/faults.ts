@@ -32,7 +32,7 @@ export class FaultInjector {
   }
 
   /**
-   * Stops injecting faults. Resolves once `calls` has settled, the faults' effects are over, and the affected leases
+   * Stops injecting faults. Resolves once `pendingCalls` has settled, the faults' effects are over, and the affected leases
    * have expired.
    */
   async end(calls: Promise<unknown>): Promise<void> {

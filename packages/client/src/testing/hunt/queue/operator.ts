@@ -119,7 +119,7 @@ export class Operator {
     const isOld = ({ failedMs = Number.NaN }): boolean =>
       olderThan === undefined || failedMs <= observer.clock.wallMs() - olderThan;
     const failed = await observer.queue.failed();
-    // Whether a job of exactly this age counts is not specified.
+    // The specification leaves open whether `olderThan` selects a job of exactly that age.
     if (failed.some(({ failedMs }) => failedMs === observer.clock.wallMs() - (olderThan ?? 0))) return;
     const jobs = failed.filter(isOld).map((entry) => this.#model.identify(entry));
     if (jobs.some((job) => job.hasDuplicate || job.idUser === 'replace')) return;
@@ -176,7 +176,7 @@ export class Operator {
   }
 
   /**
-   * Resolves with null if the outcome is unknown. The call must succeed if and only if the job is in one of `states`.
+   * Resolves with null if the outcome is unknown. The call must succeed if and only if the job is in one of `validStates`.
    */
   async #call(
     target: Target,

@@ -74,7 +74,7 @@ export class Producer {
     });
   }
 
-  /** Adds a job in the transaction that completes another one. Rejects as `transact` does. */
+  /** Adds a follow-up job in the transaction that completes its parent. Rejects as `transact` does. */
   async addFollowUp(parts: readonly (Condition | Operation)[]): Promise<void> {
     const { store, queue } = this.#process;
     const job = this.#createJob('its parent', { ...this.#createPlan(), afterMs: 0 });
@@ -102,7 +102,7 @@ export class Producer {
     await transact().catch(() => undefined);
   }
 
-  /** Adds a job under the id of an earlier one, which must have no effect. */
+  /** Adds a job under the id of an earlier job. The add must have no effect. */
   async #addDuplicate(): Promise<void> {
     const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolveStamp !== null);
     if (jobsWithId.length === 0) return;

@@ -35,7 +35,7 @@ interface Wait {
   claimedMs: number;
 }
 
-/** A group in which `starts` jobs have had their first attempt since `sinceMs`. */
+/** A group in which `startCount` jobs have had their first attempt since `sinceMs`. */
 interface BusyGroup {
   readonly group: Group;
   readonly starts: number;

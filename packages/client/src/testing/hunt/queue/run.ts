@@ -167,7 +167,7 @@ class Run {
     await this.#pool.stopAll();
     simulation.log(`${ms} ms pass without workers`);
     simulation.clock.jump(ms);
-    // Lets the timers that became due during the jump fire.
+    // Fires the timers that became due during the jump.
     await simulation.clock.sleep(1);
     this.#pool.start(simulation.random.pick(simulation.settings.workers));
   }

@@ -8,7 +8,7 @@ import type { Invariant } from './simulation.ts';
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
 const SEEDS = Array.from({ length: 60 }, (_, index) => index + 1);
 /**
- * Any change to the queue changes what a seed does, so each test tries this many seeds, starting at the one listed in
+ * Any change to the queue changes what a seed does, so each test tries this many seeds, starting at the seed listed in
  * the README of the zoo (the catalogue of injected bugs).
  */
 const MAX_SEEDS = 1_000;
@@ -22,7 +22,7 @@ test.each(SEEDS)('the queue keeps its invariants under general faults: seed %i',
   ).toBeNull();
 });
 
-test('runs are deterministic: the same seed gives the same hash, and another seed a different one', async () => {
+test('runs are deterministic: equal seeds give equal hashes, and different seeds do not', async () => {
   const [firstRun, sameSeedRun, otherSeedRun] = [
     await play(scenario, 7),
     await play(scenario, 7),

@@ -135,10 +135,7 @@ export class WorkerPool {
     worker.state = 'stopped';
   }
 
-  /**
-   * The job handler. `errors` maps each thrown error to its attempt, because the `retry` callback does not receive the
-   * job.
-   */
+  /** The job handler. It fills `attemptsByError`, because the `retry` callback receives the error but not the job. */
   async #handleJob(worker: ModelWorker, handle: Job<unknown>, errors: Map<unknown, Attempt>): Promise<void> {
     const simulation = this.#simulation;
     const { host } = worker.process;
