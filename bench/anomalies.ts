@@ -62,8 +62,8 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
 }
 
 /**
- * Generates a history of transactions with one to four steps, each applied atomically when it completes. With `stale`,
- * some transactions read an older state.
+ * Generates a history of transactions with one to four steps, each applied atomically when it completes. With
+ * `hasStaleReads`, some transactions read an older state.
  */
 function generateTransactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
   let randomCounter = 0;

@@ -8,22 +8,20 @@ import { resolve } from 'node:path';
 export interface ComparisonOptions {
   /**
    * The module that each process runs. It receives the checkout path and `args`, signals readiness, and then responds
-   * to each `Seeds` message.
+   * to each `SeedRange` message.
    */
   readonly subject: string;
   readonly args?: readonly string[];
   /** Path of the other built checkout, or null to run only this one. */
   readonly against: string | null;
-  /** Seeds per round. */
   readonly seeds: number;
-  /** Number of warm-up rounds before the measured ones. */
   readonly warmUps: number;
-  /** Number of measured rounds. */
   readonly counted: number;
 }
 
 export interface Seeds {
   readonly from: number;
+  /** Number of consecutive seeds, starting at `from`. */
   readonly seeds: number;
 }
 

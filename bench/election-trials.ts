@@ -1,4 +1,4 @@
-/** Measures, in many trials, how long a simulated cluster of five has no leader after its leader crashes. */
+/** Measures, over many trials, how long a simulated five-member cluster stays leaderless after its leader crashes. */
 import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core';
 import { NORMAL_NETWORK, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
 
@@ -20,7 +20,7 @@ export interface TrialOptions {
   readonly trials: number;
   readonly timing: Partial<RaftTiming> & Pick<RaftTiming, 'heartbeatUs'>;
   readonly rules: RaftRules;
-  /** Network conditions after the crash. With `slowHeartbeats`, they apply before the crash too. */
+  /** Network conditions after the crash. With `hasSlowHeartbeats`, they apply before the crash too. */
   readonly network: NetworkConditions;
   readonly slowHeartbeats: boolean;
   /** Whether two of the four survivors lag behind (by one and two entries), and so cannot be elected. */

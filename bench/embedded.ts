@@ -181,7 +181,7 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
   const header = [
     'concurrency',
     ...columns.map((kind) => `${kind}/s`),
-    ...columns.map((kind) => `times etcd: ${kind}`),
+    ...columns.map((kind) => `ratio to etcd: ${kind}`),
     ...columns.map((kind) => `p99 ms: ${kind}`),
     ...columns.map((kind) => `leader’s CPU µs: ${kind}`),
   ];

@@ -5,9 +5,9 @@
  *
  * The setup follows the paper. Each curve has 1,000 trials (100 for a fixed timeout), and pre-vote is off. The
  * heartbeat interval is half the minimum timeout. After a heartbeat has reached all followers simultaneously, the
- * leader crashes at a random point in the interval. The logs differ, so that two of the four survivors cannot be
- * elected. The broadcast time of about 15 ms, which the paper ascribes to storage (§5.6), is modelled as latency of
- * election messages. Heartbeats need no disk write, so they stay fast.
+ * leader crashes at a random point in the interval. Two of the four survivors have shorter logs and cannot be elected.
+ * The broadcast time of about 15 ms, which the paper ascribes to storage (§5.6), is modelled as latency of election
+ * messages. Heartbeats need no disk write, so they stay fast.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RAFT_RULES } from '@polder/core';

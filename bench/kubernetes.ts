@@ -106,8 +106,8 @@ class ApiServer {
       this.#revisions.set(name, txnResponse.header?.revision ?? 0n);
       return;
     }
-    // There is no other writer, so a conflict is a fault unless the previous write's outcome was unknown. Like the API
-    // server, continue from the revision in the response.
+    // There is no other writer, so a conflict is a violation unless the previous write's outcome was unknown. Like the
+    // API server, continue from the revision in the response.
     if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${knownRevision}`);
     const response = txnResponse.responses[0]?.response;
     const currentObject = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;

@@ -18,7 +18,7 @@ type Row = readonly [r: number, w: number, readMs: number, writeMs: number, visi
 interface Store {
   readonly name: string;
   readonly w: Latency;
-  /** Latency of the other three message delays in the WARS model. */
+  /** The other three message delays in the WARS model: acknowledgement, read request and read response. */
   readonly ars: Latency;
   /** 99.9th percentiles. */
   readonly rows: readonly Row[];
@@ -110,6 +110,7 @@ interface PbsRow {
   /** 99.9th percentiles in ms. */
   readonly read: Figure;
   readonly write: Figure;
+  /** Time from the acknowledgement of a write until reads see it. */
   readonly visible: Figure;
 }
 

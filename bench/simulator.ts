@@ -17,6 +17,7 @@ const ROWS: Readonly<Record<Row, { readonly title: string; readonly seeds: numbe
 /** Throughput per second of CPU time. */
 interface Speed {
   readonly eventsPerSecond: number;
+  /** Simulated seconds per second of CPU time. */
   readonly simulatedPerSecond: number;
 }
 

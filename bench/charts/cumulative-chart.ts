@@ -49,7 +49,7 @@ const PANEL_PX = 346;
  */
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 
-/** CSS class and offset of an anchor's label from the centre of its marker. */
+/** CSS class of a reference point's label, and the label's offset from the centre of the marker. */
 const LABEL_OFFSETS: { readonly [side in Anchor['side']]: readonly [string, number, number] } = {
   left: ['n e', -12, 4],
   above: ['n m', 0, -11],

@@ -1,7 +1,4 @@
-/**
- * The commands that the benchmark sends to a client process. Each command gets exactly one response. In the command
- * maps, `given` is the type of the request and `answer` the type of the response.
- */
+/** The commands that the benchmark sends to a client process. Each command gets exactly one response. */
 import type { Slice } from '../kv/load.ts';
 
 export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
@@ -33,7 +30,6 @@ export type QueueSubject = 'polder' | 'bullmq';
 export interface JobBatch {
   readonly queue: string;
   readonly jobs: number;
-  /** The concurrency. */
   readonly atOnce: number;
 }
 

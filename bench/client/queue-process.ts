@@ -166,7 +166,7 @@ async function measure<Result>(run: () => Promise<Result>): Promise<[Timing, Res
 const [subject, endpoints = ''] = process.argv.slice(2);
 const library = await { polder: openPolder, bullmq: openBullmq }[subject as QueueSubject](endpoints);
 
-/** The sockets that were opened since the prepared workers began to connect; null before that. */
+/** The sockets opened since `prepare` began to connect its workers. Null until then. */
 let sockets: Socket[] | null = null;
 subscribe('net.client.socket', (message) => sockets?.push((message as { socket: Socket }).socket));
 let pool: WorkerPool;

@@ -30,7 +30,10 @@ interface Sample extends Usage {
 
 export interface SoakReport {
   readonly load: number;
-  /** The peak values of each period. Single samples would fluctuate with each compaction and snapshot. */
+  /**
+   * The peak values of each period. Peaks are reported because individual samples fluctuate with each compaction and
+   * snapshot.
+   */
   readonly periods: readonly (Sample & { readonly endMinutes: number })[];
 }
 

@@ -16,7 +16,7 @@ export class SubjectProcess<CommandMap = Commands> {
     const [command, args] = withParentDeathSignal(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#exitRejection = once(this.#child, 'exit').then(() => {
-      throw new Error(`the process of the client "${subject}" exited`);
+      throw new Error(`the client process for "${subject}" exited`);
     });
     this.#exitRejection.catch(() => undefined);
     track(this);

@@ -30,7 +30,7 @@ export async function benchWatches(
 ): Promise<WatchesRow[]> {
   const rows: WatchesRow[] = [];
   for (const subject of ['polder', 'etcd3'] as const) {
-    progress(`client: watches of ${subject}`);
+    progress(`client: watches with ${subject}`);
     rows.push(await measureWatches(subject, endpoint, quick ? QUICK_KEY_COUNT : KEY_COUNT));
   }
   return rows;
@@ -77,7 +77,7 @@ async function putAll(endpoint: string, prefix: string, keys: number): Promise<v
   await store.close();
 }
 
-/** Returns false if the server does not report `keys` watches in time. */
+/** Returns false if the server does not report the expected number of watches in time. */
 async function waitForWatchCount(endpoint: string, keys: number, endMs: number): Promise<boolean> {
   while (performance.now() < endMs) {
     const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();

@@ -16,16 +16,16 @@ const LARGE_CALLERS = 64;
 const LARGE_ROUNDS = 3;
 /**
  * Two clusters running the same code differ by up to 20%, because V8 optimizes each process differently. So the
- * measurement is repeated on `starts` fresh clusters.
+ * measurement is repeated on `clusterCount` fresh clusters.
  */
 const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
 /** Warm-up rounds alternate too, because V8 shrinks the heap of a process that stays idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
- * The plan for a single caller. That caller uses a different connection in each round, the leader responds much faster
- * than followers, and short load spikes distort the rate. So the plan has many short rounds, the same number per
- * connection.
+ * The plan for a single caller, who uses a different connection in each round. Every connection gets the same number of
+ * rounds, because the leader responds much faster than followers. The rounds are short and numerous, because load
+ * spikes distort the rate.
  */
 const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
@@ -40,6 +40,7 @@ export interface AgainstReport {
   readonly loads: readonly { readonly title: string; readonly pair: Pair<LoadSummary> }[];
   /** Median times over all rounds. */
   readonly times: readonly { readonly title: string; readonly ms: Pair<number> }[];
+  /** Load average at the end of the run. */
   readonly load: number;
 }
 

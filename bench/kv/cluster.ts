@@ -28,7 +28,7 @@ const ANTIETCD = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('a
 export type ComparedStore = 'polder' | 'etcd';
 export type StoreName = ComparedStore | 'antietcd';
 
-/** `flagsOf` also applies to antietcd. */
+/** Options for starting a cluster. The extra flags of `PolderProgramOptions` are passed to antietcd too. */
 export interface ClusterOptions extends PolderProgramOptions {
   readonly name: StoreName;
   readonly members: number;

@@ -33,6 +33,7 @@ export interface Failover {
   readonly store: StoreName;
   /** Polder's protocol, or etcd with its version. */
   readonly title: string;
+  /** How the leader failed. */
   readonly loss: FailureMode;
   /** Outage durations in ascending order. */
   readonly outagesMs: readonly number[];

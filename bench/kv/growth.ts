@@ -92,7 +92,7 @@ export async function benchGrowth(
   return { file: FILE, seconds: (performance.now() - startMs) / 1_000, points };
 }
 
-/** A failure skips only this point. */
+/** Measures one data point. If that fails, the point is marked as skipped and the run continues. */
 async function measurePoint(
   config: PointConfig,
   plan: Plan,

@@ -25,6 +25,7 @@ export interface LoadSummary {
   readonly p99Ms: number;
   /** CPU time of all members per request. */
   readonly serverCpuUs: number;
+  /** CPU time of the load generator per request. */
   readonly loaderCpuUs: number;
   /** The load generator's fraction of all CPU time. */
   readonly loaderShare: number;

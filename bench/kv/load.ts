@@ -1,4 +1,7 @@
-/** A closed-loop load generator for every store: callers share connections, and each has one request in flight. */
+/**
+ * A closed-loop load generator that works with any of the stores. Callers share connections, and each caller has one
+ * request in flight.
+ */
 
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import type { Cluster } from './cluster.ts';
@@ -9,7 +12,7 @@ import type { Requests } from './template.ts';
 const CONNECTIONS = 16;
 const LATENCIES_MAX = 4_000_000;
 const FILLING_CALLERS = 256;
-/** Maximum bytes in flight during the initial fill, so that no request takes seconds. */
+/** Maximum bytes in flight while keys are preloaded, so that no request takes seconds. */
 const FILLING_BYTES = 4 * 1024 * 1024;
 
 /** The measurements of one time slice of load. "Loader" is the load generator. */

@@ -127,7 +127,7 @@ function startProfiledCluster(directory: string): Promise<Cluster> {
 async function recordMembers(cluster: Cluster, directory: string, work: () => Promise<unknown>): Promise<void> {
   cluster.signal('SIGUSR2');
   await waitForFiles(directory, '.begun');
-  // Starting the profiler pauses a member. Waits for it to catch up, and for any election.
+  // Starting the profiler pauses a member. Wait for the member to catch up, and for any resulting election to finish.
   await sleep(SETTLE_MS);
   await work();
   cluster.signal('SIGUSR2');

@@ -141,8 +141,8 @@ async function putUntilAcknowledged(id: number): Promise<void> {
 }
 
 /**
- * Returns the time until the member acknowledges a put. Attempts overlap, because one may still hang after the
- * partition has healed.
+ * Returns the time until the member acknowledges a put. Attempts overlap, because an earlier attempt may still hang
+ * after the partition has healed.
  */
 async function measureOutageMs(id: number): Promise<number> {
   const startMs = performance.now();

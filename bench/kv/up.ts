@@ -54,8 +54,8 @@ export async function measurePolderStart(nodeFlags: readonly string[] = []): Pro
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(basePort)];
   const [command, args] = withParentDeathSignal(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
-  // `polder up` saves the most recent cluster in the state directory. Redirect it, so that the user's state is not
-  // overwritten.
+  // `polder up` records the most recent cluster in the state directory. Use a temporary directory, so that the user's
+  // state is not overwritten.
   const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
   const child = spawn(command, args, { stdio: 'ignore', env });
   const exited = new Promise<void>((resolve) => {

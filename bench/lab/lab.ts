@@ -7,6 +7,7 @@ import { measureHeapBytes } from './heap.ts';
 import { ServedLab } from './served.ts';
 
 export interface LabFigure {
+  /** The name of the metric. */
   readonly what: string;
   readonly value: number;
   readonly unit: 'ms' | 'kB' | '%';

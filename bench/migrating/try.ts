@@ -46,7 +46,7 @@ for (const name of ['cockatiel', 'opossum', 'p-retry']) {
       `  ${variant.padEnd(6)} ${outcomes.map((phaseOutcomes) => summarize(phaseOutcomes)).join(' | ')} (${requests} requests)`,
     );
   }
-  // The breakers may open one call apart. But the same calls must succeed.
+  // The two breakers may open one call apart, but the same calls must succeed in both versions.
   const successPattern = (result: ScenarioResult): string =>
     JSON.stringify(result.outcomes.map((phaseOutcomes) => phaseOutcomes.map((outcome) => outcome === 'ok')));
   if (

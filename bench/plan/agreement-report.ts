@@ -6,7 +6,7 @@ const QUANTILES = [0.5, 0.9, 0.99] as const;
 
 /** Samples in milliseconds. */
 export interface Measurements {
-  /** Latencies of strong requests, by `read` or `write` and member. */
+  /** Latencies of strong requests, keyed by operation and member, as in `read m1`. */
   readonly strong: Map<string, number[]>;
   /** Times from the acknowledgement of a write until it was visible, by writer and reader. */
   readonly visibilityDelays: Map<string, number[]>;

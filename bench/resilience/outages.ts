@@ -196,6 +196,7 @@ const SEEDS = [1, 2, 3];
 
 /** One library's results: the counts are means over all seeds, and the recovery time is the maximum. */
 export interface MeasuredOutage extends OutageResult {
+  /** The load model under which the outage was simulated. */
   readonly outage: keyof typeof LOAD_MODELS;
   readonly library: string;
 }

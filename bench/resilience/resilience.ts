@@ -15,7 +15,7 @@ interface Measurement {
   readonly subject: string;
   /** Nanoseconds per call: the median over all processes. */
   readonly ns: number;
-  /** The cost as a multiple of an empty asynchronous wrapper in the same process. */
+  /** The cost of a call, divided by the cost of an empty async wrapper in the same process. */
   readonly wrappers: number;
 }
 

@@ -17,6 +17,7 @@ export const IMPORTS = {
 } as const;
 
 export interface Size {
+  /** Describes the imports in the bundle. */
   readonly what: string;
   readonly gzipBytes: number;
 }

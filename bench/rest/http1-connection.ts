@@ -26,7 +26,7 @@ export class Http1Connection implements Connection {
     this.#port = port;
   }
 
-  /** Sends a POST request. `done` gets the length of the response body, or null if the status is not 200. */
+  /** Sends a POST request. `onResponse` gets the length of the response body, or null if the status is not 200. */
   call(path: string, body: Uint8Array, done: ResponseCallback): void {
     const head = `POST ${path} HTTP/1.1\r\nhost: ${this.#host}:${this.#port}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
     this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), done });
@@ -75,7 +75,7 @@ export class Http1Connection implements Connection {
     const request = this.#requests.shift();
     if (request === undefined) return;
     this.#lastUsedMs = performance.now();
-    // Send the next request first, because `done` may queue another one.
+    // Send the next request first, because `onResponse` may queue another one.
     this.#send();
     request.done(bytes);
   }

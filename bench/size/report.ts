@@ -52,7 +52,7 @@ function formatDuration(result: RowResult['polder'], figure: 'ms' | 'putMs'): st
   return formatCompact(result[figure]);
 }
 
-/** Lists the failures without duplicates, because a store that could not be filled fails in every row. */
+/** Lists the distinct failures. If preloading a store fails, every row reports the same error. */
 function listFailures({ rows }: SizeReport): string[] {
   const lines = rows.flatMap(({ size, polder, etcd }) =>
     Object.entries({ Polder: polder, etcd }).flatMap(([store, result]) =>

@@ -92,7 +92,7 @@ export class StoreUnderTest {
     await Promise.all(Array.from({ length: FILL_CONCURRENCY }, runFiller));
   }
 
-  /** Puts keys of another prefix, with `callers` concurrent callers. */
+  /** Puts keys under a prefix that no watch covers, with `callers` concurrent callers. */
   async putUnwatchedKeys(count: number, callers: number): Promise<void> {
     let next = 0;
     const runCaller = async (): Promise<void> => {
@@ -103,7 +103,7 @@ export class StoreUnderTest {
     await Promise.all(Array.from({ length: callers }, runCaller));
   }
 
-  /** Reads the keys starting at index `from`. `expected` is the number of keys that the response must contain. */
+  /** Reads the keys starting at index `from`. The response must contain at least `minKeys` keys. */
   async range(from: number, expected: number, { limit = 0, revision = 0, countOnly }: RangeFields = {}): Promise<void> {
     const fields = [...encodeKeyRange(from), varintField(3, limit), varintField(4, revision)];
     if (countOnly === true) fields.push(varintField(9, 1));
@@ -137,7 +137,7 @@ export class StoreUnderTest {
   }
 
   /**
-   * Opens `count` watches on all keys, starting at a past revision. Resolves when each has received `eventsEach`
+   * Opens `count` watches on all keys, starting at a past revision. Resolves when each has received `eventsPerWatch`
    * events.
    */
   async resume(count: number, startRevision: number, eventsEach: number): Promise<void> {

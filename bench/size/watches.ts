@@ -86,7 +86,7 @@ export class WatchStream {
   }
 }
 
-/** Yields the number of each field of a message that has only varints and length-delimited fields. */
+/** Yields the field numbers of a protobuf message. Only varint and length-delimited fields are supported. */
 function* readFieldNumbers(message: Buffer): Generator<number> {
   let offset = 0;
   const readVarint = (): number => {

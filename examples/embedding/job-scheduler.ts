@@ -28,7 +28,7 @@ interface JobState {
   readonly finished: boolean;
 }
 
-/** A claim of an earlier term no longer counts, because its member may have stopped leading. */
+/** A claim from an earlier term is void, because the member that made it may no longer be the leader. */
 function isClaimable(job: JobState, term: number): boolean {
   return !job.finished && job.term < term;
 }

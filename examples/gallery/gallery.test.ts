@@ -35,7 +35,7 @@ const FINDINGS: readonly (readonly [name: string, says: RegExp, shows: RegExp])[
 ];
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/GALLERY.md'), 'utf8');
-/** The rows of the table "Nothing found" name their scenarios and numbers of seeds. */
+/** The scenario name and seed count from each row of the "Nothing found" table. */
 const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
   ([, name = '', seeds]) => [name, Number(seeds)] as const,
 );

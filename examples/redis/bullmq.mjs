@@ -38,7 +38,7 @@ const kinds = {
   parent: (id) => flows.add({ ...node('parent', id), children: [node('child', `${id}a`), node('child', `${id}b`)] }),
 };
 
-/** Counts the jobs added by this process, to detect that a poll which began before an add is stale. */
+/** Number of jobs that this process has added. A poll's result is stale if this changes during the poll. */
 let added = 0;
 
 async function add(kind, id) {

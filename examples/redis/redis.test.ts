@@ -30,7 +30,7 @@ test('redlock’s `using` lets a routine outlive its lock, but checking `expirat
   );
 });
 
-test('BullMQ completes each job if Redis syncs each write, and loses jobs if it syncs each second', async () => {
+test('BullMQ completes every job if Redis syncs every write, but loses jobs with everysec', async () => {
   expect((await run(await createBullmqScenario('always'), { seeds: 5 })).violations).toEqual([]);
   const { violations } = await run(await createBullmqScenario('everysec'), untilFirstViolation);
   expect(violations.map(({ rule }) => rule)).toEqual(['Completed']);

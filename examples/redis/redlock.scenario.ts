@@ -1,4 +1,4 @@
-/** Two processes contend for a lock of the package redlock, on three servers that sync each write. */
+/** Two processes contend for a redlock lock across three Redis servers that sync every write. */
 import { counted, crash, network, partition, program, redis, scenario, seconds, swarm } from '@polder/testing';
 
 const SERVERS = ['redis-a', 'redis-b', 'redis-c'];

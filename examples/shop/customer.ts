@@ -56,7 +56,7 @@ export class Customers {
     second[isAccepted ? 'accepted' : 'refused']++;
   }
 
-  /** Retries with exponential backoff. The order's id deduplicates retries, so it is not shipped twice. */
+  /** Retries with exponential backoff. The shop deduplicates retries by order id, so no order is shipped twice. */
   async #sendWithRetries(order: Order): Promise<boolean> {
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       const init = { method: 'POST', body: JSON.stringify(order), idempotent: true };

@@ -48,8 +48,9 @@ interface State {
   /** Whether the member has read its stored updates. */
   started: boolean;
   updates: Update[];
-  /** How many of the updates are durable here, and how many at the tail. */
+  /** Number of updates that are durable on this member. */
   stored: number;
+  /** Number of updates that this member knows to be durable at the tail. */
   acknowledged: number;
   /** At the head: clients that wait until the tail has their update. */
   waiting: { readonly id: number; readonly number: number; readonly value: Json }[];

@@ -87,5 +87,6 @@ export function quorumScenario(bug?: InjectedBug) {
     .check(linearizable());
 }
 
+/** The buggy variant whose reads skip the write-back phase. */
 export const hasty = quorumScenario('reads only once');
 export default quorumScenario();

@@ -43,8 +43,9 @@ interface Transaction {
   deciding: Decision | null;
   /** The decision once it is stored. */
   decision: Decision | null;
-  /** At the coordinator: the members that voted yes, and the client that waits. */
+  /** At the coordinator: the members that voted yes. */
   votes: number[];
+  /** At the coordinator: the id of the pending client operation, or 0. */
   client: number;
 }
 

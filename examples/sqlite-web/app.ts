@@ -24,7 +24,7 @@ export async function createApp(db: ReplicatedSqlite, baseURL: string, secret: s
     secret,
   });
 
-  // The check and the write are one transaction, so requests at different processes cannot exceed the limit together.
+  // The check and the write are one transaction, so concurrent requests to different processes cannot exceed the limit.
   const saveNote = orm.namedTransaction('saveNote', async (tx, userId: string, title: string, body: string) => {
     const otherNoteCount = await tx.$count(note, and(eq(note.userId, userId), ne(note.title, title)));
     if (otherNoteCount >= MAX_NOTES) return false;

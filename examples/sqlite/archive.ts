@@ -1,7 +1,7 @@
 /**
- * `node examples/sqlite/archive.ts 5000` keeps 5,000 MB in a replicated SQLite on three processes that have 200 MB of heap
- * each. Meanwhile it deploys the program three times, loses a machine, and moves to a new cluster from a backup. Whatever was
- * acknowledged must still be there.
+ * `node examples/sqlite/archive.ts 5000` stores 5,000 MB in a replicated SQLite on three processes with 200 MB of heap
+ * each. While writing, it deploys three versions of the program and loses a machine. It then moves to a new cluster
+ * from a backup. Every acknowledged document must survive.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';

@@ -37,7 +37,7 @@ const withRedis = () => ({ redis: redis() });
 const withPostgres = () => ({ db: postgres() });
 
 const DISK_FAULTS = [crash(), disk.slow(), pause()];
-/** Faults that only delay, for guarantees that assume that no process dies. */
+/** Faults that only cause delays. Use them for guarantees that hold only if no process dies. */
 const DELAY_FAULTS = [network.any(), partition(), pause()];
 /** Crashes without power loss. After a power loss, a peer that only reads would hang in every version. */
 const KILL = crash({ loseUnsynced: false });

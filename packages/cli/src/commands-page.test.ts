@@ -84,8 +84,8 @@ function formatUsage(command: Command): string {
 }
 
 /**
- * Returns a command's help without the shared parts. `seen` maps each list of exit codes to the first command that
- * printed that list.
+ * Returns a command's help without the shared parts. `commandByExitCodes` maps each list of exit codes to the first
+ * command that printed that list.
  */
 function formatHelp(command: Command, seen: Map<string, string>): string {
   const printed: string[] = [];

@@ -1,7 +1,7 @@
 import { assert } from '@polder/core';
 import { type Command, Option } from 'commander';
 
-/** Accepts an old flag in place of the flag `current`. Giving both is a usage error. */
+/** Accepts an old flag as an alias of `newFlag`. Passing both is a usage error. */
 export function addDeprecatedAlias(command: Command, oldFlags: string, current: string): void {
   const option = command.options.find(({ long }) => long === current);
   assert(option !== undefined, 'a flag must be defined before its alias');

@@ -78,7 +78,6 @@ export type LoadResult =
     };
 
 export type ChaosRecord = LoadResult & {
-  /** The injected faults and their times. */
   readonly faultTimes: readonly TimedFault[];
   /** Number of the script's steps that the run reached. */
   readonly stepsRun: number;

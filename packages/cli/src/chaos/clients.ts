@@ -42,7 +42,7 @@ export class Clients {
   readonly #revisionLog: ClientsOptions['revisionLog'];
   readonly #padsValues: boolean;
   readonly #startedMs = performance.now();
-  /** Keys that are written only once, with their value. Each must still have it at the end. */
+  /** The acknowledged value of each write-once key. Every key must still hold its value at the end of the run. */
   readonly #acknowledgedValues = new Map<string, string>();
   readonly #keys = new Set<string>();
   #clients: Promise<void>[] = [];

@@ -6,7 +6,7 @@ import { expectEventually, pollUntil } from './script.ts';
 
 const UNSUPPORTED_FILE_FAULT = 'the files of real members differ from simulated ones';
 
-/** A fault of the simulator, or a Byzantine fault: from now on exactly these members equivocate. */
+/** A simulator fault, or the Byzantine fault `lie`, after which only the listed members equivocate. */
 export type ClusterFault = Fault | { readonly type: 'lie'; readonly members: readonly number[] };
 
 /** A fault that targets one member. */

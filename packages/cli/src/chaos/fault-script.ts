@@ -1,6 +1,6 @@
 /**
  * Reads a fault schedule: a trace saved by `polder hunt`, or a hand-written script. Both list their steps in the same
- * form. A script needs no other field of a trace, and `readScript` fills in the defaults of each fault.
+ * form. A script may omit a trace's other fields, and `readScript` fills in the defaults of each fault.
  */
 import {
   describeFault,
@@ -145,7 +145,7 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
   return parsedFault as unknown as AnyFault;
 }
 
-/** A trace may name members that this cluster does not have. In a script that is an error. */
+/** Rejects a fault that names an unknown member. Only scripts are checked, because traces may name spare members. */
 function checkMembers(fault: Fault, members: number, stepName: string): void {
   const unknownMember = membersOf(fault).find((member) => member > members);
   if (unknownMember === undefined) return;

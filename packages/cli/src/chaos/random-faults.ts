@@ -37,7 +37,10 @@ const MAX_PROCESS_FAULT_GAP_US = 20_000_000;
 const MAX_PROCESS_FAULT_US = 8_000_000;
 /** Half of the drift that the client's leases tolerate. */
 const PROCESS_DRIFT_PPM = 50_000;
-/** Kept small, because a job delayed by a fast clock holds up the end of the run for this long. */
+/**
+ * The largest clock jump of a process. It is small, because a job scheduled while the clock is ahead delays the end of
+ * the run by this much.
+ */
 const PROCESS_JUMP_MS = 30_000;
 /** After this many faults everything is repaired, so that clients make progress. */
 const FAULTS_PER_ROUND = 10;
@@ -184,8 +187,8 @@ function newDamageGenerator(seed: number, members: number): () => Fault[] {
 }
 
 /**
- * Keeps the first `count` faults that have an effect, and inserts a full repair after every few of them. One member is
- * damaged between two such repairs.
+ * Keeps the first `count` faults that have an effect, and inserts a full repair after every `FAULTS_PER_ROUND` faults.
+ * One member is damaged in each round.
  */
 function insertRepairs(rawFaults: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
   const schedule: MemberFault[] = [];

@@ -96,7 +96,7 @@ test('a write without a leader is retried, fails definitely, and says what the c
   await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
-test('prefers a rejection by one member to a connection failure with another', async () => {
+test('reports one member’s rejection rather than another member’s connection failure', async () => {
   alwaysFailWith(NO_LEADER);
   const message = expect.stringMatching(/^No leader/) as string;
   await expect(runCommand('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });

@@ -25,7 +25,7 @@ export class RegisterLoad implements Load {
   readonly #stopController = new AbortController();
   #clients: Clients | null = null;
   #successes = 0;
-  /** Number of history events already counted in `#successes`. */
+  /** Number of history events that have already been scanned for successes. */
   #countedEvents = 0;
 
   constructor(context: LoadContext) {

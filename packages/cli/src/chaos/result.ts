@@ -13,7 +13,7 @@ export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 
 }
 
 interface LoadVerdict {
-  /** Also `unknown` if too few operations succeeded for the run to be conclusive. */
+  /** The checker's result, or `unknown` if too few operations succeeded for the run to be conclusive. */
   readonly result: Verdict['result'];
   /** The start of the headline for a run without violations. */
   readonly successHeadline: string;

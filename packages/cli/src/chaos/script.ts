@@ -23,7 +23,7 @@ export interface Step<Fault> {
 
 export interface Outcome {
   readonly isOk: boolean;
-  /** The result of `expects`, or its error message. */
+  /** The result of `verify`, or its error message. */
   readonly text: string;
   readonly tookMs: number;
 }
@@ -66,7 +66,7 @@ export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: Scr
 }
 
 interface Limits {
-  /** Default: `LIMIT_MS`. */
+  /** Default: `DEFAULT_WAIT_MS`. */
   readonly limitMs?: number;
   readonly signal?: AbortSignal | undefined;
 }

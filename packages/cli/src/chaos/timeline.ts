@@ -37,8 +37,8 @@ export class Timeline {
   }
 
   /**
-   * Records the start and end of each outage, until the signal aborts. `successes` returns the number of successful
-   * operations so far.
+   * Records the start and end of each outage, until the signal aborts. `countSuccesses` returns the number of
+   * successful operations so far.
    */
   watchClients(successes: () => number, signal: AbortSignal): void {
     let [lastCount, lastMs, isOutage] = [successes(), performance.now(), false];

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { CONNECTION_FLAGS, withExitCodes } from '../command-help.ts';
 import { isUserNameWithColon } from './clients.ts';
 
-/** Adds a command that talks to a running cluster, with the flags that `locate` reads. */
+/** Adds a command that talks to a running cluster, with the flags that `locateCluster` reads. */
 export function clusterCommand(parent: Command, nameAndArguments: string): Command {
   const command = parent
     .command(nameAndArguments)

@@ -49,7 +49,8 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
     throw new CommandError(ExitCode.noCluster, text);
   }
-  // This cluster is stopped, so a server on the default ports is probably another cluster. It must not get our writes.
+  // This cluster is stopped, so any server on the default ports probably belongs to another cluster, which must not
+  // receive our writes.
   if (usesDefaultPorts(file) && !isAlive(file.pid)) {
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);

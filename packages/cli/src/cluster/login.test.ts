@@ -9,8 +9,9 @@ import { makeCertificates } from '../up/certificates.ts';
 
 let directory: string;
 let member: Member;
-/** `anonymousFlags` presents a certificate without a user. `adminFlags` presents that of a user without a password. */
+/** Flags that present a certificate that belongs to no user. */
 let anonymousFlags: string[];
+/** Flags that present the certificate of an administrator who has no password. */
 let adminFlags: string[];
 
 beforeAll(async () => {

@@ -71,7 +71,7 @@ export function resolveFirstValues(
   };
 }
 
-/** If another initial value could explain a violation, says which one was assumed and how to change it. */
+/** If a different initial value could explain a violation, describes the assumed value and how to change it. */
 export function describeAssumption(
   events: readonly HistoryEvent[],
   { assumed, violation, model, keys }: Verdict,

@@ -109,8 +109,8 @@ async function connectOptions(
 }
 
 /**
- * Tracks the copy's phase, which decides what Ctrl-C does: it aborts the initial copy, but finishes cleanly once the
- * copy is following new writes.
+ * Tracks the copy's phase, which determines what Ctrl-C does. During the initial copy, Ctrl-C aborts. Once the copy is
+ * following new writes, Ctrl-C finishes it cleanly.
  */
 class PhaseTracker {
   readonly #terminal: Terminal;

@@ -135,7 +135,7 @@ function displayState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRo
   if (state === 'failed') return 'unreachable';
   if (state !== 'healthy') return state;
   if (whyCorrupt !== null) return 'corrupt';
-  // A write that waits for free space also stalls.
+  // Lack of space is checked first, because a write that waits for free space also looks like a stalled disk.
   if (whyNoSpace !== null) return 'no space';
   return isDiskStalled ? 'stalled' : state;
 }

@@ -53,7 +53,7 @@ test('reuses its address after a restart, and picks another while a lab is runni
   await expect.poll(isAddressReused).toBe(true);
 });
 
-test('the invitation URL contains no secret, and redirects to the secret URL only once', async () => {
+test('the one-time URL contains no secret, and redirects to the secret URL only once', async () => {
   const live = new LiveView(() => ({ local: null, members: [] }));
   const server = await servePage(0, { live });
   try {

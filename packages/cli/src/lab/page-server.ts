@@ -42,8 +42,8 @@ export interface PageServer {
   /** The URL to show to the user, with the secret that the page needs to watch a real cluster. */
   readonly address: string;
   /**
-   * Returns a single-use URL that redirects to `address` with this fragment. Every user of the machine can read a
-   * browser's command line, so the secrets in the address must not appear there.
+   * Returns a single-use URL that redirects to `urlWithSecret` with this fragment. Every user of the machine can read a
+   * browser's command line, so secrets must not appear there.
    */
   invite(fragment: string): string;
   close(): void;

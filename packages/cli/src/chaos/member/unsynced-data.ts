@@ -67,8 +67,8 @@ export class UnsyncedData {
   }
 
   /**
-   * Call this before a rename. A renamed directory keeps its files, and a new one with the old name must not inherit
-   * them.
+   * Call this before a rename. A renamed directory keeps its files, so a new directory with the old name must start
+   * empty.
    */
   onRename(from: string): void {
     if (this.#record.names[from] === undefined) return;

@@ -22,6 +22,7 @@ export interface ProcessStateMessage {
   /** The origin of event times, on the system's monotonic clock. */
   readonly originMs: number;
   readonly clock: ClockConditions;
+  /** Whether the process should finish its work and exit. */
   readonly isEnding: boolean;
 }
 

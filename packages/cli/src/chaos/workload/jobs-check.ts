@@ -32,7 +32,9 @@ export interface AddRecord {
   readonly wallMs: number;
 }
 
-/** The value of `hold` events: during this interval the process knew that it held the lock, a job or a group's slot. */
+/**
+ * The value of `hold` events: an interval during which the process knew that it held the lock, a job or a group's slot.
+ */
 export interface Hold {
   /** The resource that was held. */
   readonly what: string;
@@ -159,9 +161,9 @@ function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] 
 }
 
 /**
- * Finds jobs that overtook more earlier jobs of their group than its limit allows. A job is earlier if it was stored
- * before the other one was added, or precedes it in an `addAll` that succeeded. For jobs of different processes, their
- * clocks must agree on the order. A clock that was set back is taken at its highest reading so far.
+ * Finds jobs that overtook more earlier jobs in their group than the group's limit allows. Job A is earlier than job B
+ * if A was stored before B's add began, or if A precedes B in a successful `addAll`. If different processes added them,
+ * both clocks must agree on the order. For a clock that was set back, its highest reading so far is used.
  */
 function findOrderViolations(adds: readonly Event<AddRecord>[], { done }: FinalState): string[] {
   const groups = new Map<string, (AddRecord & { process: string; revision: number; latestMs: number })[]>();

@@ -8,7 +8,7 @@
  */
 import type { Interval, WorkloadEvent } from './workload.ts';
 
-/** Settings of the workers, on which the check relies. */
+/** The workers' concurrency. The check relies on this and the following worker settings. */
 export const CONCURRENCY = 4;
 /** Shorter than many faults, so that those faults make leases expire. */
 export const TTL_MS = 3_000;
@@ -40,7 +40,7 @@ export interface Probe {
 /** The value of `work` events: `invoke` when the worker starts, and `info` when it is asked to stop. */
 export interface WorkerRecord {
   readonly worker: string;
-  /** Number of its attempts in flight. */
+  /** Number of attempts that the worker has in flight. */
   readonly running: number;
 }
 
@@ -73,7 +73,10 @@ interface Readiness {
 interface Attempt {
   readonly worker: string;
   readonly fromMs: number;
-  /** When the attempt ended. If its process was killed, this is the time of the last event of that process. */
+  /**
+   * When the attempt ended, and the job could run again. If its process was killed, this is the time of that process's
+   * last event.
+   */
   end: Readiness;
 }
 

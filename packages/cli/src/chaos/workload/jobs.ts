@@ -40,8 +40,8 @@ const FAILING_FRACTION = 0.05;
 /** Fraction of jobs that are long enough to keep a stopping worker alive. */
 const LONG_FRACTION = 0.04;
 /**
- * Fraction of adds that are followed by a bulk backlog. In a group with a concurrency limit of 1, its last jobs wait
- * for half a minute.
+ * Fraction of adds that are followed by a bulk backlog. If the backlog's group has a concurrency limit of 1, its last
+ * jobs wait for half a minute.
  */
 const BACKLOG_FRACTION = 0.015;
 const BACKLOG_JOBS = 30;
@@ -51,6 +51,7 @@ const PAGE_SIZE = 5_000;
 
 interface Task extends Pick<AddRecord, 'name' | 'key' | 'limit'> {
   readonly failsOnce: boolean;
+  /** How long the job runs. */
   readonly forMs: number;
 }
 
@@ -72,7 +73,6 @@ export default jobsWorkload();
 
 class Service {
   readonly #store: Store;
-  /** Opens another connection. */
   readonly #open: () => Promise<Store>;
   readonly #queue: Queue<Task>;
   readonly #process: WorkloadProcess;
@@ -115,8 +115,8 @@ class Service {
     };
     recordAll('invoke', Date.now());
     const addition = add();
-    // The queue has read the clock synchronously inside `add()`, so this is the time that it saw: no clock fault can
-    // have occurred in between.
+    // The queue read the clock synchronously inside `add()`. No clock fault can have occurred since, so this is the
+    // time that the queue saw.
     const wallMs = Date.now();
     try {
       await addition;

@@ -56,7 +56,7 @@ function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey 
   return { id: name.toString('base64url'), text: decodeText(name).text, isPrefix, version: Number(version) };
 }
 
-/** Returns a key's past values, newest first, starting below revision `before` if it is given. */
+/** Returns a key's past values, newest first. If `beforeRevision` is given, only older values are returned. */
 export async function readHistory(
   client: EtcdClient,
   key: Buffer,

@@ -19,8 +19,8 @@ export class LeaderHistory {
     const isContiguous = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
     // A term has only one leader, so the same leader and term imply no change during a gap in the observations.
     const isSame = last?.leader === leader && (leader === '' ? isContiguous : last.term === term);
-    // Extend the last period up to now. If the leader has changed, now is the latest time at which that period can have
-    // ended.
+    // Extend the last period to the current time. If the leader has changed, this is the latest possible end of that
+    // period.
     if (last !== undefined && (isSame || isContiguous))
       this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
     if (!isSame) this.#periods.push({ fromMs: atMs, toMs: atMs, leader, term });
