@@ -29,7 +29,7 @@ it('entries from earlier boots resolve no proposal', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot', 1)).toEqual([]);
 });
 
-it('a member stops with ReusedBoot if an entry with its boot number is not one that it proposed', () => {
+it('a member stops with ReusedBoot on an entry that has its boot number but that it never proposed', () => {
   expect(setUpProposals('a')(1, 'from an earlier boot')).toEqual(['ReusedBoot']);
   expect(setUpProposals('a')(9, 'from an earlier boot')).toEqual(['ReusedBoot']);
 });

@@ -59,7 +59,7 @@ export class Proposals extends Archived {
   #pending = new Map<number, PendingProposal>();
   /** Size of the pending commands. */
   #pendingBytes = 0;
-  /** Sorted by index. */
+  /** Committed proposals that are not applied yet, sorted by index. */
   #committed: CommittedProposal[] = [];
   #highestSequence = 0;
 
@@ -108,7 +108,7 @@ export class Proposals extends Archived {
     }
     for (const pending of dueProposals) {
       if (!append(toProposal(pending))) return;
-      // The proposal is in this member's log, so only a leader change can lose it.
+      // No retransmission timer is needed: the proposal is in this member's log, so only a leader change can lose it.
       markSent(pending, Number.MAX_SAFE_INTEGER);
     }
   }
@@ -184,8 +184,8 @@ export class Proposals extends Archived {
   }
 
   /**
-   * Called when a snapshot has replaced the state. The proposals in it were applied, but this member does not know
-   * their results.
+   * Called when a snapshot has replaced the state. Proposals that the snapshot covers are rejected as `Unknown`: they
+   * were applied, but this member does not know their results.
    */
   onSnapshotInstalled(isInSnapshot: (sequence: number) => boolean): void {
     const unapplied = this.#committed.map(({ sequence }) => sequence);
@@ -196,7 +196,7 @@ export class Proposals extends Archived {
       this.#context.reject(sequence, 'Unknown');
   }
 
-  /** Returns when the next timer is due. `canSend` says whether another member is known to be the leader. */
+  /** Returns when the next timer is due. `canForward` is true if another member is known to be the leader. */
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.

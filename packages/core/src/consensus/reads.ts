@@ -78,7 +78,7 @@ export class Reads extends Archived {
     }
   }
 
-  /** Restarts all reads after a leader change. Peers re-send theirs to the new leader by themselves. */
+  /** Restarts this member's reads after a leader change. Peers resend their own reads to the new leader. */
   retransmitAll(): void {
     this.#unconfirmed = [];
     for (const read of this.#localReads.values()) read.sendAtUs = 0;

@@ -23,7 +23,9 @@ export interface RegistrationOptions {
   readonly onRegistered: () => void;
 }
 
-/** Number of election timeouts for which a member with enough replies still waits for unreachable peers. */
+/**
+ * The grace period, in election timeouts: how long a member that has enough acks keeps waiting for unreachable peers.
+ */
 const GRACE_TIMEOUTS = 3;
 
 /**
@@ -116,11 +118,11 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     if (!isRegistration(message)) return this.isRegistered && this.acceptsDirectory(from, directory) ? message : null;
     switch (message.type) {
       case 'register':
-        // The configuration names the directories of members that were added later.
+        // Members that were added later need no binding, because the configuration records their directories.
         if (!isPeer) return null;
         if (boundDirectory === undefined) {
           this.#bind(from, directory);
-          // The peer has just started, so it missed earlier requests.
+          // Resend this member's own request: the peer has just started, so it missed the earlier requests.
           if (!this.#ackedPeers.has(from)) this.#context.send(from, { type: 'register' });
         }
         this.#context.send(from, { type: 'registered', directory }, this.#bindMark);

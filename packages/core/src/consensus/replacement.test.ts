@@ -87,7 +87,7 @@ describe('the leader', () => {
     expect(replacements.nextSteps(HOUR_US, leaderStatus(readmitted))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
-  it('promotes neither the successor of a learner nor a newcomer that an operator has demoted', () => {
+  it('promotes neither a learner’s replacement nor a newcomer that an operator has demoted', () => {
     const replacements = new Replacements();
     const withLearner = applyFully(FIVE_MEMBERS, [{ type: 'demote', id: 3 }]);
     const replaced = applyFully(withLearner, replacements.admit(0, leaderStatus(withLearner), applicant(3)));

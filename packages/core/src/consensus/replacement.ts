@@ -121,8 +121,8 @@ export class Replacements extends Archived {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
-   * When this process first observed each replacement. This is an upper bound on the admission time that needs no other
-   * member's clock.
+   * When this process first observed each replacement. It serves as an upper bound on the admission time, so no other
+   * member's clock is needed.
    */
   #observedUs = new Map<number, number>();
 
@@ -133,7 +133,7 @@ export class Replacements extends Archived {
   }
 
   observe(nowUs: number, status: ReplacementStatus): void {
-    // A member ID in an uncommitted entry may still go to a later newcomer.
+    // Ignore configurations that may be undone, because their member IDs may be reassigned.
     if (!this.#rules.isFinal(status)) return;
     const replacing = status.configuration.members.filter(({ context }) => replacementStageOf(context) !== null);
     this.#observedUs = new Map(replacing.map(({ id }) => [id, this.#observedUs.get(id) ?? nowUs]));
@@ -210,12 +210,12 @@ export function isCatchingUp({ context, votes }: ConfiguredMember): boolean {
 
 /** A process that receives a notice. */
 export interface NoticeReceiver {
-  /** Its member ID, or null while it applies for one. */
+  /** The receiver's member ID, or null while it is requesting admission. */
   readonly member: number | null;
   readonly directory: number;
-  /** Its cluster id, or 0 if it has none yet. */
+  /** The receiver's cluster ID, or 0 if it has none yet. */
   readonly cluster: number;
-  /** Whether it was started as an initial member, and has not registered. */
+  /** Whether the receiver was started as an initial member and has not registered yet. */
   readonly isFounding: boolean;
 }
 

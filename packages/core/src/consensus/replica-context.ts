@@ -53,7 +53,9 @@ export class ReplicaContext<Message> extends Archived {
     this.emit({ type: 'send', to, message, after });
   }
 
-  /** Sends a message that reveals this member's state, once all records written so far are durable. */
+  /**
+   * Sends a message once all records written so far are durable. Required for messages that reveal this member's state.
+   */
   sendOnceDurable(to: number, message: Message): void {
     this.send(to, message, this.#lastMark);
   }

@@ -48,14 +48,14 @@ export interface ConfiguredMember {
    * are bound by registration instead.
    */
   readonly directory: number;
-  /** Opaque data that the host keeps about this member, such as its addresses. At most 4 KiB. */
+  /** Opaque host data about this member, such as its addresses. At most 4 KiB. */
   readonly context: Uint8Array;
   /**
    * Whether the member is a voter (in a joint configuration, a new voter). A member that votes in neither set is a
    * learner.
    */
   readonly votes: boolean;
-  /** Whether the member votes among the old voters of a joint configuration. */
+  /** Whether the member is an old voter in a joint configuration. */
   readonly voted: boolean;
   /** Whether the member is removed when the joint configuration ends. */
   readonly leaves: boolean;
@@ -143,7 +143,10 @@ export type ReplicaEvent<Message> =
       /** Whether the state machine's state is lost, and with it `configuration`. Default: false. */
       readonly isStateLost?: boolean;
     }
-  /** The state is lost. The replica asks leaders for a snapshot at `minIndex` or later, which may be behind its commit index. */
+  /**
+   * The state machine's data is lost. The replica asks the leader for a snapshot at `minIndex` or later, even if that
+   * is below the replica's commit index.
+   */
   | { readonly type: 'needsSnapshot'; readonly minIndex: number }
   /** A snapshot at or below the commit index has replaced the lost state. The log stays as it is. */
   | { readonly type: 'stateRestored'; readonly index: number; readonly configuration: Uint8Array }

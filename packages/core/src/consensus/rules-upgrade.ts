@@ -15,7 +15,10 @@ const RETRY_US = 3_000_000;
 
 /** What the host knows about the other members. */
 export interface RulesPeers {
-  /** Returns the newest version that a member can execute, or null if it is not connected or has not reported a version. */
+  /**
+   * Returns the newest version that a member can execute, or null if the member is disconnected or has not reported
+   * one.
+   */
   supportOf(member: number): number | null;
   /** Called when the cluster has raised the version. */
   onAgreed?(version: number): void;
@@ -36,7 +39,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
   /** When to retry the last version upgrade if it has not taken effect. */
   #retryAtUs = 0;
-  /** The agreed version at the last driver iteration, or null before the first one. */
+  /** The agreed version as of the last driver iteration, or null before the first iteration. */
   #lastAgreedVersion: number | null = null;
 
   constructor(options: RulesUpgradeOptions<Result, Query, Answer>) {

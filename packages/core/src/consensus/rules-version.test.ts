@@ -71,7 +71,7 @@ describe('a rules version upgrade', () => {
     expect(raised).toEqual([2]);
   });
 
-  it('waits for every member, including learners, and goes to the newest version that all support', () => {
+  it('waits for all members, including learners, and picks the highest common version', () => {
     const support: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
     const { tick } = setUpUpgrade(support);
     expect(tick(1)).toEqual([]);

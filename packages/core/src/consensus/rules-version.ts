@@ -34,7 +34,7 @@ export class RulesVersion {
     this.#agreed = first;
   }
 
-  /** The version by which entries are executed. */
+  /** The version that the cluster has agreed on, which governs how entries are executed. */
   get agreed(): number {
     return this.#agreed;
   }

@@ -28,7 +28,7 @@ describe('the session table', () => {
     );
   });
 
-  test('rejects proposals that their member has already acknowledged (R21, S2)', () => {
+  test('rejects proposals that the proposing member has already acknowledged (R21, S2)', () => {
     const table = new SessionTable();
     expect(table.admit(origin(5, 4))).toBe(true);
     expect(table.admit(origin(3))).toBe(false);

@@ -40,7 +40,8 @@ export class SessionTable {
     if (sequence <= floor || sequence > floor + SESSION_WINDOW || session.window.has(sequence)) return false;
     if (existing !== session) this.#sessions.set(member, session);
     if (floor > session.floor) raiseFloor(session, floor);
-    // Contiguous sequences leave the window, so that equal sets of executed sequences have the same representation.
+    // Fold contiguous sequence numbers into the floor, so that equal sets of executed proposals have the same
+    // representation.
     if (sequence === session.floor + 1) session.floor++;
     else session.window.add(sequence);
     while (session.window.delete(session.floor + 1)) session.floor++;

@@ -62,8 +62,8 @@ export class SnapshotReceiver<Message> extends Archived {
   }
 
   /**
-   * Called at the end of each batch of events. It needs no timer, because each heartbeat from the leader causes a
-   * batch.
+   * Requests a snapshot if this member needs one. Called at the end of each batch of events; no timer is needed,
+   * because each heartbeat from the leader triggers a batch.
    */
   requestIfDue(): void {
     if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;

@@ -5,9 +5,9 @@ import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-trans
 
 export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>;
 
-/** For a large snapshot, the entries retained in memory may take this many times `heldBytes`. */
+/** For a large snapshot, the limit on retained entries may grow to this multiple of `heldBytes`. */
 const MAX_HELD_FACTOR = 8;
-/** Number of election timeouts without a reply after which a peer counts as absent. */
+/** Number of election timeouts without a reply after which a peer counts as unresponsive. */
 const ABSENT_TIMEOUTS = 10;
 
 /** A peer that is receiving a snapshot, or has installed one and still lacks the entries after it. */
@@ -98,8 +98,8 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /**
-   * Called for each reply. If a peer was absent and the entries after its snapshot have since been compacted (the log
-   * starts at `firstIndex`), the transfer restarts with a newer snapshot.
+   * Called for every response from the peer. If the peer was unresponsive and the entries after its snapshot have since
+   * been compacted (the log starts at `firstIndex`), the transfer restarts with a newer snapshot.
    */
   onResponse(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
@@ -143,9 +143,9 @@ export class SnapshotSender<Message> extends Archived {
   }
 
   /**
-   * Returns the index, at most `through`, after which lagging peers still need entries, and how many bytes of those
-   * entries may be retained. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`.
-   * Entries are worth retaining while they are smaller than the snapshot that would replace them.
+   * Computes which entries to retain for lagging peers: those after `index` (which is at most `through`), up to
+   * `maxBytes`. A peer lags from the start of its transfer until `getMatchIndex(peer)` reaches `through`. Entries are
+   * worth retaining while they are smaller than the snapshot that would replace them.
    */
   computeRetention(
     through: number,

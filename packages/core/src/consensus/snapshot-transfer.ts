@@ -1,7 +1,7 @@
 /**
  * Decides which chunks of a snapshot a leader sends to one peer next (Raft §7):
  *
- *   ask for the newest snapshot ──► read and send chunks, at most a window beyond `acknowledged` ──► installed
+ *   ask for the newest snapshot ──► read and send chunks, at most a window beyond the last ack ──► installed
  *                                         ▲                           │
  *                                         └── resend from the peer's offset, after a gap or when the transfer stalls
  */
@@ -14,7 +14,10 @@ export interface SnapshotTransferOptions {
   readonly chunkBytes: number;
   /** Maximum number of chunks that are being read, in flight, or not acknowledged. */
   readonly windowChunks: number;
-  /** Maximum size of the entries after a snapshot that stay in memory until its receiver has caught up. See `SnapshotSender.computeRetention`. */
+  /**
+   * Memory limit for the log entries that are retained until a snapshot's receiver has caught up. See
+   * `SnapshotSender.computeRetention`.
+   */
   readonly heldBytes: number;
 }
 
@@ -32,7 +35,7 @@ export interface ChunkRequest {
 
 export class SnapshotTransfer extends Archived {
   readonly #options: SnapshotTransferOptions;
-  /** Index of the snapshot. 0 until the newest one is known. */
+  /** Index of the snapshot. 0 until the first chunk has been read. */
   #index = 0;
   #sizeBytes = 0;
   /** The offset up to which the peer has stored the snapshot. */

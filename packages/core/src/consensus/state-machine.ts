@@ -51,8 +51,8 @@ export interface SnapshotSource {
   /** The applied index of the state. */
   readonly index: number;
   /**
-   * Does one slice of the work that must precede `read`, and returns whether it is complete. Absent if there is no such
-   * work.
+   * Does one slice of the work that must precede `read`. Returns true once all of that work is done. Absent if there is
+   * no such work.
    */
   prepare?(): boolean;
   /** Returns the next `sizeMax` bytes: fewer at the end, and an empty array after that. */
@@ -68,7 +68,7 @@ export interface SnapshotStage {
   write(bytes: Uint8Array): void;
   /** Whether the snapshot is complete. */
   readonly whole: boolean;
-  /** Replaces the current state. The stage must be `whole`. */
+  /** Replaces the current state. The snapshot must be complete (see `whole`). */
   install(): void;
   discard(): void;
   /**
@@ -87,7 +87,7 @@ export interface SnapshotStage {
  *                    stage ──► (fill, flushStage) … finishStage ──► its outcome, and then the log's record ──► adopt
  *
  * Only one of `open`, `checkpoint`, `stage`, `flushStage`, `finishStage` may be in progress. Its outcome arrives later as a disk event with
- * the given token. The driver then passes it to `settle`.
+ * the given token. The driver then passes the outcome to `settle`.
  */
 export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /**

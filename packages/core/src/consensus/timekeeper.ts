@@ -17,7 +17,10 @@ export interface Timekeeper<Result, Query, Answer> {
   ): readonly Uint8Array[];
   /** Called with the result of each applied entry that was not a duplicate. */
   onApplied(nowUs: number, result: Result): void;
-  /** Called before `onTurn` if this leader could not serve requests for `durationUs`. That time must not count against clients. */
+  /**
+   * Called before `onTurn` if this leader could not serve requests for `durationUs`. That time must not count towards
+   * clients' deadlines, such as lease expiry.
+   */
   onUnserved?(nowUs: number, durationUs: number): void;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;

@@ -17,7 +17,7 @@ function entryAt(index: number, term = 2): Entry {
   return { index, term, origin, command: encodeKvRequest({ type: 'put', key: utf8(`k${index}`) }) };
 }
 
-/** Creates a store that has applied entries 1 to 3 of term 2, and has a checkpoint of them in progress. */
+/** Creates a store that has applied entries 1 to 3 of term 2, and starts a checkpoint. */
 function startCheckpoint() {
   const storage = new MemoryStorage();
   const machine = new DurableKvStateMachine({ storage });
@@ -40,7 +40,7 @@ describe('a store at index 3', () => {
     return checkpoints.reconcile({ snapshotIndex, entries } as Recovered);
   }
 
-  test('starts with a log that contains or directly follows that index', () => {
+  test('starts if the log contains that index or begins right after it', () => {
     expect(reconcile(1, entryAt(2), entryAt(3), entryAt(4))).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
     expect(reconcile(3)).toMatchObject({ snapshotIndex: 3, snapshotTerm: 2 });
   });

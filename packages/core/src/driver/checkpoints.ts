@@ -41,6 +41,7 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 /** Delay before another attempt when the disk was full. */
 const RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
+/** The store operation in progress. `making` creates a staged store, and `settingAside` quarantines a damaged store. */
 const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
 
 export type CheckpointProgress =
@@ -168,7 +169,7 @@ export class Checkpoints extends Archived {
     try {
       machine.checkpoint(this.#pendingToken, term);
     } catch (error) {
-      // No outcome will arrive, and a repair must not wait for one.
+      // Return to idle, because no outcome will arrive and a repair would wait forever.
       this.#job = 'idle';
       throw error;
     }
@@ -238,7 +239,7 @@ export class Checkpoints extends Archived {
     this.#clearPeerSnapshot();
   }
 
-  /** Replaces the state with the staged one, which the log now records. */
+  /** Replaces the current state with the staged state. The log must have recorded the staged store. */
   adopt(): void {
     assert(this.stagedSnapshot !== null, 'only a durable snapshot is adopted');
     this.#machine.adopt();

@@ -207,7 +207,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#step({ type: 'flush' });
       this.#runEffects();
       this.#heldFrames.release(this.#persistedMark);
-      // Peers and the disk can work while this member applies entries.
+      // Send and write first, so that peers and the disk can work while this member applies entries.
       this.#options.world.network.flush?.();
       this.#write();
       this.#apply();

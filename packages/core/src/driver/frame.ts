@@ -74,7 +74,7 @@ export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** A payload of this size or more is sent without copying. For a smaller one, a copy is cheaper than a second write. */
+/** Payloads of at least this size are sent without copying. Below it, a copy is cheaper than a second write. */
 const LARGE_BYTES = 4 * 1024;
 
 interface WrappedFrame {

@@ -20,8 +20,8 @@ export interface ClientPort<Result, Answer> {
   /** Reports something that operators must know about `member`. This member keeps running. */
   onWarning?(code: string, member: number, message: string): void;
   /**
-   * Called when this member starts waiting to be added to a cluster. `informedBy` is the peer that reported this, and
-   * `memberId` is the lowest member ID that can be added. 0 means unknown.
+   * Called when this member starts waiting to be added to a cluster. `informedBy` is the peer that reported that the
+   * cluster exists, and `memberId` is the lowest member ID that can be added. 0 means unknown.
    */
   onWaits?(informedBy: number, memberId: number): void;
   /** Reports an event for the log and for metrics. */
@@ -68,13 +68,15 @@ export type ChangeOutcome =
 export interface DriverOptions<Message, Result, Query, Answer> extends RetentionOptions {
   readonly member: number;
   readonly directory: number;
-  /** Whether a peer can parse the cluster id at the end of a frame. Default: yes. The first releases cannot. */
+  /**
+   * Whether a peer can parse the cluster ID at the end of a frame, which the earliest releases cannot. Default: true.
+   */
   readonly readsCluster?: (peer: number) => boolean;
   readonly world: World;
   readonly codec: Codec<Message>;
   readonly createReplica: (outbox: Outbox<Message>) => Replica<Message>;
   readonly stateMachine: StateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
-  /** The same object as `stateMachine`, if it keeps its state on disk. */
+  /** Set this to the same object as `stateMachine` if that state machine keeps its state on disk. */
   readonly durable?: DurableStateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
   /** Proposes time-triggered commands, if the state machine has any. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
@@ -122,7 +124,7 @@ export type DriverStatus = ReplicaStatus & {
  * itself.
  */
 export interface DriverObserver<Message> {
-  /** The replica received a proposal. Ids ascend. */
+  /** The replica received a proposal. IDs are increasing. */
   onProposed(id: number): void;
   /** Called with a peer's message before the replica receives it. */
   onMessage(from: number, message: Message): void;

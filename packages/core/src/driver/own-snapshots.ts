@@ -31,6 +31,7 @@ import type { SnapshotRules } from './snapshot-install.ts';
 export const PART_FILE = 'snapshot.part';
 /** Maximum bytes between two syncs. One big sync at the end would delay the log's syncs. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
+/** `make` creates the file, and `empty` truncates it. */
 const STEPS = ['make', 'empty', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
 
 interface Job {
@@ -54,10 +55,10 @@ const JOB = record<Job>({
 /**
  * Writes this member's own snapshot in pieces, while the member keeps running:
  *
- *   make (create the file) ──► empty (truncate it) ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
+ *   create the file ──► truncate ──► append … (sync) … append ──► sync ──► rename ──► syncDirectory ──► written
  *
- * A crash at any point leaves either the old snapshot or the new one. After `begin`, each result that the writer `owns` goes to `onDisk`,
- * which at the end returns the snapshot.
+ * A crash at any point leaves either the old snapshot or the new one. After `begin`, call `onDisk` whenever `ownsToken` is true.
+ * The last call returns the snapshot.
  */
 export class SnapshotWriter extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
@@ -83,7 +84,7 @@ export class SnapshotWriter extends Archived {
     this.#job = { encoder, step: 'make', token, sizeBytes: 0, unsyncedBytes: 0, checksums: [] };
   }
 
-  /** Abandons the snapshot, unless it has reached the rename, after which it is nearly finished. */
+  /** Abandons the snapshot. Does nothing once the rename has begun, because the snapshot is then nearly finished. */
   cancel(): void {
     if (this.#job === null || this.#job.step === 'rename' || this.#job.step === 'syncDirectory') return;
     this.#job.encoder.close();
@@ -165,7 +166,7 @@ interface PendingRead {
   readonly snapshot: StoredSnapshot;
 }
 
-/** Uses the codec for a nullable snapshot, although this one is never null. */
+/** Reuses the nullable snapshot codec, although the snapshots here are never null. */
 const SNAPSHOT = STORED_SNAPSHOT as Codec<StoredSnapshot>;
 const PENDING_READ = record<PendingRead>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
 /** The index is not stored, because a waiting peer always waits for the newest snapshot (index 0). */
@@ -176,8 +177,8 @@ const WAITING_REQUEST = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
 );
 
 /**
- * Reads snapshot chunks for peers. A snapshot is retained until `close` has been called for every peer that reads it,
- * even if there are newer ones.
+ * Reads snapshot chunks for peers. A snapshot is retained, even after it is superseded, until `close` has been called
+ * for every peer that reads it.
  */
 export class SnapshotReads extends Archived {
   readonly #submit: (operation: DiskOperation) => number;

@@ -1,4 +1,4 @@
-/** The registry of replication protocols. No other production code refers to a specific one. */
+/** The registry of replication protocols. No other production code refers to a specific protocol. */
 import { assert } from '../base/assert.ts';
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';

@@ -47,8 +47,8 @@ const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, Sna
 export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
 
 /**
- * Maximum size of the commands that one iteration applies, counting `ENTRY_OVERHEAD_BYTES` of overhead for each. Small puts of
- * that total size take about 20 ms.
+ * Maximum total size of the commands that one iteration applies, counting `ENTRY_OVERHEAD_BYTES` extra per command.
+ * Applying that many bytes of small puts takes about 20 ms.
  */
 const MAX_BYTES_PER_ITERATION = 128 * 1024;
 const ENTRY_OVERHEAD_BYTES = 128;
@@ -62,7 +62,7 @@ const QUEUED_ENTRY = record<QueuedEntry>({ entry: entryCodec, after: varint });
 
 /**
  * Applies committed entries in order, once they are durable. One iteration applies only a limited batch, because a
- * member that is catching up may have a hundred thousand of them.
+ * member that is catching up may have a hundred thousand entries queued.
  */
 export class Applier<Result> extends Archived {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;

@@ -20,13 +20,16 @@ export interface RetentionOptions {
   readonly trailingBytes?: number;
 }
 
-/** A snapshot writes the whole state, but recording a store's checkpoint writes only one log record. */
+/**
+ * This default is higher than with a durable store: a snapshot writes the whole state, whereas recording a store's
+ * checkpoint writes one log record.
+ */
 const SNAPSHOT_ENTRIES = 100_000;
 const DURABLE_SNAPSHOT_ENTRIES = 10_000;
 const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
-/** Number of size samples within the smaller of the two byte limits. It determines how precisely sizes are tracked. */
+/** Resolution of size tracking: one sample is taken per 1/`SAMPLE_COUNT` of the smaller byte limit. */
 const SAMPLE_COUNT = 64;
 
 /** Size of all commands applied up to `index`. */
@@ -69,8 +72,8 @@ export class Retention extends Archived {
   }
 
   /**
-   * Whether a snapshot at `index` is due. `snapshotIndex` is the index of the previous snapshot, and `costBytes` the
-   * estimated size of the new one.
+   * Whether a snapshot at `index` is due. `snapshotIndex` is the index of the previous snapshot, and `estimatedBytes`
+   * is the expected size of the new snapshot.
    */
   isDue(snapshotIndex: number, index: number, costBytes = 0): boolean {
     if (index - snapshotIndex >= this.#snapshotEntries) return true;

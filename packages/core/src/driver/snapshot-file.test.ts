@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { BytesSource, SnapshotDecoder, SnapshotEncoder } from './snapshot-file.ts';
 
 const NAME = { index: 2 ** 40 + 7, term: 3 };
-const BODY = utf8('the state of a machine, of which there is only one at an index');
+const BODY = utf8('some arbitrary bytes that stand in for the state machine state');
 const malformedError = expect.objectContaining({ code: 'MalformedBytes' });
 
 function encodeSnapshot(maxBytes: number): Uint8Array {

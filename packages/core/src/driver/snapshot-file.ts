@@ -40,7 +40,9 @@ export const SNAPSHOT_NAME_OR_NULL = converted<SnapshotName | null, SnapshotName
   (name) => (name.index === 0 ? null : name),
 );
 
-/** Receives the bytes of a state. `pauses` is backpressure: nothing may be written while it is true. */
+/**
+ * Receives the bytes of a snapshot. The `pauses` flag signals backpressure: nothing may be written while it is true.
+ */
 export type SnapshotSink = Pick<SnapshotStage, 'write' | 'whole'> & { readonly pauses?: boolean };
 
 const MAGIC = 0x53444c50;
@@ -253,7 +255,7 @@ export interface StoredSnapshot {
   readonly index: number;
   readonly term: number;
   readonly sizeBytes: number;
-  /** Checksum of each piece of `pieceBytes`, so that damaged data is never sent to others (zoo rule R20). */
+  /** One checksum per `pieceBytes` of the file, so that damaged data is never sent to peers (zoo rule R20). */
   readonly checksums: readonly number[];
   readonly pieceBytes: number;
 }

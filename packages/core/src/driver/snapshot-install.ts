@@ -35,13 +35,13 @@ export const ARRIVING_FILE = 'snapshot.arriving';
 /** Maximum number of chunk writes in progress, which bounds memory use. A leader's send window is smaller than this. */
 const MAX_PENDING_APPENDS = 16;
 
-/** The decisions for storing snapshots. Tests replace one at a time to inject bugs. */
+/** The rules for storing snapshots. Tests replace one rule at a time to inject bugs. */
 export interface SnapshotRules {
   /** Whether a chunk follows the stored part without a gap. */
   readonly fits: (offset: number, sizeBytes: number) => boolean;
   /** Whether a chunk belongs to the snapshot that is arriving. */
   readonly continues: (arriving: SnapshotName, chunk: SnapshotName) => boolean;
-  /** Whether the file is synced before the log records it. */
+  /** Whether a received snapshot's file is synced before the log records it. */
   readonly syncsArrived: () => boolean;
   /** Whether the directory is synced after the rename, before the log records the file. */
   readonly syncsName: () => boolean;
@@ -313,6 +313,7 @@ export class SnapshotLoader extends Archived {
   }
 }
 
+/** `named` means that the rename is durable. */
 const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'named'] as const;
 /** A no-op disk operation, used in place of a step that a test omits. */
 const NO_OP: DiskOperation = { type: 'list' };

@@ -126,7 +126,7 @@ it("starts no local snapshot until the log has recorded the leader's newer one (
   expect(new Member(member.disk).lastEvent('start').recovered.snapshotIndex).toBe(5);
 });
 
-it('begins no second snapshot until the log has recorded the first, so that each record has its own file (R17)', () => {
+it('starts no second snapshot until the log has recorded the first (R17)', () => {
   const member = new Member();
   member.emit(...createEntries(3).map(persistEffect), ...createEntries(3).map(applyEffect));
   member.runDisk('log', 'sync');

@@ -1,8 +1,8 @@
 /**
- * The snapshot files of one member. Peers are sent the newest.
+ * The snapshot files of one member. Peers receive the newest snapshot.
  *
  *   own     source ──► writer ──► renamed durably ──► recorded in the log ──► adopt
- *   peer's  chunks ──► arrival ──► whole ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
+ *   peer's  chunks ──► file ──► complete ──► install: sync ──► loader, into a stage ──► renamed ──► recorded ──► adopt
  *   start   loader, into a stage ──► started
  *
  * Only a few pieces are in memory: one being written, one being loaded, the chunks that a leader has in flight,
@@ -115,7 +115,7 @@ export class Snapshots extends Archived {
     return this.#newest?.index ?? 0;
   }
 
-  /** Whether a snapshot is being written, or a peer's is being installed. */
+  /** Whether a local snapshot is being written, or a peer's snapshot is being installed. */
   get isBusy(): boolean {
     return this.#writer.isBusy || this.#arrival.completeSnapshot !== null;
   }
@@ -218,7 +218,7 @@ export class Snapshots extends Archived {
 
   // ── snapshots from the leader ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Stores a chunk from the leader. Returns the reply, or null if it must wait for the disk. */
+  /** Stores a chunk from the leader. Returns the reply, or null if the reply must wait for the disk. */
   store(chunk: Chunk): StoreProgress | null {
     return this.#arrival.store(chunk);
   }

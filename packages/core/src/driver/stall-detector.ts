@@ -17,11 +17,11 @@ export interface Stalls {
   readonly log: boolean;
   /** Whether a store checkpoint is overdue. */
   readonly checkpoint: boolean;
-  /** Whether committed entries have waited too long for a hanging or full store. */
+  /** Whether committed entries have waited too long because the store is hung or full. */
   readonly apply: boolean;
 }
 
-/** The stall decisions. Tests replace one at a time to inject bugs. */
+/** The rules for handling stalls. Tests replace one rule at a time to inject bugs. */
 export interface StallRules {
   /** Decides whether a member may lead. */
   readonly fitness: (stalls: Stalls, isRepairing: boolean) => Fitness;

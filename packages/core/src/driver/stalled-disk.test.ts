@@ -98,7 +98,7 @@ describe('the stall detector', () => {
     expect(detector.log).toBe(false);
   });
 
-  it('reports a steadily slow store only once, but still reports it if it then hangs', () => {
+  it('reports a steadily slow store only once, and again if the store later hangs', () => {
     const detector = new StallDetector(SECOND_US);
     observeCheckpointWait(detector, 0, 7, 1);
     expect(detector.checkpoint).toBe(true);

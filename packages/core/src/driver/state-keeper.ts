@@ -238,7 +238,7 @@ export class StateKeeper extends Archived {
     this.#retention.forcedSnapshotIndex = this.#options.stateMachine.appliedIndex();
   }
 
-  /** Records the store's checkpoint in the log if `snapshotSoon` has requested it. */
+  /** Records the store's checkpoint in the log if `scheduleSnapshot` has requested that. */
   recordIfRequested(): void {
     if (this.snapshotIndex < this.#retention.forcedSnapshotIndex) this.#maybeRecordStore();
   }
@@ -284,8 +284,8 @@ export class StateKeeper extends Archived {
   }
 
   /**
-   * Records the store's checkpoint in the log, which may then drop the entries that the store holds durably, but no
-   * later ones (zoo rule R29).
+   * Records the store's checkpoint in the log. The log may then drop only the entries that are durable in the store
+   * (zoo rule R29).
    */
   #maybeRecordStore(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
@@ -329,10 +329,7 @@ export class StateKeeper extends Archived {
     }
   }
 
-  /**
-   * Records a peer's snapshot in the log. If this member is writing its own snapshot, that one is older and must be
-   * recorded first.
-   */
+  /** Records a peer's snapshot in the log. Any local snapshot in progress is older, so it must be recorded first. */
   #maybeRecordArrived(): void {
     const { arrivedSnapshot } = this.#snapshots;
     if (arrivedSnapshot !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting)
@@ -343,7 +340,7 @@ export class StateKeeper extends Archived {
     if (stored === null) return;
     this.#driver.step({ type: 'snapshotStored', ...stored });
     this.#driver.runEffects();
-    // The replica did not request an installation, because the state is already ahead of the snapshot.
+    // Drop a complete snapshot that the replica chose not to install, because the state is already ahead of it.
     if (stored.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
       this.#snapshots.drop();
   }

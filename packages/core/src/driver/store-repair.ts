@@ -11,10 +11,10 @@ import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
  * the whole snapshot to a file.
  */
 const REPAIR_TIMEOUTS = 300;
-/** Number of election timeouts for which a member that may have no peers waits for a leader to contact it. */
+/** How long, in election timeouts, a member waits to hear from a leader if it might be the cluster's only member. */
 const NO_PEER_TIMEOUTS = 10;
 
-/** The repair decisions. Tests replace one at a time to inject bugs. */
+/** The repair rules. Tests replace one rule at a time to inject bugs. */
 export interface RepairRules {
   /** Whether a member of a cluster of this size can be repaired. The size is 0 if it is unknown. */
   readonly canRepair: (members: number) => boolean;
@@ -51,7 +51,7 @@ export class StoreRepair extends Archived {
   readonly #aloneTimeoutUs: number;
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
-  /** Whether the damaged state has been quarantined, which frees its name for the snapshot. */
+  /** Whether the damaged state has been quarantined, so that the snapshot can reuse its file name. */
   isQuarantined = false;
   #reason = '';
   #lastProgressUs = 0;

@@ -31,8 +31,8 @@ export const DEFAULT_LIMITS: RequestLimits = { txnOps: MAX_TXN_OPS, requestBytes
 
 /**
  * The hard limits from rules version 1 on. Each member may apply lower limits to its own clients. The number of
- * operations is limited only by their size. A message between members holds at most 4 MiB, of which other requests in
- * the same batch may need 1 MiB.
+ * operations is limited only by their total size. The size limit leaves room in a 4 MiB message for up to 1 MiB of
+ * other requests in the same batch.
  */
 export const HIGHEST_LIMITS: RequestLimits = {
   txnOps: Number.MAX_SAFE_INTEGER,

@@ -20,7 +20,8 @@ import {
 
 const FORMAT = 2;
 /**
- * Each nested transaction uses at least one operation of its parent. The client request around it is one more level.
+ * Maximum nesting depth. Each nested transaction uses up at least one of its parent's operations, and the enclosing
+ * client request adds one level.
  */
 const MAX_DEPTH = MAX_TXN_OPS + 2;
 
@@ -72,7 +73,7 @@ export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' =
   return request;
 }
 
-/** Whether the bytes are a request that may delete many keys. Much faster than decoding them. */
+/** Whether the bytes encode a request that may delete many keys. This is much faster than a full decode. */
 export function isDeletion(bytes: Uint8Array): boolean {
   if (bytes[0] !== FORMAT) return false;
   const reader = new ByteReader(bytes, 'shared');
@@ -269,7 +270,7 @@ function decodeRange(reader: ByteReader): RangeRequest {
 
 function decodeTxn(reader: ByteReader, depth: number): TxnRequest {
   const compare: Compare[] = [];
-  // An excessive count cannot loop for long: each element takes at least one byte, so the reader throws
+  // A corrupt count cannot cause a long loop: each element takes at least one byte, so the reader soon throws
   // `MalformedBytes`.
   for (let remaining = reader.varint(); remaining > 0; remaining--) compare.push(decodeCompare(reader));
   const branches = [0, 1].map(() => {

@@ -9,7 +9,7 @@ import { generationPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import { versionSize } from './version-reader.ts';
 
-/** Bytes that one step reads. Each version counts as `VERSION_BYTES` plus its key and value. */
+/** Bytes that one step reads. Each version counts as `VERSION_OVERHEAD_BYTES` plus its key and value. */
 const STEP_BYTES = 1024 * 1024;
 const VERSION_BYTES = 200;
 
@@ -28,8 +28,8 @@ export class Compaction {
 
   /** Starts removing versions after a compaction. `previousRevision` is the revision of the preceding compaction. */
   begin(previousRevision: number): void {
-    // Past versions are grouped into generations by revision (past-key.ts). The preceding compaction empties all
-    // generations before its own, so they are skipped.
+    // Past versions are grouped into generations by revision (past-key.ts). Skip the generations before
+    // `previousRevision`, because the preceding compaction empties them.
     const start = generationPrefix(revisionToGeneration(Math.max(0, previousRevision)));
     if (this.#nextKey === null || compareBytes(start, this.#nextKey) < 0) this.#nextKey = start;
   }
@@ -39,7 +39,7 @@ export class Compaction {
     this.#nextKey = EMPTY_BYTES;
   }
 
-  /** Cancels the removal, because the versions were replaced by those of a snapshot. */
+  /** Cancels the compaction, because a snapshot has replaced all versions. */
   reset(): void {
     this.#nextKey = null;
   }

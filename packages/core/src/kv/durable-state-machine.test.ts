@@ -152,7 +152,7 @@ describe('a durable state machine', () => {
   it('finds a lease’s keys in a store that was just opened, or that came from a peer (LE5)', () => {
     const log = [
       entry(1, { type: 'leaseGrant', id: LEASE, ttlSeconds: 2 }),
-      entry(2, { type: 'put', key: utf8('on it'), lease: LEASE }),
+      entry(2, { type: 'put', key: utf8('leased'), lease: LEASE }),
       put(3),
     ];
     const storage = new MemoryStorage();
@@ -162,7 +162,7 @@ describe('a durable state machine', () => {
     settle(machine, storage, 'done');
     storage.crash();
     machine = open(storage);
-    const leaseWithKey = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('on it')] } };
+    const leaseWithKey = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('leased')] } };
     expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
 
     const other = new MemoryStorage();
@@ -263,7 +263,7 @@ describe('large values', () => {
     expect(valueAt(store, 5)).toEqual(largeValue('current'));
   });
 
-  it('stay in a snapshot that was opened before they were compacted (T9)', () => {
+  it('remain readable from a snapshot that was opened before they were compacted (T9)', () => {
     const store = new Store();
     store.apply('raise', putLarge('first'), putLarge('second'));
     store.checkpoint();
@@ -273,7 +273,7 @@ describe('large values', () => {
     expect(openSnapshot.rest()).toEqual(expectedBytes);
   });
 
-  it('stay inline for older releases until the cluster has raised the rules version (T9)', () => {
+  it('stay inline, so that older releases can read them, until the rules version is raised (T9)', () => {
     const store = new Store();
     store.apply(putLarge('first'), putLarge('second'));
     store.checkpoint();

@@ -31,12 +31,12 @@ const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
 /** Size of the changes in memory at which compaction waits for the next checkpoint. */
 const COMPACTION_BYTES = 4 * 1024 * 1024;
 /**
- * Compaction steps per checkpoint that are allowed even above `COMPACTION_BYTES`, so that heavy writes cannot starve
- * compaction.
+ * Compaction steps per checkpoint that are allowed even above `COMPACTION_PAUSE_BYTES`, so that heavy writes cannot
+ * starve compaction.
  */
 const COMPACTION_STEPS = 4;
 
-/** Size of the entries that are indexed before the first read. The owner calls `buildIndexes` for the rest. */
+/** How many bytes of entries are indexed when the store opens. The owner calls `buildIndexes` for the rest. */
 const INDEXED_AT_OPEN_BYTES = 16 * 1024 * 1024;
 
 export interface DurableKvOptions {
@@ -167,7 +167,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (!this.#isLost) this.#store.reportDamage(error);
   }
 
-  /** The current store, for its background checks, or null if it is not open yet. */
+  /** The current store, exposed for background integrity checks. Null if it is not open yet. */
   get openStore(): OpenStore | null {
     return this.#currentStore;
   }
@@ -251,7 +251,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   /**
-   * Safe to call when no snapshot is being staged, which happens if a leader restarts the transfer with a newer one.
+   * Safe to call when no snapshot is being staged, as happens if a leader restarts the transfer with a newer snapshot.
    */
   discardStage(): void {
     this.#staging?.store.close();

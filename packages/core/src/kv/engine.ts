@@ -21,9 +21,11 @@ export interface Tree {
   has(key: Uint8Array): boolean;
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
-  /** May take time in proportion to the result. */
+  /** Counts the keys in [from, to). May take time proportional to the count. */
   count(from: Uint8Array, to: Uint8Array | null): number;
-  /** Returns the key after the first `keyCount` keys of [from, to), or null if the range has fewer. Cheap per key. */
+  /**
+   * Returns the key after the first `keyCount` keys of [from, to), or null if there is no such key. Skipping is cheap.
+   */
   skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null;
   /** Returns another handle to the same tree, which must be closed separately. Later transactions do not change it. */
   snapshot(): Tree;
@@ -39,7 +41,7 @@ export interface Change {
 }
 
 export interface Transaction {
-  /** Changes by the name of their tree, ordered by key. Each key occurs once. */
+  /** Each tree's changes, keyed by tree name and sorted by key. A key occurs at most once per tree. */
   readonly changes: ReadonlyMap<string, readonly Change[]>;
   /**
    * Replaces the engine's metadata record. The record describes the data, so both must change atomically (zoo rule
@@ -65,8 +67,8 @@ export interface Engine {
   /** Size on disk. */
   readonly sizeBytes: number;
   /**
-   * A reusable buffer for encoding a transaction's changes. Absent if the engine retains the changes, which then need
-   * their own memory.
+   * A reusable buffer for encoding a transaction's changes. Absent if the engine keeps references to the changes, in
+   * which case each change needs its own buffer.
    */
   readonly memory?: ByteWriter;
   /** A native CRC-32 for large values, equivalent to zlib's `crc32`. */

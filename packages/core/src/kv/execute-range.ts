@@ -11,14 +11,14 @@ export const MAX_FOUND_KEYS = 2_000_000;
 
 type Sortable = Pick<Version, 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'>;
 
-/** Whether a read would return or sort more than `MAX_FOUND_KEYS` keys. */
+/** Whether a read would return or sort more than `MAX_RESULT_KEYS` keys. */
 export function exceedsKeyLimit(store: VersionedStore, request: RangeRequest): boolean {
   if (request.countOnly === true || (request.rangeEnd?.length ?? 0) === 0) return false;
   if (!needsFullScan(request) && (request.limit ?? 0) <= MAX_FOUND_KEYS) return false;
   return store.count(request.key, upperBound(request.key, request.rangeEnd), store.revision) > MAX_FOUND_KEYS;
 }
 
-/** Whether all keys in the range must be read: without a limit, or before sorting or filtering. */
+/** Whether all keys in the range must be read, because the request has no limit, or sorts or filters its results. */
 function needsFullScan(request: RangeRequest): boolean {
   return (request.limit ?? 0) <= 0 || (request.sortOrder ?? 'none') !== 'none' || hasFilter(request);
 }

@@ -37,7 +37,7 @@ export interface KvState {
   readonly store: VersionedStore;
   readonly leases: LeaseTable;
   readonly auth: AuthTable;
-  /** The version of the rules that the cluster has agreed on; see rules.ts. */
+  /** The rules version that the cluster has agreed on; see rules.ts. */
   readonly rules: number;
 }
 
@@ -184,7 +184,8 @@ function checkPut({ store, leases }: KvState, put: PutRequest, { inTxn, deleted 
   const { lease: id = NO_LEASE } = put;
   const leaseError: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
   const needsKey = put.ignoreValue === true || put.ignoreLease === true;
-  // etcd 3.4.23 ignores what the transaction itself has deleted, and then every member crashes at the put.
+  // Keys that this transaction has deleted count as missing. etcd 3.4.23 overlooks them, so such a put crashes all of
+  // its members.
   const isMissing = needsKey && (store.get(put.key) === undefined || deleted.has(put.key));
   const keyError: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
   // etcd checks the lease first in a single put, and the key first in a transaction.
@@ -204,7 +205,7 @@ function run(state: KvState, plan: Plan): ResponseOp {
   }
 }
 
-/** Leaves the header's revision at 0, as etcd does for nested transactions. `execute` sets it for the outermost one. */
+/** Leaves the header's revision at 0, as etcd does for nested transactions. `execute` sets the outermost header. */
 function runBranch(state: KvState, succeeded: boolean, plans: readonly Plan[]): TxnResponse {
   const responses = plans.map((plan) => run(state, plan));
   return { type: 'txn', header: { revision: 0 }, succeeded, responses };

@@ -118,7 +118,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     fork.#values.close();
   }
 
-  /** Call only on snapshots and forks. Otherwise the owner of the underlying stores closes them. */
+  /** Call only on snapshots and forks. The original's underlying stores are closed by their owner. */
   close(): void {
     this.#versions.close();
     this.#values.close();

@@ -17,7 +17,7 @@ function toEntry(index: number, request: KvRequest): Entry {
   return { term: 1, index, origin, command: encodeKvRequest(request) };
 }
 
-/** Three machines: one on disk, one in memory, and a reference that executes each entry in one step. */
+/** Three state machines: one on disk, one in memory, and a reference that executes each entry in one step. */
 class Members {
   readonly storage = new MemoryStorage();
   readonly durable = new DurableKvStateMachine({ storage: this.storage });

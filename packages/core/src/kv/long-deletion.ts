@@ -1,5 +1,5 @@
 /**
- * Deletes many keys in steps of a few milliseconds, before the entry that requests it is applied. The steps change a
+ * Deletes many keys in steps of a few milliseconds each, before the deletion's log entry is applied. The steps change a
  * fork of the state, so a partial deletion is never visible and can be dropped safely.
  */
 import { EMPTY_BYTES } from '../base/bytes.ts';

@@ -20,7 +20,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   #chunks: Chunk<Value>[] = [];
   #size = 0;
   #owner: object = {};
-  /** Index of the last chunk that changed. Changes often come in key order, so it is tried first. */
+  /** Index of the most recently changed chunk. It is tried first, because changes often come in key order. */
   #lastChangedChunk = 0;
 
   get size(): number {

@@ -133,8 +133,9 @@ export class OpenStore {
   }
 
   /**
-   * Lets the next checkpoint add checksums to about `maxBytes` more of the data that an older release wrote. Returns false if there
-   * is nothing to do at the moment. The first call must wait until the members' hashes agree, or damage would get a valid checksum.
+   * Schedules roughly `maxBytes` more of an older release's data to get checksums at the next checkpoint. Returns false
+   * if there is nothing to do at the moment. Do not call it until the members' hashes agree, or damaged data would get
+   * a valid checksum.
    */
   addChecksums(maxBytes: number): boolean {
     return this.#hasChecksumRules && this.checksums.planBackfill(maxBytes);

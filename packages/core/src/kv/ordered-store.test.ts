@@ -24,7 +24,7 @@ function check({ store, advanceCommit }: Subject, numbers: readonly number[]): v
 
 const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>(), advanceCommit: () => undefined });
 
-/** An overlay whose layers are frozen, settled and thawed by the test. */
+/** Creates an overlay whose commits (freeze, then settle or thaw) are driven by the test. */
 function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
   const store = new OverlayStore(engine.tree('t'), BYTES);
@@ -76,8 +76,8 @@ describe('an overlay', () => {
     store.put(utf8('kept'), utf8('2'));
     store.delete(utf8('gone'));
     store.put(utf8('new'), utf8('1'));
-    store.put(utf8('passing'), utf8('1'));
-    store.delete(utf8('passing'));
+    store.put(utf8('transient'), utf8('1'));
+    store.delete(utf8('transient'));
     expect([...store.freeze()]).toEqual([
       { key: utf8('gone'), bytes: null, existed: true },
       { key: utf8('kept'), bytes: utf8('2'), existed: true },

@@ -8,7 +8,7 @@ export interface OrderedStore<Value> {
   put(key: Uint8Array, value: Value): void;
   /** Inserts a key that the store must not have yet. This can be faster than `put`, because it needs no lookup. */
   add(key: Uint8Array, value: Value): void;
-  /** Replaces a value by the result of `change`, with a single search. `change` must not use this store. */
+  /** Replaces a value with the result of `change`, using a single search. `change` must not use this store. */
   update(key: Uint8Array, change: (previous: Value | undefined) => Value): void;
   /** Deletes a key, and returns whether the store had it. */
   delete(key: Uint8Array): boolean;
@@ -27,7 +27,7 @@ export interface OrderedStore<Value> {
   countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount;
   /** Returns a separate store with the same contents. Both can change afterwards. The caller closes it. */
   snapshot(): OrderedStore<Value>;
-  /** Returns a copy like `snapshot`. If only the copy changes from now on, `join` can adopt its changes. */
+  /** Like `snapshot`, but `join` can later adopt the copy's changes, provided that the original does not change. */
   fork(): OrderedStore<Value>;
   /** Atomically adopts the changes of a fork, and closes the fork. */
   join(fork: OrderedStore<Value>): void;

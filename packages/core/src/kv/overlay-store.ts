@@ -137,9 +137,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#merge(from, to, 'descending', visit);
   }
 
-  /**
-   * Takes as long as the tree's count plus a scan of the layers, except for the count of all keys, which is tracked.
-   */
+  /** Counting all keys takes constant time. Any other range costs a count in the tree plus a scan of the layers. */
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to === null && compareBytes(from, LOWEST_KEY) <= 0) return this.#size;
     if (to !== null && compareBytes(from, to) >= 0) return 0;

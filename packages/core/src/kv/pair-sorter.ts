@@ -37,7 +37,7 @@ export class PairSorter {
   }
 
   /**
-   * Does a bounded part of the merging. Returns true if no merge is pending. `isLast` means that no more pairs will be
+   * Does a bounded part of the merging. Returns true if no merge is pending. `isInputDone` means that no more pairs will be
    * added.
    */
   step(isLast: boolean): boolean {

@@ -74,7 +74,7 @@ export function readPastKey(bytes: Uint8Array): {
   }
   const high = readU32(bytes, end + 2);
   const low = readU32(bytes, end + 6);
-  // Avoids multiplying by 2^32, after which V8 would heap-allocate the revisions of every version.
+  // Multiply only when necessary: the result is a double, which makes V8 heap-allocate every version's revisions.
   const main = high === 0 ? low : high * 0x100000000 + low;
   return { key: length === key.length ? key : key.slice(0, length), main, sub: readU32(bytes, end + 10) };
 }

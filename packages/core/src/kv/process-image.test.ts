@@ -16,7 +16,7 @@ function apply(machine: DurableKvStateMachine, ...requests: readonly KvRequest[]
 
 const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
 
-test('a machine restored mid-checkpoint has its durable, in-flight and not yet checkpointed changes', () => {
+test('a state machine restored mid-checkpoint keeps its durable, in-flight and unwritten changes', () => {
   const storage = new MemoryStorage();
   const original = new DurableKvStateMachine({ storage });
   const complete = (): void => {

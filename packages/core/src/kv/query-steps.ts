@@ -1,4 +1,4 @@
-/** Answers queries about leases, and read-only transactions, in steps of about a millisecond. Each `yield` ends a step. */
+/** Answers lease queries and read-only transactions in steps of about a millisecond. Each `yield` ends a step. */
 import { AssertionError } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
 import type { AuthTable } from './auth/auth-table.ts';

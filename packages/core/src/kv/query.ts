@@ -16,7 +16,7 @@ import type { VersionsView } from './versioned-store.ts';
 
 /** The placeholder log position of a query. */
 const NO_ENTRY = { index: 0, term: 0 };
-/** Steps that run synchronously. A query that finishes within them is answered immediately. */
+/** Number of steps that run synchronously. A query that finishes within that many steps is answered immediately. */
 const INLINE_STEPS = 3;
 
 /** Key-value pairs in response order. Each `next` takes about a millisecond, and may return none. */
@@ -42,7 +42,7 @@ export class LongRange implements PairStream {
     this.#bufferedPairs = buffered;
   }
 
-  /** Whether the pairs are sorted, which takes memory for all of them. */
+  /** Whether the read sorts its pairs, which requires holding all of them in memory. */
   get isSorted(): boolean {
     return this.#reader.isSorted;
   }

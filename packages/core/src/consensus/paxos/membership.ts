@@ -109,7 +109,7 @@ export class Membership extends Archived {
 
   /**
    * Adopts the first leader's member list even before it is known to be chosen, because bootstrapping members must
-   * agree on who owns which ballot. Returns whether it differs from this member's own list. Later configurations have
+   * agree on who owns which ballot. Returns whether that list differs from this member's own list. Later configurations have
    * fixed-owner ballots, and take effect once they are chosen.
    */
   adoptInitial(entry: Entry): boolean {
@@ -133,7 +133,7 @@ export class Membership extends Archived {
     if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
   }
 
-  /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
+  /** Stops this member, because its ID is permanently bound to another data directory (zoo rule R26). */
   stopAsReplaced(): void {
     this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
@@ -141,8 +141,9 @@ export class Membership extends Archived {
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
 
   /**
-   * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
-   * ID. `reported` lists the configurations from promises, which may have been chosen.
+   * Classifies a sender. A removed member may not know of its removal yet, and at most one data directory may use a
+   * member ID. `reported` lists the configurations that promises reported; any of those configurations may have been
+   * chosen.
    */
   classifySender(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';

@@ -16,8 +16,9 @@ export type ElectorateMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       /**
-       * Above 0 in a leadership transfer, so that members respond despite a live leader. With leases it is that
-       * leader's ballot, and otherwise 1, because older members read a boolean here.
+       * Nonzero during a leadership transfer, which tells members to respond even though they have a live leader. With
+       * leases, the value is that leader's ballot. Without leases it is 1, because older releases decode a boolean
+       * here.
        */
       readonly handover: number;
     }
@@ -57,7 +58,7 @@ export type ElectorateMessage =
     }
   /** The sender has promised the higher `ballot`. `leader` is the leader that it heard from recently, or 0. */
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
-  /** The sender has compacted entries that the candidate of this ballot needs. The candidate must learn them before it can lead. */
+  /** The sender has compacted entries that this ballot's candidate must learn before it can lead. */
   | { readonly type: 'behind'; readonly ballot: number }
   /** The leader asks the receiver to take over leadership. */
   | { readonly type: 'takeOver'; readonly ballot: number }

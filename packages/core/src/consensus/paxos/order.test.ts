@@ -5,7 +5,7 @@ import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
 const LOG_WITH_LATE_ENTRY = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
 
-describe('a late entry (from an older leader, but after an entry of a newer leader)', () => {
+describe('a late entry (an older leader’s entry that follows a newer leader’s entry)', () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
     const recovered = { term: 6, accepted: LOG_WITH_LATE_ENTRY, chosenIndex: 3 };
     const appliedEntries = effectsOfType(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);

@@ -51,7 +51,7 @@ export class PaxosBench extends Bench<PaxosMessage> {
     return this.receive(from, { type: 'accepted', ballot: this.ballot, round, ...range });
   }
 
-  /** Becomes leader, with a majority's promises that report the given proposals. */
+  /** Becomes leader by receiving promises from a majority. Each promise reports the given proposals. */
   lead(reported: readonly Accepted[] = []): this {
     this.advanceClock(ELECTION_US);
     for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, reported);

@@ -1,9 +1,9 @@
 /**
- * Multi-Paxos (Lamport, "Paxos Made Simple", here PMS; § = its sections). Each member is proposer, acceptor and learner. The leader is
+ * Multi-Paxos (Lamport, "Paxos Made Simple", cited as PMS; § refers to its sections). Each member is proposer, acceptor and learner. The leader is
  * the proposer whose ballot a majority has promised. Where to find the parts of the paper:
  *
  *   §2.2 phase 1, prepare and promise    election.ts; candidacy.ts collects the promises
- *        phase 2, accept                 leadership.ts proposes and counts; this file accepts (`#onAccept`); slots.ts has what was accepted
+ *        phase 2, accept                 leadership.ts proposes and counts votes; this file accepts (`#onAccept`); slots.ts has what was accepted
  *   §2.3 learning                        this file (`#learn`)
  *   §2.5 proposal numbers                ballots.ts
  *   §3   a new leader fills the gaps     this file (`#onElected`)
@@ -69,7 +69,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #persistedChosenIndex = 0;
   /** The highest term of the applied entries (SPEC.md, "Order"). */
   #appliedTerm = 0;
-  /** Everything up to this index is chosen, or accepted at the ballot `#throughBallot`. */
+  /** Everything up to this index is chosen, or accepted at the ballot `#matchBallot`. */
   #throughIndex = 0;
   #throughBallot = 0;
   /** Null unless this member leads. */
@@ -350,7 +350,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       this.#proposeAt(candidacy.reportedAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
     }
     this.#leadership.firstOwnIndex = last + 1;
-    // The first entry of a cluster names its members.
+    // A cluster's first log entry lists the members.
     const command =
       isBootstrapping && ballot < FIRST_FIXED_OWNER_BALLOT
         ? encodeConfiguration(this.#membership.configuration)
@@ -430,8 +430,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   /**
-   * Starts a membership change. That requires a ballot whose owner does not depend on the membership (see ballots.ts),
-   * so a leader without one campaigns again first.
+   * Starts a membership change. This requires a fixed-owner ballot, whose owner does not depend on the membership (see
+   * ballots.ts). A leader that lacks such a ballot first campaigns again.
    */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
@@ -456,8 +456,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#learn(this.#rules.learns(this.#announcedIndex, this.#throughIndex));
     if (round === NO_REPLY && entries.length === 0) return;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 1, entries.at(-1)?.index ?? 0];
-    // Acknowledging a round tells the leader that this member has learned the announced entries. That is not true while
-    // it installs a snapshot.
+    // Do not acknowledge the round while installing a snapshot: the leader would conclude that this member has learned
+    // the announced entries.
     const ackedRound = this.#snapshots.isInstalling ? NO_REPLY : round;
     const reply = { ballot, round: ackedRound, firstIndex, lastIndex, throughIndex: this.#throughIndex };
     this.#context.sendOnceDurable(from, { type: 'accepted', ...reply });

@@ -9,7 +9,7 @@ export class Progress extends Archived {
   throughIndex = 0;
   /** The next index to send. */
   nextIndex: number;
-  /** Until the peer's first reply, the leader assumes that it has everything up to this index. 0 after that. */
+  /** Until its first reply, the peer is assumed to have everything up to this index. 0 after that reply. */
   #assumedIndex: number;
   /** Whether the peer has replied since the last quorum check. */
   isRecentlyActive = true;
@@ -57,8 +57,8 @@ export class Progress extends Archived {
   }
 
   /**
-   * Rewinds to the peer's latest reply for retransmission if it has made no progress for `stalledAfterUs`. Returns
-   * whether the peer may have lost entries that it had accepted.
+   * If the peer has made no progress for `stalledAfterUs`, rewinds to the index in its latest reply, so that later
+   * entries are retransmitted. Returns whether the peer may have lost entries that it had accepted.
    */
   rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
     const hasRegressed = this.#lastReportedIndex < this.throughIndex;

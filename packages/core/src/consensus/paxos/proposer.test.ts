@@ -11,7 +11,7 @@ function reproposedEntries(leader: PaxosBench): [index: number, command: string]
 }
 
 describe('a new leader', () => {
-  it('proposes for each index the entry with the highest ballot, counting what it accepted itself (M4, PI4)', () => {
+  it('re-proposes the highest-ballot entry at each index, including its own entries (M4, PI4)', () => {
     const recovered = { term: 6, accepted: [accepted(1, 2, 'old'), accepted(2, 6, 'own'), accepted(3, 3, 'own')] };
     const options = { members: 5, recovered };
     const lead = (bench: PaxosBench): PaxosBench => {
@@ -70,7 +70,7 @@ describe('a new leader', () => {
     );
   });
 
-  it('promises its own ballot only to complete a quorum, so it can follow a lower one if it loses (PI2)', () => {
+  it('promises its own ballot last, so that it can follow a lower ballot if it loses (PI2)', () => {
     const candidate = new PaxosBench({ members: 5 });
     candidate.accept(2, 2, []);
     candidate.advanceClock(ELECTION_US);
@@ -168,7 +168,7 @@ describe('the leader in phase 2', () => {
     expect(sendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
-  it('retransmits from the peer’s latest position, even if that has moved back', () => {
+  it('retransmits from the peer’s last reported index, even if that index has decreased', () => {
     const leader = new PaxosBench().leadAndCommit();
     leader.propose(1);
     const [first] = leader

@@ -30,7 +30,8 @@ export interface PaxosRules {
   /** A later accept never replaces a chosen entry (zoo rule M9). */
   readonly mayReplace: (index: number, commitIndex: number) => boolean;
   /**
-   * Returns the index to learn up to: entries that the leader announced as chosen and that were accepted in its ballot.
+   * Returns the highest index that a follower may learn. An entry qualifies if the leader announced it as chosen and
+   * the follower accepted it in that leader's ballot.
    */
   readonly learns: (chosenIndex: number, acceptedThrough: number) => number;
   /**
@@ -49,8 +50,8 @@ export interface PaxosRules {
   /** A lease begins when the leader sends the heartbeat, since members may receive it immediately (zoo rule R10). */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
   /**
-   * A member may have granted a lease just before it restarted, so it promises only after that lease has expired (zoo
-   * rule R25).
+   * Whether a restarted member waits for one lease period before it promises. It must, because it may have granted a
+   * lease just before the restart (zoo rule R25).
    */
   readonly waitsOutLeases: () => boolean;
   /**
@@ -76,8 +77,8 @@ export interface PaxosRules {
    */
   readonly mayLeave: (isKnownToNewVoters: boolean) => boolean;
   /**
-   * The last index that may be compacted during snapshot transfers, the oldest of which is at `sentIndex` (zoo rule
-   * R18).
+   * Returns the last index that may be compacted while snapshots are being sent. `sentIndex` is the index of the oldest
+   * such snapshot (zoo rule R18).
    */
   readonly mayForget: (through: number, sentIndex: number) => number;
 }

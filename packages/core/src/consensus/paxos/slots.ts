@@ -120,7 +120,7 @@ export class Slots extends Archived {
     this.#lastIndex = Math.max(this.#lastIndex, through);
   }
 
-  /** Returns the lowest index such that the entries after it take at most `maxBytes` bytes. */
+  /** Returns the lowest compaction index that retains at most `maxBytes` bytes of entries. */
   indexRetainingBytes(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {

@@ -61,7 +61,7 @@ export class Checkpoints extends Archived {
     return true;
   }
 
-  /** This member's own checkpoints that are not stable yet. */
+  /** Returns this member's own votes for checkpoints that are not stable yet. */
   ownVotes(): Checkpoint[] {
     return [...this.#votes.values()].flatMap((votes) => votes.get(this.#context.member) ?? []);
   }

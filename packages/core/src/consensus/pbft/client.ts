@@ -77,7 +77,8 @@ export class PbftClient extends Archived {
     this.#replies.set(reply.member, reply);
     const matching = [...this.#replies.values()].filter(({ result }) => equalBytes(result, reply.result));
     if (matching.length < this.#replyQuorum) return;
-    // A Byzantine member may report a wrong view, but that costs at most one relayed or retransmitted request.
+    // The reported view is only a hint. If a Byzantine member falsifies it, the cost is at most one relayed or
+    // retransmitted request.
     this.#view = Math.min(...matching.map(({ view }) => view));
     this.#request = null;
     this.#retryAtUs = Number.POSITIVE_INFINITY;

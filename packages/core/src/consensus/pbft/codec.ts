@@ -119,7 +119,7 @@ export function writePbftMessage(writer: ByteWriter, message: PbftMessage | Repl
   pbftCodec.encode(writer, message);
 }
 
-/** Decodes a frame, which may come from anyone. Throws `MalformedBytes`. */
+/** Decodes an untrusted frame. Throws `MalformedBytes`. */
 export function readPbftMessage(reader: ByteReader): PbftMessage | Reply {
   return pbftCodec.decode(reader);
 }

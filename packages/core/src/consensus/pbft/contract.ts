@@ -1,6 +1,6 @@
 /**
- * The interface between PBFT and its host. As in `consensus/replica.ts`, events go in and effects come out, and nothing else. SPEC.md says
- * why PBFT needs its own interface.
+ * The interface between PBFT and its host. As in `consensus/replica.ts`, they interact only through events (input) and
+ * effects (output). SPEC.md explains why PBFT needs its own interface.
  */
 import type { Mark } from '../replica.ts';
 import type { PbftMessage, Reply } from './message.ts';
@@ -24,7 +24,7 @@ export interface Service {
   /** Executes an operation signed by `client`. Must not throw, whatever the client sends. */
   execute(operation: Uint8Array, client: number): Uint8Array;
   snapshot(): Uint8Array;
-  /** Replaces the state by a `snapshot` of a correct member. */
+  /** Replaces the state with a snapshot taken by a correct member. */
   install(snapshot: Uint8Array): void;
 }
 
@@ -45,7 +45,7 @@ export type PbftEvent =
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
   | { readonly type: 'tick' }
-  /** Ends a batch of events. The primary proposes the requests of a batch together (TOCS §5.1.4). */
+  /** Ends a batch of events. The primary puts the requests received in those events into one proposal (TOCS §5.1.4). */
   | { readonly type: 'flush' };
 
 export type PbftEffect =

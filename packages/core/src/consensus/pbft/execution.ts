@@ -26,7 +26,7 @@ export class Execution {
    * The last reply to each client (§4.1). Its timestamp identifies duplicate requests, which get the same reply again.
    */
   #lastReplies = new Map<number, LastReply>();
-  /** Snapshots at the last stable checkpoint that this member has reached and at later ones, oldest first. */
+  /** The snapshot of the last stable checkpoint that this member has reached, followed by any later snapshots. */
   #snapshots: Snapshot[];
 
   constructor(options: ExecutionOptions) {
@@ -66,7 +66,7 @@ export class Execution {
     return snapshot;
   }
 
-  /** Drops snapshots from before a stable checkpoint, once this member has reached it. */
+  /** Drops the snapshots older than the stable checkpoint, but always keeps the newest snapshot. */
   dropSnapshotsBefore(stable: number): void {
     this.#snapshots = this.#snapshots.filter(
       ({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence(),
@@ -81,7 +81,7 @@ export class Execution {
     this.#snapshots = [this.#toSnapshot(sequence, state)];
   }
 
-  /** Restores the snapshots, and the state at the last of them. */
+  /** Restores the snapshots and installs the newest as the current state. */
   recover(snapshots: readonly { readonly sequence: number; readonly state: Uint8Array }[]): void {
     const last = snapshots.at(-1);
     if (last === undefined) return;

@@ -8,7 +8,7 @@ export interface Request {
   readonly type: 'request';
   /** The client's ID, which is above all member IDs. */
   readonly client: number;
-  /** Higher than in the client's previous request. */
+  /** Increases with each request from this client. */
   readonly timestamp: number;
   readonly operation: Uint8Array;
   readonly signature: Uint8Array;
@@ -49,7 +49,7 @@ export interface ViewChange extends Signed {
   readonly view: number;
   /** Sequence number of the sender's last stable checkpoint. */
   readonly stable: number;
-  /** C, the proof for the checkpoint at `stable`. Empty if that is 0, the initial state. */
+  /** C, the proof for the checkpoint at `stable`. Empty if `stable` is 0 (the initial state). */
   readonly proof: readonly Checkpoint[];
   /** P, the certificates of batches that prepared above `stable`, by sequence number. */
   readonly prepared: readonly Certificate[];
@@ -104,11 +104,11 @@ export type PbftMessage =
   | Checkpoint
   | ViewChange
   | NewView
-  /** Proves that a batch committed, by a quorum of commit votes (§4.2). */
+  /** A batch with the quorum of commit votes that proves that it committed (§4.2). */
   | { readonly type: 'committed'; readonly commits: readonly Vote[]; readonly batch: readonly Request[] }
   /** Proves that a checkpoint is stable (§4.3). */
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }
-  /** The content of a requested digest. */
+  /** A batch or snapshot part that the receiver requested by digest. */
   | { readonly type: 'content'; readonly bytes: Uint8Array }
   | Status
   | Suspicion

@@ -10,11 +10,11 @@ export interface PbftTiming {
   readonly viewTimeoutUs: number;
   /** Cap on the view timeout. It must exceed the normal latency of network and disk (§2). */
   readonly longestTimeoutUs: number;
-  /** Interval at which a member reports its progress, so that others send what it lacks. */
+  /** Interval between status messages, which prompt peers to retransmit whatever this member lacks. */
   readonly statusUs: number;
 }
 
-/** Options that must be the same at every member. */
+/** Checkpoint, window and chunk sizes. All members must use the same values. */
 export interface PbftShape {
   /** Sequence numbers between two checkpoints (§4.3). */
   readonly checkpointEvery: number;
@@ -25,7 +25,7 @@ export interface PbftShape {
 }
 
 export interface PbftOptions {
-  /** This member's ID, from 1. */
+  /** This member's ID. IDs start at 1. */
   readonly member: number;
   /** All members, in any order; at most 16. Four members tolerate one fault. */
   readonly members: readonly number[];
@@ -33,6 +33,7 @@ export interface PbftOptions {
   readonly seals: Signer;
   readonly service: Service;
   readonly timing?: Partial<PbftTiming>;
+  /** Checkpoint, window and chunk sizes. */
   readonly shape?: Partial<PbftShape>;
   readonly limits?: Partial<PbftLimits>;
   readonly rules?: PbftRules;

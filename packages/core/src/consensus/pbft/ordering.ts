@@ -1,5 +1,5 @@
 /**
- * Orders batches of requests (§4.2, the normal case: pre-prepare, prepare, commit). A batch at one sequence number becomes:
+ * Orders batches of requests (§4.2, the normal case: pre-prepare, prepare, commit). The states of a batch:
  *
  *   proposed ── the batch has arrived ──► accepted ── a quorum agrees ──► prepared ── a quorum commits ──► committed
  */
@@ -28,7 +28,7 @@ interface Slot {
   readonly batches: Map<string, readonly Request[]>;
 }
 
-/** A commit vote of this member, with the write sequence number of its certificate. */
+/** One of this member's commit votes, with the write sequence number of the prepared certificate that it depends on. */
 interface OwnCommit {
   readonly mark: Mark;
   readonly commit: Vote;
@@ -204,7 +204,7 @@ export class Ordering extends Archived {
     this.#acceptAvailableBatches();
   }
 
-  /** Replaces the proposals of earlier views by those of the new view (§4.4). */
+  /** Replaces the proposals of earlier views with the new view's proposals (§4.4). */
   #beginView(view: number, prePrepares: readonly Vote[]): void {
     this.#view = view;
     this.#nextSequence = Math.max(this.#lowWatermark, prePrepares.at(-1)?.sequence ?? 0) + 1;
@@ -216,7 +216,7 @@ export class Ordering extends Archived {
     }
   }
 
-  /** Accepts each proposal of the new view whose batch this member already has. That is usually most of them. */
+  /** Accepts each of the new view's proposals for which this member already has the batch, as it usually does. */
   #acceptAvailableBatches(): void {
     for (const slot of this.#slots.values()) {
       const { proposed, accepted } = slot;
@@ -226,7 +226,7 @@ export class Ordering extends Archived {
     }
   }
 
-  /** Returns the certificates above the stable checkpoint, which are P in a view change. */
+  /** Returns the prepared certificates above the stable checkpoint: the set P of a VIEW-CHANGE message. */
   certificates(): Certificate[] {
     return [...this.#slots]
       .filter(([sequence]) => sequence > this.#lowWatermark)
@@ -288,8 +288,8 @@ export class Ordering extends Archived {
   }
 
   /**
-   * Recreates this member's votes in the current view after a restart. They equal the earlier votes, because the log
-   * has the records that they depend on.
+   * Recreates this member's votes in the current view after a restart. The votes are derived from logged records, so
+   * they are identical to the votes sent before the restart.
    */
   resume(): void {
     this.#acceptAvailableBatches();
@@ -312,7 +312,7 @@ export class Ordering extends Archived {
     const existing = this.#slots;
     const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), existing);
     if (saved === existing) return;
-    // The log's image has restored the certificates and batches already.
+    // The image (snapshot) record has already restored the certificates and batches.
     this.#slots = new Map();
     for (const [sequence, fields] of saved) {
       const { prepared = null, batches = new Map() } = existing.get(sequence) ?? {};

@@ -35,7 +35,7 @@ import { Transfer } from './snapshot.ts';
 import { Suspicions } from './suspicions.ts';
 import { Views } from './views.ts';
 
-/** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
+/** Maximum number of log slots that are retransmitted in response to one status message. */
 const MAX_RETRANSMITTED_SEQUENCES = 16;
 /**
  * Log records allowed per sequence number before the log is compacted to an image (a snapshot record). A batch that
@@ -144,7 +144,7 @@ export class Pbft extends Archived {
         return this.#onTick();
       case 'flush':
         this.#propose();
-        // Without this image the log would grow forever if views changed again and again without a checkpoint.
+        // Compact the log here too. Otherwise repeated view changes without a checkpoint would grow it without bound.
         if (this.#recordsSinceImage > this.#recordsMax) this.#persist(this.#buildImage());
         return;
       default:
@@ -194,7 +194,7 @@ export class Pbft extends Archived {
       case 'commit':
         return this.#ordering.onVote(message);
       case 'committed':
-        // This batch is already executed. Storing it again would retain it after the other members stop needing it.
+        // Ignore a batch that is already executed, or it would be stored again after the other members stop needing it.
         if ((message.commits[0]?.sequence ?? 0) <= this.#execution.sequence) return;
         return this.#ordering.onCommitted(message.commits, message.batch);
       case 'checkpoint':
@@ -441,7 +441,7 @@ export class Pbft extends Archived {
 
   // ── retransmission (TOCS §5.2) ───────── ──────────────────────────────────────────────────────────────────
 
-  /** Reports this member's progress to all others, and requests missing data from one of them, a different one each time. */
+  /** Reports this member's progress to all peers, and requests missing data from one peer, chosen round-robin. */
   #broadcastStatus(): void {
     this.#nextStatusAtUs = this.#nowUs + this.#timing.statusUs;
     this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#others.length);

@@ -86,7 +86,7 @@ export class PendingRequests extends Archived {
       .map(({ request }) => request);
   }
 
-  /** Restarts the waiting time of all requests for a new primary. */
+  /** Restarts the timers of all requests, so that a new primary gets a full timeout. */
   restartTimers(nowUs: number): void {
     for (const pending of this.#requests.values()) pending.sinceUs = nowUs;
   }

@@ -76,7 +76,7 @@ export class Proofs {
     return signer.verify(statement.member, bytesToSign(statement), statement.signature);
   }
 
-  /** Whether the request has a valid signature of a client. */
+  /** Whether the request carries a valid client signature. */
   isSignedByClient(request: Request): boolean {
     const { members, signer } = this.#options;
     if (members.includes(request.client)) return false;

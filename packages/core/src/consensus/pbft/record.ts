@@ -5,7 +5,7 @@ import { bytes, list, messages, orNull, pair, record, varint } from '../codecs.t
 import { batchCodec, certificateCodec, proofCodec, signedCodec } from './codec.ts';
 import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.ts';
 
-/** What an image stores about one sequence number. */
+/** The stored state of one sequence number in an `Image`. */
 export interface StoredSlot {
   readonly accepted: Vote | null;
   readonly prepared: Certificate | null;
@@ -24,7 +24,7 @@ export interface Image {
 }
 
 export type PbftRecord =
-  /** The member has left all earlier views and waits for this one. */
+  /** The member has left all earlier views and is waiting for `view` to start. */
   | { readonly type: 'left'; readonly view: number }
   /** The member has entered this view. */
   | { readonly type: 'entered'; readonly newView: NewView }

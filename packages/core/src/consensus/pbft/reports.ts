@@ -1,6 +1,6 @@
 /**
  * The latest status report of another member (TOCS §5.2). The reports show whether this member is too far behind to
- * judge the primary.
+ * blame the primary for delays.
  */
 import { type Archive, Archived, bool, map, record, varint } from '../codecs.ts';
 import type { Status } from './message.ts';

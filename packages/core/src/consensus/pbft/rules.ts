@@ -40,7 +40,10 @@ export interface PbftRules {
    * rule B10).
    */
   readonly waitsFromUs: (sinceUs: number, progressUs: number) => number;
-  /** Whether the primary held a request too long, compared with the time that agreement then took (`slow-primary-detector.ts`). */
+  /**
+   * Whether the primary's delay in proposing a request (`heldUs`) is excessive relative to the time that agreement took
+   * (see `slow-primary-detector.ts`).
+   */
   readonly isLate: (heldUs: number, agreementUs: number, timeoutUs: number) => boolean;
   /** §4.1: the reply quorum, enough matching replies to include a correct member (zoo rule B9). */
   readonly replies: (faults: number) => number;

@@ -12,12 +12,12 @@ export interface RequestTimes {
   readonly proposedAtUs: number;
 }
 
-/** The primary counts as slow after `LATE_MAX` late requests within 2 × `LATE_MAX` view timeouts. */
+/** The primary counts as slow after this many late requests within twice as many view timeouts. */
 const LATE_MAX = 5;
 
 export class SlowPrimaryDetector extends Archived {
   readonly #isLate: PbftRules['isLate'];
-  /** Execution times of the most recent late requests. */
+  /** When each of the most recent late requests was executed. */
   #lateAtUs: number[] = [];
   #slow = false;
 

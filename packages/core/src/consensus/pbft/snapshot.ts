@@ -80,7 +80,7 @@ export class Transfer extends Archived {
 
   #partDigests(): string[] | null {
     const encodedDigests = this.#contents.get(this.digest);
-    // A quorum has signed the digest, so a correct member wrote this content.
+    // Safe to decode: a quorum has signed the digest, so a correct member wrote this content.
     return encodedDigests === undefined ? null : PARTS.decode(new ByteReader(encodedDigests));
   }
 

@@ -70,7 +70,7 @@ export class Views extends Archived {
     return this.#active ? null : (this.#viewChanges.get(this.#context.member) ?? null);
   }
 
-  /** Halves the timeout if the executed request waited at most a quarter of it. */
+  /** Halves the view timeout if the request that just executed waited at most a quarter of that timeout. */
   onProgress(waitedUs: number): void {
     if (this.#active && this.#failures > 0 && waitedUs * 4 <= this.timeoutUs) this.#failures--;
   }

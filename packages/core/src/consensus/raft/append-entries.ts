@@ -56,7 +56,7 @@ export class AppendEntries {
     if (previousIndex > 0 || entries.length > 0) clusterIdentity.follow(cluster);
     for (const entry of entries) {
       if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffersError();
-      if (entry.index < log.firstIndex) continue; // It is compacted, so it was committed.
+      if (entry.index < log.firstIndex) continue; // The entry is compacted, so it was committed.
       // 3. If an existing entry conflicts with a new one (same index but different terms), delete the existing entry and all that
       //    follow it (§5.3).
       const existingTerm = log.termAt(entry.index);
@@ -95,7 +95,7 @@ export class AppendEntries {
   #findConflict(index: number, term: number): { readonly hintTerm: number; readonly hintIndex: number } | null {
     const { log, rules } = this.#options;
     const compactedIndex = log.firstIndex - 1;
-    if (index < compactedIndex) return null; // It was committed, so the leader has the same entry.
+    if (index < compactedIndex) return null; // A compacted entry was committed, so the leader has it too.
     const existingTerm = log.termAt(index);
     if (existingTerm === undefined) return { hintTerm: 0, hintIndex: log.lastIndex + 1 };
     if (!rules.conflicts(existingTerm, term)) return null;

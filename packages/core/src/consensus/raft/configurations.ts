@@ -49,7 +49,7 @@ export class Configurations extends Archived {
     return this.#entries.some(({ index }) => index > 0 && index <= commitIndex);
   }
 
-  /** Returns the committed configuration and all later ones, each of which may still be committed. */
+  /** Returns the committed configuration and all later configurations, any of which may yet commit. */
   configurationsSince(commitIndex: number): readonly Configuration[] {
     const base = this.#entries.findLastIndex(({ index }) => index <= commitIndex);
     return this.#entries.slice(base).map(({ configuration }) => configuration);

@@ -55,7 +55,7 @@ describe('a member that has just registered its data directory', () => {
     return member;
   };
 
-  it('campaigns within a heartbeat interval if there has never been a leader, and otherwise waits for one', () => {
+  it('campaigns within one heartbeat in a new cluster, and otherwise waits for a leader', () => {
     const inNewCluster = register();
     expect(inNewCluster.role).toBe('follower');
     inNewCluster.advanceClock(HEARTBEAT_US);

@@ -19,7 +19,7 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('must be durable before the candidate that cast it counts it or requests votes (R2, RI1)', () => {
+  it('for oneself must be durable before the candidate counts it or requests votes (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
     expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
@@ -73,7 +73,7 @@ describe('a vote', () => {
     expect(candidate.role).toBe('leader');
   });
 
-  it('is never counted from a late pre-vote reply (R4, RI3)', () => {
+  it('is not confused with a late pre-vote reply (R4, RI3)', () => {
     const candidate = new RaftBench({ members: 5 });
     candidate.campaign([2, 3]);
     candidate.confirmPersisted();
@@ -100,7 +100,7 @@ describe('a vote', () => {
 });
 
 describe('a pre-vote', () => {
-  it("changes neither the voter's term or vote nor the candidate's term (RI23)", () => {
+  it("leaves the voter's term and vote, and the candidate's term, unchanged (RI23)", () => {
     const voter = new RaftBench({ term: 4 });
     const effects = voter.receive(2, voteRequest({ preVote: true }));
     expect(sendEffects(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });

@@ -88,7 +88,7 @@ export class Election extends Archived {
     this.#votedFor = votedFor;
     this.#startedUs = this.#context.nowUs;
     this.#resetDeadline();
-    // The only voter need not wait, because there can be no other leader.
+    // A sole voter need not wait, because there can be no other leader.
     const isOnlyVoter = this.#membership.electorate.hasQuorum('elect', (member) => member === this.#context.member);
     if (isOnlyVoter && !this.#leaseReads) this.#deadlineUs = this.#startedUs;
   }
@@ -105,7 +105,7 @@ export class Election extends Archived {
     const comesFromLeader = type === 'append' || type === 'snapshotChunk';
     if (term < this.#term) return comesFromLeader || type === 'requestVote';
     if (term === this.#term) return true;
-    // A pre-vote request or grant carries a term that possibly no member has reached yet (zoo rule R4).
+    // Do not adopt the term of a pre-vote request or grant: it is only a proposed term (zoo rule R4).
     if (type === 'requestVote' && message.preVote) return true;
     if (type === 'voteReply' && message.preVote && message.granted) return true;
     if (type === 'requestVote' && this.#disregardsVoteRequest(message)) return false;
@@ -171,7 +171,8 @@ export class Election extends Archived {
     if (this.#role === 'leader') return true;
     const hasJustStarted = nowUs - this.#startedUs < timing.electionTimeoutUs;
     if (this.#leaseReads && this.#rules.waitsOutLeases() && hasJustStarted) return true;
-    // A leader's lease relies on this member's reply, even if this member has heard of a later term since (zoo rule R25).
+    // With leases, keep ignoring candidates even after learning of a later term, because the old leader's lease relies
+    // on this member's reply (zoo rule R25).
     return (this.#leaseReads || this.#leader !== 0) && nowUs - this.#lastLeaderContactUs < timing.electionTimeoutUs;
   }
 
@@ -261,7 +262,7 @@ export class Election extends Archived {
     return this.#rules.mayCampaign(this.#membership.mayVote(member), this.#membership.mayStillVote(member));
   }
 
-  /** A learner without a leader may have been removed. Members that know this reply with `removed`. */
+  /** A learner that hears from no leader may have been removed. Peers that know of the removal reply with `removed`. */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
   }
@@ -322,8 +323,8 @@ export class Election extends Archived {
 class Votes extends Archived {
   #granted = new Map<number, boolean>();
   /**
-   * Sequence number of the write that stores the candidate's own vote. Like any vote, it counts only once it is durable
-   * (zoo rule R2).
+   * Sequence number of the write that stores the candidate's own vote. That vote, like any other, counts only once it
+   * is durable (zoo rule R2).
    */
   #ownVoteMark: Mark = 0;
 

@@ -85,7 +85,7 @@ export class Leadership extends Archived implements ReadLeader {
   #transferDeadlineUs = 0;
   /** The member that was asked to campaign in the transfer in progress, or 0. */
   #timeoutNowSentTo = 0;
-  /** Whether any member was asked to campaign in this term. That message may still arrive, however late. */
+  /** Whether a TimeoutNow was sent in this term. It may still arrive, however late. */
   #transferSent = false;
 
   constructor(options: LeadershipOptions) {
@@ -132,7 +132,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Called when this member stops leading. */
   close(): void {
     this.#snapshotSender.endAll();
-    // This member does not know whether the next leader has the change.
+    // The outcome is unknown, because the next leader may or may not have the change.
     if (this.#changeId !== 0) this.#context.reject(this.#changeId, 'Unknown');
   }
 
@@ -150,8 +150,8 @@ export class Leadership extends Archived implements ReadLeader {
   // ── "If command received from client: append entry to local log" (§5.3) ───────────────────────────────────
 
   /**
-   * Returns false if too much is uncommitted, or if another member is about to lead and must catch up. The member that received the
-   * proposal then sends it again later.
+   * Returns false if the uncommitted entries would exceed their size limit, or during a leadership transfer, whose
+   * target must catch up. The proposing member then retransmits later.
    */
   append({ origin, command }: Proposal): boolean {
     if (this.#transferTo !== 0) return false;
@@ -305,7 +305,7 @@ export class Leadership extends Archived implements ReadLeader {
    * leader starts a new round: a rejection in that round must be newer than the acknowledgement.
    */
   #detectLostEntries(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
-    // This reply was about an older term, not about an entry.
+    // The peer rejected a stale term, not an entry.
     if (previousIndex === 0) return false;
     if (progress.isQuiet && progress.lossCheckRound === 0) progress.lossCheckRound = this.round + 1;
     if (progress.lossCheckRound === 0 || round < progress.lossCheckRound) return false;
@@ -315,7 +315,7 @@ export class Leadership extends Archived implements ReadLeader {
     return true;
   }
 
-  /** Records a response from the peer. Returns undefined if it is not in this leader's configuration. */
+  /** Records a response from the peer. Returns undefined if the peer is not in this leader's configuration. */
   #recordResponse(from: number, round: number): Progress | undefined {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
@@ -396,7 +396,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * CheckQuorum: a leader without a responsive majority steps down, so that its clients look for another one
+   * CheckQuorum: a leader without a responsive majority steps down, so that its clients look for another leader
    * (dissertation §6.2).
    */
   #checkQuorum(): void {
@@ -510,8 +510,9 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Returns the index up to which the log may be compacted. Entries after a snapshot in transfer are retained, up to a
-   * size limit, until its receiver has caught up. Otherwise the receiver would immediately need another snapshot.
+   * Returns the index up to which the log may be compacted. While a snapshot is being sent, the entries after it are
+   * retained, up to a size limit, until the receiver has caught up. Otherwise the receiver would immediately need
+   * another snapshot.
    */
   limitCompaction(through: number): number {
     const { index, maxBytes } = this.#snapshotSender.computeRetention(

@@ -68,7 +68,7 @@ describe('lease reads', () => {
     const voter = new RaftBench({ leaseReads: true, term: 3 });
     voter.nowUs = ELECTION_US;
     voter.append(2, { round: 1 });
-    // A late rejection of this member's own pre-vote tells it of the later term in which member 3 campaigns.
+    // The voter learns of member 3's later term from a delayed rejection of its own pre-vote.
     voter.receive(3, { type: 'voteReply', term: 7, preVote: true, granted: false });
     const isGranted = (preVote: boolean) => {
       const request = { type: 'requestVote', transfer: false, lastLogIndex: 9, lastLogTerm: 9 } as const;

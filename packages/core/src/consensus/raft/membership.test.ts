@@ -19,7 +19,7 @@ const add = (id: number): MembershipChange => ({
   context: EMPTY_BYTES,
 });
 
-/** Adds a learner before its process runs, which reserves its member ID. */
+/** Builds a change that reserves a member ID by adding a learner whose process has not started yet. */
 const reserve = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
@@ -89,7 +89,7 @@ describe('a membership change', () => {
     expect([changeOutcome(leader, 1), changeOutcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
-  it('is rejected and appends nothing if it is invalid for the configuration', () => {
+  it('is rejected, appending nothing, if it is invalid for the current configuration', () => {
     const leader = new RaftBench().leadAndCommit();
     const { lastIndex } = leader;
     requestChange(leader, 1, { type: 'promote', id: 9 });
@@ -210,7 +210,7 @@ describe('a membership change', () => {
     expect(member.status().configuration).toEqual(initialConfiguration([1, 2, 3, 4, 5]));
   });
 
-  it('ends as Unknown if the leader steps down before it is complete', () => {
+  it('ends as Unknown if the leader steps down before completing it', () => {
     const leader = new RaftBench().leadAndCommit();
     requestChange(leader, 1, add(4));
     leader.append(2, { term: leader.term + 1 });
@@ -219,7 +219,7 @@ describe('a membership change', () => {
 });
 
 describe('the initial members of a cluster', () => {
-  it("are written to the log by the first leader, so editing a member's list between two starts changes nothing (R14, RI33)", () => {
+  it('are logged by the first leader, so later edits to a member list have no effect (R14, RI33)', () => {
     const leader = new RaftBench().lead();
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
@@ -283,7 +283,7 @@ describe('a leader that removes itself', () => {
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
   });
 
-  it('may campaign again while its removal is uncommitted, and stops once it is committed (R16, RI27)', () => {
+  it('may campaign while its removal is uncommitted, and stops once the removal commits (R16, RI27)', () => {
     const finalConfiguration = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'remove', id: 1 }]));
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });

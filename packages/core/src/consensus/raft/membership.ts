@@ -175,7 +175,7 @@ export class Membership extends Archived {
     if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
   }
 
-  /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
+  /** Stops this member, because its ID is permanently bound to another data directory (zoo rule R26). */
   stopAsReplaced(): void {
     this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
   }
@@ -256,8 +256,8 @@ export class Membership extends Archived {
 }
 
 /**
- * The voters of one configuration. A decision needs a majority of each voter set, of which a joint configuration has
- * two (§6).
+ * The voters of one configuration. A decision needs a majority of each voter set; a joint configuration has two sets
+ * (§6).
  */
 export class Electorate {
   readonly #rules: RaftRules;

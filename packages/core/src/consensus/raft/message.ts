@@ -72,7 +72,7 @@ export type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { ty
 /** The messages that only registered members exchange. */
 export type ElectorateMessage = Exclude<RaftMessage, RegistrationMessage | { type: 'removed' | 'stranger' }>;
 
-/** A message type's index in this list is its wire tag, which follows the sender's directory id. */
+/** A message type's index in this list is its wire tag. In a frame, the tag follows the sender's directory ID. */
 export const RAFT_MESSAGE_TYPES = [
   'requestVote',
   'voteReply',

@@ -26,11 +26,11 @@ export class Progress extends Archived {
   sentCommit = 0;
   /** Whether a client of the peer is waiting for the newest commit index. */
   awaitsCommit = false;
-  /** Number of heartbeats since the peer last acknowledged entries, capped at the threshold for `isQuiet`. */
+  /** Number of heartbeats since the peer last acknowledged entries, capped at `STALL_HEARTBEATS`. */
   #quietHeartbeats = 0;
   /**
-   * A reply to this round or a later one shows whether the peer has lost entries that it had acknowledged. 0 if the
-   * leader suspects no loss.
+   * The first round whose reply can confirm that the peer has lost acknowledged entries. 0 if the leader suspects no
+   * loss.
    */
   lossCheckRound = 0;
   /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */
@@ -65,7 +65,9 @@ export class Progress extends Archived {
     if (this.#quietHeartbeats < MAX_QUIET_HEARTBEATS) this.#quietHeartbeats++;
   }
 
-  /** Whether the peer has acknowledged nothing for so long that a rejection is probably not a stale message. */
+  /**
+   * Whether the peer has gone so long without acknowledging entries that a rejection from it is unlikely to be stale.
+   */
   get isQuiet(): boolean {
     return this.#quietHeartbeats === MAX_QUIET_HEARTBEATS;
   }

@@ -18,6 +18,7 @@ export interface RaftBenchOptions extends BenchOptions {
   readonly chosenIndex?: number;
   readonly registered?: boolean;
   readonly leaseReads?: boolean;
+  /** Extra delay before campaigning, in half election timeouts. */
   readonly reluctance?: number;
   readonly directories?: ReadonlyMap<number, number>;
   readonly snapshots?: Partial<SnapshotTransferOptions>;

@@ -7,10 +7,7 @@ import type { ReplicaContext } from '../replica-context.ts';
 /** Estimated memory per entry besides its command. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
-/**
- * The entries that are not compacted away (`log[]` in Figure 2), each with the write sequence number that makes it
- * durable.
- */
+/** The uncompacted entries (`log[]` in Figure 2), each with the sequence number of the write that persists it. */
 export class RaftLog extends Archived {
   readonly #context: ReplicaContext<never>;
   /** Called before an entry is written. */
@@ -57,7 +54,7 @@ export class RaftLog extends Archived {
     this.#durableIndex = this.lastIndex;
   }
 
-  /** §7: replaces the log by a snapshot. Entries after the snapshot stay if the log contains the snapshot's last entry. */
+  /** §7: replaces the log with a snapshot. Later entries are kept if the log contains the snapshot's last entry. */
   reset(index: number, term: number): void {
     if (this.termAt(index) === term && index > this.#baseIndex) {
       this.compact(index);
@@ -102,7 +99,7 @@ export class RaftLog extends Archived {
     this.#marks.push(mark);
   }
 
-  /** Removes the entry at `index` and all after it. A late sync of one of them then has no effect (zoo rule R19). */
+  /** Removes the entries from `index` on. A late fsync of a removed entry has no effect (zoo rule R19). */
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.lastIndex, 'only entries in memory are truncated');
     this.#entries.splice(index - this.#baseIndex - 1);
@@ -124,7 +121,7 @@ export class RaftLog extends Archived {
     this.#durableIndex = Math.max(this.#durableIndex, through);
   }
 
-  /** Returns the lowest index such that all later entries together take at most `maxBytes` bytes. */
+  /** Returns the lowest compaction index that retains at most `maxBytes` bytes of entries. */
   indexRetainingBytes(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.lastIndex; index > this.#baseIndex; index--) {

@@ -225,7 +225,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
     this.#log.recover(recovered.snapshotIndex, recovered.snapshotTerm, recovered.entries);
-    // Without the state, the first configuration in the log must not be mistaken for the cluster's initial one.
+    // If the state is lost, the first configuration in the log must not be mistaken for the initial configuration.
     this.#membership.recover(recovered.snapshotIndex, configuration, isStateLost ? [] : recovered.entries);
     if (isStateLost) for (const entry of recovered.entries) this.#membership.append(entry);
     this.#registration.recover(recovered.directories, recovered.registered);

@@ -52,7 +52,7 @@ describe('a linearizable read', () => {
     expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
 
-  it('is not confirmed by replies to a round that began before it (R9, RI12)', () => {
+  it('is not confirmed by replies to a round that began before the read arrived (R9, RI12)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.read(1);
     leader.read(2);

@@ -99,7 +99,7 @@ describe('a member with a new data directory', () => {
     ]);
     expect(voter.term).toBe(4);
     const rejection = { type: 'refused', directory: directoryOf(1) } as const;
-    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'no endless replies').toEqual(
+    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'rejections get no reply').toEqual(
       [],
     );
     const joining = new RaftBench({ members: 0 });
@@ -142,7 +142,7 @@ describe('a member with a new data directory', () => {
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7])(
-    'needs enough acks that two directories cannot register under one ID (%i members) (R26, RI20)',
+    'needs enough acks to stop two directories from sharing an ID (%i members) (R26, RI20)',
     (members) => {
       const newMember = new RaftBench({ members, registered: false, directories: NO_BINDINGS });
       let ackCount = 0;

@@ -118,7 +118,7 @@ describe('a follower', () => {
     expect(effectsOfType(follower.append(2, { entries: [entry(1, 1), entry(2, 1)] }), 'persist')).toEqual([]);
   });
 
-  it('replaces an entry only if its term differs, together with all later entries (R5, RI8)', () => {
+  it('replaces an entry and all later entries only if the entry’s term differs (R5, RI8)', () => {
     const afterConflict = (rules: Partial<RaftRules>): RaftBench => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
       follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)], commitIndex: 2 });
@@ -141,7 +141,7 @@ describe('a follower', () => {
     );
   });
 
-  it("commits only entries that it has compared with this leader's (R6, RI9)", () => {
+  it("commits only entries that are known to match the current leader's log (R6, RI9)", () => {
     const commitIndexAfterHeartbeat = (rules: Partial<RaftRules>): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
       follower.append(2, { previousIndex: 1, previousTerm: 1, commitIndex: 3 });
@@ -258,7 +258,7 @@ describe('a leader', () => {
     expect(leader.sentMessages('append', 2).at(-1)).toMatchObject({ previousIndex: 5 });
   });
 
-  it('sends a snapshot to a peer that needs compacted entries, and meanwhile only heartbeats (R18, RI17)', () => {
+  it('sends only a snapshot and heartbeats to a peer that needs compacted entries (R18, RI17)', () => {
     // A peer that fell behind needs everything from index 1 on.
     const leader = new RaftBench({ log: [1, 1, 1] }).lead();
     leader.confirmPersisted();
@@ -273,7 +273,7 @@ describe('a leader', () => {
 });
 
 describe('the log in memory', () => {
-  it('does not treat an entry as durable when the truncated entry at the same index is synced (R19, RI16)', () => {
+  it('ignores the fsync of a truncated entry when tracking its replacement’s durability (R19, RI16)', () => {
     const log = new RaftLog(new ReplicaContext(1, DEFAULT_TIMING, { put: () => {} }), () => {});
     log.append(entry(1, 1));
     log.append(entry(2, 1));

@@ -29,7 +29,7 @@ export interface RaftRules {
   readonly mayCommit: (entryTerm: number, currentTerm: number) => boolean;
   /** §5.3: the last index at which a follower's log is known to equal the leader's after an AppendEntries. */
   readonly matchIndex: (previousIndex: number, entries: number, lastIndex: number) => number;
-  /** §5.3, receiver step 5: a follower commits only entries that it has compared with this leader's. */
+  /** §5.3, receiver step 5: a follower commits only entries that are known to match the current leader's log. */
   readonly followerCommit: (leaderCommit: number, matchIndex: number) => number;
   /** §5.3, receiver step 2: the previous entry does not match if its term differs. */
   readonly conflicts: (existingTerm: number, newTerm: number) => boolean;
@@ -67,8 +67,8 @@ export interface RaftRules {
    */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
   /**
-   * A member may have granted a lease just before it restarted, so it votes only after that lease has expired (zoo rule
-   * R25).
+   * Whether a restarted member waits for one lease period before it votes. It must, because it may have granted a lease
+   * just before the restart (zoo rule R25).
    */
   readonly waitsOutLeases: () => boolean;
   /**

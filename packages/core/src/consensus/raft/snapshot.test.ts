@@ -102,7 +102,7 @@ describe('a snapshot received from the leader', () => {
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
-  it('makes the local proposals in it fail as Unknown, since their results are lost (R23, RI13)', () => {
+  it('fails the local proposals that it covers as Unknown, since their results are lost (R23, RI13)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
     follower.append(2);
     follower.propose(1);
@@ -229,7 +229,7 @@ describe('a leader that sends a snapshot', () => {
     expect(requestedChunks(leader.advanceClock(STALLED_US))).toEqual([[4, 8]]);
   });
 
-  it('continues the transfer when there is a newer snapshot, and keeps the entries after the one being sent (R18, RI32)', () => {
+  it('finishes sending an outdated snapshot, and retains the entries after it (R18, RI32)', () => {
     const { leader, reply } = startSending();
     for (let id = 1; id <= 5; id++) leader.propose(id);
     leader.confirmPersisted();
@@ -316,7 +316,7 @@ describe('a member that is saved and reloaded', () => {
   });
 });
 
-it("a member stops if an append conflicts with its snapshot's last entry, as after restoring only that member", () => {
+it('a member stops if an append conflicts with its snapshot, e.g. after a partial cluster restore', () => {
   const receive = (firstTerm: number): RaftEffect[] =>
     new RaftBench({ snapshotIndex: 1, entries: [], term: 7 }).append(2, {
       entries: [entry(1, firstTerm), entry(2, 7)],

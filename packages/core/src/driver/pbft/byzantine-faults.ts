@@ -84,7 +84,7 @@ export class ByzantineBehavior {
 
   onOutgoing(to: number, frame: Uint8Array): void {
     const message = readPbftMessage(new ByteReader(frame));
-    // Requests of the member's own callers pass unchanged.
+    // Requests from the member's own callers pass through unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
     if (this.#options.fault === 'slow' && message.type === 'proposal') {
       this.#delayed.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });

@@ -98,7 +98,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Batches that have a confirmed receipt, but that this member has not executed yet. */
   #confirmedBatches: ConfirmedBatch[] = [];
   #stopped = false;
-  /** Only feeds the status, since the other members replace a primary whose disk hangs. Not part of the saved state. */
+  /** Used only for status reporting, because the other members replace a primary whose disk hangs. Not saved. */
   readonly #stallDetector: StallDetector;
   #diskResultCount = 0;
   /** The injected fault, or null if this member is correct. */
@@ -329,7 +329,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #runTimekeeper(nowUs: number): void {
     const { member, timekeeper, stateMachine } = this.#options;
     const { active, primary, followed } = this.#host.status();
-    // This primary has left its view, but its backups have not. Idle backups notice that only when a request times out.
+    // Send a probe if this primary has left its view but its backups have not: idle backups notice only when a request
+    // times out.
     if (!active && followed === member) this.#requests.probe();
     const isNewPrimary = active && primary === member && this.#executor.timekeeper !== member;
     if (isNewPrimary) this.#requests.beginTerm(this.#executor.term + 1);
@@ -375,7 +376,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     for (const [i, id] of commands.entries()) {
       if (!this.#requests.settle(id)) continue;
       const applied = results?.applied[i] ?? null;
-      // This member caught up by state transfer, so it does not know the result.
+      // There are no results if this member caught up by state transfer.
       if (results === null) clients.onProposed(id, { type: 'rejected', reason: 'Unknown' });
       else if (applied === null) clients.onProposed(id, { type: 'rejected', reason: 'NotApplied' });
       else clients.onProposed(id, { type: 'applied', ...applied });

@@ -113,7 +113,7 @@ export interface ExecutorOptions<Result, Query, Answer> {
 }
 
 /**
- * Executes command batches on the state machine. Call `begin` before an incarnation's first batch, and `takeResults`
+ * Executes command batches on the state machine. Call `beginIncarnation` before the first batch, and `takeResults`
  * once for each of this member's batches; otherwise their results stay in memory.
  */
 export class Executor<Result, Query, Answer> extends Archived implements Service {
@@ -206,8 +206,8 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
       onApplied(result);
       return { index, term: this.#term, result };
     } catch (error) {
-      // In Raft, an unreadable command must come from a newer version, so the member stops. In PBFT a Byzantine member
-      // may have sent it, so it is skipped.
+      // Skip an unreadable command, because a Byzantine member may have sent it. (In Raft, such a command can only come
+      // from a newer release, so the member stops.)
       if (error instanceof PolderError && REJECTION_CODES.has(error.code)) return null;
       throw error;
     }

@@ -12,7 +12,7 @@ function preparedRecord(...voters: readonly number[]): PbftRecord {
   return { type: 'prepared', certificate: { prePrepare: { type: 'prePrepare', ...vote(first) }, prepares } };
 }
 
-it('infers from the proofs in a legacy log whether the listed members or a single member wrote it', () => {
+it('infers from its proofs whether a legacy log belongs to the listed members or a single member', () => {
   const options = { member: 2, members: [1, 2, 3, 4] };
   expect(inferMembers([], options)).toEqual([1, 2, 3, 4]);
   expect(inferMembers([preparedRecord(1, 2, 3)], options)).toEqual([1, 2, 3, 4]);

@@ -61,7 +61,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   #areMembersRecorded = false;
   #members: readonly number[];
   #boot = 0;
-  /** The frame that was encoded last, because most messages go to all other members. */
+  /** Caches the last encoded frame, because most messages are broadcast. */
   #lastEncoded: { readonly message: PbftMessage | Reply; readonly frame: Uint8Array } | null = null;
 
   constructor(options: PbftHostOptions) {
@@ -190,8 +190,8 @@ function provesAgreement(record: PbftRecord): boolean {
 }
 
 /**
- * Infers the members that wrote these records. Earlier releases did not record them, but each proof shows the quorum
- * size. Throws `WrongMembers` if the records match neither the list in the options nor a single member.
+ * Infers the members that wrote these records. Earlier releases did not store the member list, but each proof shows the
+ * quorum size. Throws `WrongMembers` if the records match neither the list in the options nor a single member.
  */
 export function inferMembers(
   records: readonly PbftRecord[],

@@ -125,7 +125,7 @@ describe('authentication', () => {
     expect(subject.auth({ do: 'deleteUser', user: 'root' })).toMatchObject(OK);
   });
 
-  test('when enabled, applies to all clients but not internal requests such as lease expiry (etcd issue 13975) (AU2)', () => {
+  test('applies to all clients, but not to internal requests like lease expiry (etcd issue 13975) (AU2)', () => {
     expect(subject.executeAs(NOBODY, put('a'))).toEqual(error('userEmpty'));
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
@@ -155,7 +155,7 @@ describe('authentication', () => {
     expect(subject.auth(login)).toEqual(error('authFailed'));
   });
 
-  test('a permission is valid from the entry that grants it until the one that revokes it (etcd issue 13300) (AU4)', () => {
+  test('a permission is valid from its grant entry until its revoke entry (etcd issue 13300) (AU4)', () => {
     const caller = subject.caller('ann');
     expect(subject.executeAs(caller, put('a'))).toEqual(DENIED);
     subject.grant('write', 'a');

@@ -38,7 +38,7 @@ export interface Role {
 /** The user that sent a request. The server's internal requests have no caller and need no permission. */
 export interface Caller {
   readonly user: string;
-  /** The value of `User.since` at the time of the login. */
+  /** The log index at which the password used for the login was set (`User.since`). */
   readonly since: number;
 }
 

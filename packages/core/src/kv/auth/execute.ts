@@ -14,7 +14,7 @@ const ROOT_PERMISSION: Permission = { access: 'readWrite', key: EMPTY_BYTES, ran
 
 interface State {
   readonly auth: AuthTable;
-  /** The version of the rules that the cluster has agreed on; see ../rules.ts. */
+  /** The rules version that the cluster has agreed on; see ../rules.ts. */
   readonly rules: number;
 }
 

@@ -51,7 +51,7 @@ export class BucketReader {
     return count;
   }
 
-  /** Returns the key after the first `keyCount` keys of the range, or null if it has fewer. */
+  /** Returns the key after the first `keyCount` keys of the range, or null if there is no such key. */
   skip(range: KeyRange, keyCount: number): Uint8Array | null {
     let remaining = keyCount;
     let next: Uint8Array | null = null;

@@ -59,7 +59,7 @@ function shardIndex({ high }: KeyHash): number {
 
 class Shard {
   #words = new Int32Array(MIN_SLOTS * SLOT_WORDS);
-  /** The number of slots, which is a power of two, minus 1. */
+  /** The slot count minus 1. The slot count is a power of two. */
   #mask = MIN_SLOTS - 1;
   #size = 0;
 

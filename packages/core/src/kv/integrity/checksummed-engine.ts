@@ -162,7 +162,7 @@ export class ChecksummedEngine {
     return false;
   }
 
-  /** Verifies all trees as of the first step, yielding after about every `stepBytes`. Throws `CorruptStore`. */
+  /** Verifies a snapshot of all trees, yielding after roughly every `stepBytes`. Throws `CorruptStore`. */
   *verifyAll(stepBytes: number): Generator<void> {
     const trees = this.#options.trees.map((name) => this.tree(name));
     try {
@@ -190,7 +190,7 @@ export class ChecksummedEngine {
   }
 
   /**
-   * `sizes` is the number of keys in each tree after the transaction, or null if an older release may still have to
+   * `keyCounts` is the number of keys in each tree after the transaction, or null if an older release may still have to
    * read the store.
    */
   commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
@@ -260,7 +260,7 @@ export class ChecksummedEngine {
     for (const entryIndex of this.#indexes) entryIndex?.load(reader);
   }
 
-  /** Adds the checksums to a tree's changes, and accounts for each one in `digests`, the scrub and the index. */
+  /** Adds checksums to a tree's changes, and records each change in `digests`, the scrub and the index. */
   *#encode(treeIndex: number, changes: Iterable<Change>, watermark: Watermark, digests: number[]): Generator<Change> {
     const oldFormat = new EntryFormat(treeIndex, this.#watermark, this.#engine, this.#options.rules);
     const format = new EntryFormat(treeIndex, watermark, this.#engine, this.#options.rules);

@@ -124,7 +124,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('detects damage to any key that it has written or indexed, although misses are served from the index (I2)', () => {
+  it('detects damage to any written or indexed key, even though the index answers misses (I2)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, scrubSteps) => {
         const store = open(copyEngine(intactStore));
@@ -142,7 +142,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('misses a damaged key if it does not verify the neighbours of a gap (I2)', () => {
+  it('fails to detect a damaged key unless it verifies the entries on both sides of a gap (I2)', () => {
     const engine = copyEngine(intactStore);
     flipBit(storedArrays(engine)[20] as Uint8Array, 16);
     expect(findWrongResults(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual(

@@ -1,7 +1,4 @@
-/**
- * An entry's value is followed by a CRC-32 of its tree, key and value, so an entry in the wrong place fails
- * verification.
- */
+/** Each value is followed by a CRC-32 of its tree index, key and value, so a misplaced entry fails verification. */
 import { ByteWriter, compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32c.ts';
 import type { Engine } from '../engine.ts';
@@ -20,8 +17,8 @@ export function storedChecksum(stored: Uint8Array): number {
 }
 
 /**
- * Returns what an entry contributes to its tree's digest, or null if it has no checksum. The value is included only in
- * mutable trees, so that deleting from other trees needs no read.
+ * Returns an entry's contribution to its tree's digest, or null if the entry has no checksum. The value is included
+ * only for mutable trees, so that a deletion from any other tree requires no read.
  */
 export function computeFingerprint(
   format: EntryFormat,

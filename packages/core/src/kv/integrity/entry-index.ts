@@ -1,8 +1,8 @@
 /**
  * An in-memory index of what a tree must contain as of the last settled transaction: the digests of its key ranges and,
- * if the tree is mutable, each entry's checksum by key hash. A damaged page can hide an entry or bring back an older
- * copy of it, which a read detects by comparing with this index. The index is complete once a pass over the tree has
- * matched the tree's digest, or if the tree is empty.
+ * if the tree is mutable, each entry's checksum by key hash. A damaged page can hide an entry or resurrect an older
+ * copy; reads detect both by checking against this index. The index is complete once a pass over the tree has matched
+ * the tree's digest, or if the tree is empty.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
@@ -58,8 +58,8 @@ export class EntryIndex {
   }
 
   /**
-   * Indexes about `maxBytes` more of the current tree, which is allowed during a transaction. Returns the number of
-   * bytes read. Throws `CorruptStore`.
+   * Indexes roughly the next `maxBytes` of the tree. May be called during a transaction. Returns the number of bytes
+   * read. Throws `CorruptStore`.
    */
   build(tree: VerifiedTree, maxBytes: number): number {
     if (this.#buildTally === null) return 0;

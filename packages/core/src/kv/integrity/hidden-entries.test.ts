@@ -137,7 +137,7 @@ it('looking up an absent key reads nothing from the engine', () => {
   expect([store.machine.versions.get(makeKey(99)), engine.lookups]).toEqual([undefined, lookups]);
 });
 
-it('a short range reads one bucket, however the tree has grown', () => {
+it('a short range read touches one bucket, no matter how the tree has grown', () => {
   const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4));
@@ -196,7 +196,7 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
   );
 });
 
-it('a durable machine has indexed a small store before its first read (I9)', () => {
+it('a durable state machine indexes a small store before its first read (I9)', () => {
   const { engine } = createDamagedStore('outdated');
   const machine = new DurableKvStateMachine({ storage: Object.assign(new MemoryStorage(), { engine: () => engine }) });
   machine.open(1, 'store-0-0');

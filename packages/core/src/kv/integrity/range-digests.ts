@@ -75,7 +75,7 @@ export class RangeDigests {
   }
 
   /**
-   * Returns a copy with a transaction's changes applied. Readers of the old tree keep using this one. `changes` are
+   * Returns a copy with a transaction's changes applied. Readers of the old tree keep using the original. `changes` are
    * ordered by key.
    */
   after(changes: readonly EntryChange[], source: BucketSource): RangeDigests {

@@ -2,7 +2,7 @@
 export interface IntegrityRules {
   /** Whether an entry passes its checksum. */
   readonly isIntact: (storedChecksum: number, computedChecksum: number) => boolean;
-  /** Whether the entries on both sides of a gap are verified before a read relies on the gap being empty. */
+  /** Whether a read that finds no entries in a key range verifies the entries on both sides of that range. */
   readonly verifiesNeighbours: boolean;
 }
 

@@ -9,7 +9,7 @@ import type { VerifiedTree } from './verified-tree.ts';
 
 export interface ScrubStep {
   readonly sizeBytes: number;
-  /** Whether this step has completed a pass. The next step begins another one. */
+  /** Whether this step has completed a pass. If so, the next step begins a new pass. */
   readonly isPassComplete: boolean;
 }
 

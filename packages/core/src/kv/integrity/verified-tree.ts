@@ -1,6 +1,6 @@
 /**
  * Verifies every entry that a read returns, and every gap between keys that the read relies on. A damaged key keeps its
- * position in the tree, so a binary search that it misleads ends next to it. A key therefore counts as absent only if
+ * position in the tree, so a misdirected binary search ends next to that key. A key therefore counts as absent only if
  * the entries on both sides of the gap are intact and in order.
  *
  * A damaged page can also hide intact entries, or bring back older ones. Once the in-memory index is complete, point
@@ -27,12 +27,12 @@ export interface TreeContext {
   readonly name: string;
   readonly format: EntryFormat;
   readonly verifiesNeighbours: boolean;
-  /** Whether `get` is called only for keys that another tree refers to, so that a miss is damage. */
+  /** Whether `get` is called only for keys that another tree refers to, in which case a miss indicates damage. */
   readonly isReferenced: boolean;
-  /** Whether a key's value can be replaced by another one. */
+  /** Whether a key's value can be overwritten. */
   readonly isMutable: boolean;
   readonly digest: number;
-  /** Returns the complete index with the keys of exactly this version of the tree, or null if there is none. */
+  /** Returns the index for exactly this version of the tree, or null if no complete index exists for it. */
   readonly index: () => EntryIndex | null;
   /**
    * Returns the range digests of this version of the tree, which stay valid after later transactions. Null if they are
@@ -44,7 +44,7 @@ export interface TreeContext {
 
 export interface TallyStep {
   readonly sizeBytes: number;
-  /** Whether the tally has reached the end of the tree, and matches it. */
+  /** Whether the tally has reached the end of the tree and matches the tree's key count and digest. */
   readonly isComplete: boolean;
 }
 
@@ -146,7 +146,7 @@ export class VerifiedTree implements Tree {
     });
   }
 
-  /** Returns all entries of a bucket of this version. */
+  /** Reads and verifies all entries of a bucket, which must belong to this version of the tree. */
   readBucket(bucket: Bucket): VerifiedEntry[] {
     return this.#withDamageReporting(() => {
       const entries: VerifiedEntry[] = [];
@@ -210,7 +210,7 @@ export class VerifiedTree implements Tree {
   snapshot(): Tree {
     const copy = new VerifiedTree(this.#tree.snapshot(), this.#context);
     copy.#isSnapshot = true;
-    // The digests of this version can be looked up only until the next transaction.
+    // Create the bucket reader now, because this version's digests are available only until the next transaction.
     copy.#bucketReader();
     return copy;
   }

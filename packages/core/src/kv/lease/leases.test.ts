@@ -6,7 +6,7 @@ import { KV_ERRORS } from '../errors.ts';
 import type { KvRequest, KvResult, PutRequest, RequestOp } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 
-/** An id above 2^53. As a number it would be equal to the next id. */
+/** An ID above 2^53, which a `number` could not distinguish from the next ID. */
 const A = 2n ** 62n + 1n;
 const B = A + 1n;
 const error = (code: string) => ({ type: 'error', code });
@@ -126,7 +126,7 @@ describe('a lease', () => {
     expect(subject.machine.query(greater)).toMatchObject({ response: { succeeded: true } });
   });
 
-  test('is rejected with etcd’s errors if it is unknown, a duplicate, has ID 0 or too long a TTL (LE3)', () => {
+  test('fails with etcd’s errors for an unknown, duplicate or zero ID, or an excessive TTL (LE3)', () => {
     grant(A);
     const before = subject.bytes();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));

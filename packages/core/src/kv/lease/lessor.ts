@@ -3,7 +3,7 @@
  *
  *   idle ── becomes leader: restarts every lease ──► counting ── a lease expires ──► proposes its revocation
  *     ▲                                                 │                            (again, until the lease is gone)
- *     └───────── stops leading: forgets all ────────────┘
+ *     └───────── stops leading: drop timers ────────────┘
  *
  * A TTL is a minimum. A new leader does not know which keep-alives its predecessor has answered, so it restarts the
  * TTL of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
@@ -96,7 +96,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
 
   onUnserved(nowUs: number, durationUs: number): void {
     this.#unservedUs += durationUs;
-    // The renewals that have been waiting are served before the next check.
+    // Delay the next check, so that the queued renewals are served first.
     this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#unservedUs + POST_STALL_DELAY_US);
   }
 
@@ -115,9 +115,9 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   /**
-   * Resets the lease's TTL. Returns false if the lease has expired. Before the caller reports success to the lease's
-   * holder, a majority must confirm, after the request arrived, that this member still leads. Otherwise another leader
-   * may have revoked the lease long ago.
+   * Resets the lease's TTL. Returns false if the lease has expired. The caller must confirm its leadership with a
+   * majority after receiving the request and before reporting success. Otherwise another leader may have revoked the
+   * lease long ago.
    */
   renew(nowUs: number, id: LeaseId): boolean {
     const timer = this.#leases.get(id);
