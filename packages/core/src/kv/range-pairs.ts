@@ -14,7 +14,7 @@ export interface PairSource {
   next(view: VersionsView): readonly KeyValue[];
   readonly isDone: boolean;
   readonly isSorted: boolean;
-  /** The error that rejects the read, or null. */
+  /** The error that the read fails with, or null. */
   readonly problem: KvErrorCode | null;
   /** Whether there are more pairs than the limit of the request. */
   readonly more: boolean;
@@ -24,7 +24,10 @@ export interface PairSource {
   readonly rest: KeyRange;
   /** The range of the client's next page, and the number of keys before it. Null if the pairs are not in key order. */
   readonly nextPage: { readonly range: KeyRange; readonly before: number } | null;
-  /** Returns an independent stream from this position, or null for a sorted read, which would have to sort again. */
+  /**
+   * Returns an independent source that starts here. A sorted read returns null, because a copy would have to sort
+   * again.
+   */
   copy(): PairSource | null;
 }
 

@@ -46,7 +46,7 @@ export class RangeReader {
     return this.#count ?? 0;
   }
 
-  /** The error that rejects the read, or null. */
+  /** The error that the read fails with, or null. */
   get problem(): KvErrorCode | null {
     return this.#pairs?.problem ?? null;
   }
@@ -88,7 +88,7 @@ export class RangeReader {
     if (next !== null) this.#countCache.add(this.#revision, next.range, count - next.before);
   }
 
-  /** Returns a second stream of the remaining pairs, or null if that would be too expensive. */
+  /** Returns an independent source of the remaining pairs, or null if creating one would be too expensive. */
   following(): PairSource | null {
     return this.#pairs?.copy() ?? null;
   }

@@ -89,7 +89,8 @@ export interface LeaseRevokeRequest {
   readonly type: 'leaseRevoke';
   readonly id: LeaseId;
   /**
-   * Present if the lease has expired by the leader's clock. Valid only for this grant and during this leader's term.
+   * Present if the lease has expired by the leader's clock. The revocation then applies only to this grant of the
+   * lease, and only during that leader's term.
    */
   readonly expired?: { readonly grantedAt: number; readonly term: number };
 }
@@ -115,8 +116,8 @@ export interface AuthRequest {
 }
 
 /**
- * A request without a caller. The server's internal requests have this form and need no permission; a `ClientRequest`
- * wraps one.
+ * A bare request, not attributed to any caller. The server's own internal requests have this form and skip permission
+ * checks. A `ClientRequest` adds a caller to it.
  */
 export type OwnRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 

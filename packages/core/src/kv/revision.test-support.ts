@@ -3,12 +3,10 @@ import { SessionTable } from '../consensus/sessions.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { KvStateMachine } from './state-machine.ts';
 
-/**
- * A revision shortly before the end of a generation, the block of revisions by which past-key.ts groups past versions.
- */
+/** past-key.ts groups revisions into generations. This revision is near the end of a generation. */
 export const END_OF_GENERATION = 16_370;
 
-/** Returns an empty store at this revision. */
+/** Returns an empty state machine at the given revision. */
 export function createMachineAt(revision: number): KvStateMachine {
   const record = new ByteWriter();
   record.varint(0);

@@ -72,7 +72,7 @@ describe('revisions', () => {
     expect(machine.revision()).toBe(1);
   });
 
-  test('version counts the puts since creation, createRevision stays, modRevision rises, and a deletion resets all (K3)', () => {
+  test('each put raises version and modRevision but not createRevision; a deletion resets them (K3)', () => {
     put('a');
     put('a');
     expect(range('a').kvs).toMatchObject([{ createRevision: 2, modRevision: 3, version: 2, lease: 0n }]);
@@ -151,7 +151,7 @@ describe('ranges', () => {
   });
 });
 
-test('at an old revision each key appears once, in its newest version of that time (K4)', () => {
+test('a read at an old revision returns each key once, in the version that was current then (K4)', () => {
   put('a', '1');
   put('a', '2');
   put('b');

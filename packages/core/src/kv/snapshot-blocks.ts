@@ -1,4 +1,4 @@
-/** A block of a snapshot: length (4 bytes), CRC-32C of all contents up to and including this one (4 bytes), content. */
+/** Block layout: length (4 bytes), running CRC-32C over this and all earlier blocks' contents (4 bytes), content. */
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';

@@ -30,7 +30,7 @@ export interface KvSnapshotVisitor {
   onVersion(version: Version): void;
 }
 
-/** Validates a snapshot like a member that loads it, but keeps only statistics. */
+/** Validates a snapshot as a member would when loading it, but keeps only statistics. */
 export class KvSnapshotInspector implements Sink {
   readonly #past: CountingStore<Version>;
   readonly #machine: KvStateMachine;
@@ -143,7 +143,7 @@ export class KvSnapshotRestorer implements Sink {
   }
 }
 
-/** Counts the values that are put, and reports each of them, without keeping any. */
+/** A write-only store that counts values and passes each to a callback, without keeping any. */
 class CountingStore<Value> implements OrderedStore<Value> {
   readonly #visit: (value: Value) => void;
   size = 0;

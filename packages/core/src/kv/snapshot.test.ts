@@ -12,7 +12,7 @@ function put(machine: KvStateMachine, key: string, value: string): void {
   machine.apply({ term: 1, index, origin, command });
 }
 
-/** A state with several blocks: keys with past versions, and one value that fills a block alone. */
+/** Creates a state that spans several snapshot blocks: keys with past versions, and one value larger than a block. */
 function createFilledMachine(): KvStateMachine {
   const machine = new KvStateMachine();
   for (let i = 0; i < 60; i++) put(machine, `key ${i % 40}`, `${i}`.padEnd(1_000, '.'));
@@ -56,7 +56,7 @@ describe('a snapshot of the key-value state', () => {
     expect(sizes.length).toBeGreaterThan(5);
   });
 
-  it('captures the state as of its opening, even if the state changes later (R17, K15)', () => {
+  it('captures the state at the time it was opened, even if the state changes later (R17, K15)', () => {
     const machine = createFilledMachine();
     const before = readSnapshot(machine, 50_000);
     const source = machine.openSnapshot();

@@ -27,7 +27,7 @@ import type { StagedVersions, VersionsView } from './versioned-store.ts';
 const FORMAT = 6;
 /** A block ends with the first item that brings it to at least this size. */
 const BLOCK_BYTES = 32 * 1024;
-/** Maximum initial buffer size for a piece. A small state reserves only `ITEM_BYTES` per item. */
+/** Maximum initial buffer size for one `read`. A small state reserves only `ESTIMATED_ITEM_BYTES` per item. */
 const PIECE_BYTES = 512 * 1024;
 const ITEM_BYTES = 256;
 const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
@@ -65,7 +65,7 @@ interface Position {
   block: Uint8Array;
 }
 
-/** Keeps at most one block in memory besides the requested piece. */
+/** Streams a snapshot. Keeps at most one block in memory besides the bytes being returned. */
 export class KvSnapshotSource implements SnapshotSource {
   readonly index: number;
   readonly #view: KvView;
@@ -158,7 +158,7 @@ export class KvSnapshotSource implements SnapshotSource {
       // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
       return writer.length < BLOCK_BYTES || position.itemCount === store.size;
     });
-    // A snapshot with missing items could never be loaded, and the owner of a backup would learn that too late.
+    // Fail now if items are missing. Otherwise the user would find out only on trying to restore the backup.
     if (writer.length === 0 && position.itemCount !== store.size) {
       const error = corruptStore(
         'The store',

@@ -38,7 +38,7 @@ describe('exactly-once execution', () => {
     expect(machine.appliedIndex()).toBe(3);
   });
 
-  test('requests of an expired session are rejected, never executed again (R21, K10)', () => {
+  test('requests from an expired session are rejected and never re-executed (R21, K10)', () => {
     const machine = new KvStateMachine();
     machine.apply({ term: 1, index: 1, origin: origin(9, 8, 2), command: put('B') });
     expect(machine.apply({ term: 1, index: 2, origin: origin(3, 0, 2), command: put('A') })).toBeNull();
@@ -208,7 +208,7 @@ describe('the ordered store', () => {
     );
   });
 
-  test('orders keys as unsigned bytes, a prefix first (K14)', () => {
+  test('compares keys as unsigned bytes, and sorts a prefix before its extensions (K14)', () => {
     const store = new MemoryStore<null>();
     const keys = [[255], [0], [127, 0], [128], [127]].map((bytes) => new Uint8Array(bytes));
     for (const key of keys) store.put(key, null);
@@ -219,7 +219,7 @@ describe('the ordered store', () => {
   });
 });
 
-test('metrics count every operation, and only multi-operation transactions, as in etcd', () => {
+test('metrics count each operation, and count a txn only if it has several operations, as in etcd', () => {
   const machine = new KvStateMachine();
   const [put, range] = [{ type: 'put', key: utf8('k') } as const, { type: 'range', key: utf8('k') } as const];
   const nested = { type: 'txn', compare: [], success: [put, range], failure: [range] } as const;

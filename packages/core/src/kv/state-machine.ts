@@ -56,9 +56,9 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   /**
    * `createStores` returns the initial stores, and then empty stores for each staged snapshot. Default: in memory. If
-   * `memory` is `shared`, keys and values are views of the log entries, and the stores must release them before the log
-   * does. If it is `copied`, they are copies, so that a small value does not keep a large message in memory. `onDamage`
-   * is called if a snapshot finds that a store has lost keys.
+   * `memoryMode` is `shared`, keys and values are views of the log entries, and the stores must release them before the
+   * log does. If it is `copied`, they are copies, so that a small value does not keep a large message in memory.
+   * `onCorruption` is called if taking a snapshot reveals that a store has lost keys.
    */
   constructor(
     createStores: () => KvStores = createMemoryStores,
@@ -195,7 +195,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#pendingDeletion = null;
     if (!isNew) return null;
     if (deletion !== null) return deletion.finish();
-    // Checks the request again, because a peer may not have checked its proposal.
+    // Validate the request again, because the peer that proposed it may not have done so.
     const problem = checkKvRequest(request, this.#limits);
     return problem === null ? execute(this.#state, request, entry) : { type: 'error', code: problem };
   }
@@ -210,7 +210,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return problem === null ? execute(this.#state, query, NO_ENTRY) : { type: 'error', code: problem };
   }
 
-  /** Like `query`, but returns a long read unfinished. The caller then runs its steps and closes it. */
+  /** Like `query`, but for a long read returns a handle instead of a result. The caller must step it and close it. */
   read(query: KvRequest): KvResult | LongRange | LongQuery {
     assert(isReadOnly(query), 'a query changes nothing');
     const problem = checkKvRequest(query, HIGHEST_LIMITS);

@@ -2,7 +2,7 @@ import type { Engine } from './engine.ts';
 
 /** Manages a member's storage engines by name. */
 export interface Storage {
-  /** Opens an engine, or creates an empty one. The outcome arrives later, as a disk event with `token`. */
+  /** Opens an engine, creating it if it does not exist. The outcome arrives later, as a disk event with `token`. */
   open(token: number, name: string): void;
   /** Creates an empty engine and replaces any earlier one of that name. */
   create(token: number, name: string): void;
@@ -10,8 +10,8 @@ export interface Storage {
   engine(name: string): Engine;
   /**
    * Quarantines an engine: closes it if it is open, and durably frees its name. With `keepFile`, its file is renamed to
-   * `damaged-store`, replacing any earlier file of that name. A missing file is not an error. If this method is absent,
-   * a member whose store is damaged stops.
+   * `damaged-store`, replacing any earlier file of that name. A missing file is not an error. Without this method, a
+   * member shuts down when its store is damaged.
    */
   setAside?(token: number, name: string, keepFile: boolean): void;
   /** Closes and removes all other engines in the background. A failure only costs disk space until the next `open`. */

@@ -1,4 +1,4 @@
-/** Reads the versions of a store or of a view of it, as they were at a revision. */
+/** Reads a store, or a view of a store, as of a given revision. */
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
 import { generationPrefix, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
@@ -91,8 +91,8 @@ export class VersionReader {
     for (let generation = revisionToGeneration(revision + 1); generation <= lastGeneration; generation++) {
       const end = to === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, to);
       view.past.scan(pastKeyPrefix(generation, from), end, (_, version) => {
-        // Compacted versions are not charged, so that a read costs the same on all members, however far their
-        // compaction has progressed.
+        // Compacted versions add no cost, so that a read costs the same on all members, however far their compaction
+        // has progressed.
         if (isCompacted(version, view.compacted)) return true;
         this.#charge(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);

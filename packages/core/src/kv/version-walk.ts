@@ -55,7 +55,7 @@ export class VersionWalk {
     return versions;
   }
 
-  /** `last` is the key at which the step ended, or null if it reached the end of the range. */
+  /** `lastKey` is the key at which the step ended, or null if the step reached the end of the range. */
   #readCurrent(
     view: VersionsView,
     maxCount: number,
@@ -106,8 +106,9 @@ export class VersionWalk {
   }
 
   /**
-   * Adds the versions of one generation (a block of revisions, see past-key.ts) that were current at the revision, up
-   * to key `end`. If it reads `maxCount` versions first, returns the key at which it stopped; otherwise null.
+   * Scans one generation (a block of revisions, see past-key.ts) up to key `end`, and appends to `found` the versions
+   * that were current at the walk's revision. Returns the key at which `maxCost` was used up, or null if the scan
+   * reached `end`.
    */
   #readPast(
     view: VersionsView,

@@ -34,8 +34,8 @@ export interface VersionStores {
 }
 
 /**
- * Whether compaction has made the version obsolete. A watch that starts at `compacted` still needs the changes of that
- * revision.
+ * Whether compaction has made the version obsolete. Versions written at revision `compacted` itself are kept, because a
+ * watch may start there.
  */
 export function isCompacted({ modRevision, endRevision }: Version, compacted: number): boolean {
   return endRevision !== 0 && endRevision <= compacted && modRevision < compacted;

@@ -53,7 +53,7 @@ export class VersionedStore implements VersionsView {
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
   /** Records every change for the watches. Null if there are no watches. */
   #recentChanges: RecentChanges | null = null;
-  /** In a fork, the changes that `join` has to report. */
+  /** In a fork, the changes that `join` will report to the watches. Otherwise null. */
   #unreportedChanges: Version[] | null = null;
 
   /** `createStores` is called once for the initial stores, and once per `stage` call for a pair of empty stores. */
@@ -207,7 +207,7 @@ export class VersionedStore implements VersionsView {
     this.#recentChanges?.addAll(fork.#unreportedChanges ?? []);
   }
 
-  /** Releases a fork that is not joined. */
+  /** Discards a fork without joining it. */
   close(): void {
     this.#current.close();
     this.#past.close();
@@ -292,6 +292,7 @@ export class VersionedStore implements VersionsView {
 export class StagedVersions {
   readonly stores: VersionStores;
   readonly revision: number;
+  /** The compacted revision, or -1. */
   readonly compacted: number;
   sizeBytes = 0;
   #lastKey: Uint8Array = NO_KEY;

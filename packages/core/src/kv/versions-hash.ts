@@ -41,7 +41,7 @@ export class VersionsHash {
     this.#revision = revision;
   }
 
-  /** Reads about `maxBytes` bytes more. Returns false at the end. Throws `CorruptStore`. */
+  /** Hashes about `maxBytes` more bytes. Returns false at the end. Throws `CorruptStore`. */
   read(maxBytes: number): boolean {
     const section = SECTIONS[this.#sectionIndex];
     if (section === undefined) return false;
@@ -59,7 +59,7 @@ export class VersionsHash {
       },
     );
     if (remainingBytes > 0) {
-      // A member that has lost keys must detect that itself, before its hash mismatch stops the whole cluster.
+      // Detect lost keys locally. Otherwise they would show up as a hash mismatch, which stops the whole cluster.
       const { size } = this.#view[section];
       if (this.#versionCount !== size)
         throw corruptStore('The store', `the tree "${section}" has ${this.#versionCount} keys instead of ${size}`);

@@ -10,7 +10,7 @@ import type { DiskOperation } from '../world/world.ts';
 
 export class DiskQueue extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
-  /** Pending operations. The first `#tokens.length` of them have been submitted. */
+  /** Pending operations. The first `#inFlightTokens.length` of them have been submitted. */
   #operations: DiskOperation[] = [];
   #tokens: number[] = [];
 

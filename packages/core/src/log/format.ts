@@ -100,7 +100,7 @@ export interface LogRules {
   readonly checksumHolds: (stored: number, computed: number) => boolean;
   /**
    * Whether the damage is corruption of durable bytes rather than a torn tail. `proofOffset` is the offset of a later
-   * batch that proves the bytes were durable, or null (L3).
+   * batch that proves the bytes were durable, or null (SPEC.md L3).
    */
   readonly isCorruptMiddle: (proofOffset: number | null) => proofOffset is number;
 }

@@ -1,5 +1,5 @@
 /**
- * Runs a replica whose durable state consists of its own records:
+ * Runs a replica that persists protocol-specific records instead of a replicated log:
  *
  *   frames, disk results, requests ──► turn: replica.step … ──► effects ──► one group of records ──► one sync ──► persisted(mark)
  *                                                                  └─ messages leave once their records are durable
@@ -36,8 +36,9 @@ type WorldInput =
 type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: Mark };
 
 /**
- * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. It saves
- * the host only between iterations. A subclass creates the replica with `outbox`, and passes events to it in `step`.
+ * The owner calls `start` once, forwards frames and disk results, and then calls `turn` to run one iteration. The host
+ * may be saved only between iterations. A subclass passes `outbox` to the replica's constructor, and forwards events to
+ * the replica in `step`.
  */
 export abstract class JournalHost<Event, Effect, Request = never> extends Archived {
   protected readonly world: World;
@@ -123,7 +124,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     if (!isFromWorld(input)) return this.onRequest(input);
     if (this.phase === 'failed') return;
     if (input.type === 'disk') return this.journal.onDisk(input.token, input.result);
-    // Until the log is open, the replica does not know what it has promised.
+    // Drop inputs until the log is open, because the replica has not yet recovered its durable state.
     if (this.phase !== 'running') return;
     if (input.type === 'wake') return this.step({ type: 'tick' });
     const event = this.#decodeFrame(input.from, input.frame);

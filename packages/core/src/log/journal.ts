@@ -73,8 +73,8 @@ export class FramesAwaitingSync extends Archived {
 }
 
 /**
- * The owner calls `open` first, and appends nothing before `onOpen`. It calls `write` at the end of each iteration.
- * While a group of records is being synced, `write` does nothing and the next group keeps growing.
+ * The owner calls `open` first, appends nothing before `onOpen`, and calls `write` at the end of each iteration. While
+ * a batch of records is being synced, `write` does nothing and the next batch keeps growing.
  */
 export class Journal extends Archived {
   readonly #options: JournalOptions;
@@ -84,7 +84,7 @@ export class Journal extends Archived {
   #persistedMark: Mark = 0;
   #group: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
   #isWritingGroup = false;
-  /** The index to compact through once the current group is durable. */
+  /** The index to compact through once the batch in flight is durable. */
   #compactThrough = 0;
   readonly #frames: FramesAwaitingSync;
 
@@ -106,11 +106,12 @@ export class Journal extends Archived {
     this.#log.open();
   }
 
+  /** The highest write sequence number whose records are durable. */
   get persisted(): Mark {
     return this.#persistedMark;
   }
 
-  /** Whether a group is being written. New records go into the next one. */
+  /** Whether a batch is in flight, from `write` until just before `onDurable`. New records go into the next batch. */
   get busy(): boolean {
     return this.#log.busy || this.#isWritingGroup;
   }
@@ -120,7 +121,7 @@ export class Journal extends Archived {
     return this.#index - this.#group.records.filter(({ type }) => type === 'entry').length;
   }
 
-  /** Size of the records that wait for the next group. */
+  /** Size of the records queued for the next batch. */
   get waitingBytes(): number {
     return this.#group.records.reduce((bytes, record) => bytes + sizeOf(record), 0);
   }
@@ -145,6 +146,7 @@ export class Journal extends Archived {
     if (this.#index > 1) this.beginAfter(this.#index - 1);
   }
 
+  /** Sends a frame as soon as the write sequence number `requiredMark` is durable. */
   send(to: number, frame: Uint8Array, after: Mark): void {
     this.#frames.send(to, frame, after, this.#persistedMark);
   }
@@ -195,7 +197,7 @@ export class Journal extends Archived {
     return token;
   }
 
-  /** Whether a batch is being written and synced. */
+  /** Whether the underlying log is busy with disk I/O. Unlike `busy`, this becomes false if the log fails. */
   get isWriting(): boolean {
     return this.#log.busy;
   }

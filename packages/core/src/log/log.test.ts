@@ -255,7 +255,7 @@ describe('corruption before the last batch (R20)', () => {
     expect(reopen(machine.disk).code).toBe('CorruptLog');
   });
 
-  it('a log without its first segments never starts as an empty one (R20, L4)', () => {
+  it('a log whose first segments are missing is never opened as an empty log (R20, L4)', () => {
     const disk = new SimulatedDisk();
     disk.execute({ type: 'append', file: 'log-3.wal', bytes: new Uint8Array(5) });
     expect(reopen(disk).code).toBe('CorruptLog');
@@ -464,7 +464,7 @@ function runRandom(seed: number): void {
     }
     const persisted = machine.log.persisted;
     disk.crash(random);
-    // The next start must have the state after the persisted batches, or after the one that was being written.
+    // Recovery must yield the state after the last persisted batch, or after the batch that was in flight.
     const after = new Machine(clone(disk)).open();
     const recoveredState = formatState(after.term, after.entries);
     const allowed = states.slice(persisted, pending + 1).map((state) => JSON.stringify(state));
@@ -495,7 +495,7 @@ function randomBatch(
 }
 
 describe('a saved log', () => {
-  it('continues with the same bytes when loaded after any step (L10)', () => {
+  it('can be reloaded after any step, serializes identically, and keeps working (L10)', () => {
     for (let reloadStep = 0; reloadStep < 40; reloadStep++) {
       const queue: { token: number; operation: DiskOperation }[] = [];
       let token = 0;

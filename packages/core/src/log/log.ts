@@ -56,11 +56,14 @@ const READ_BYTES = 4 * 1024 * 1024;
  */
 const BATCH_BUFFER_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
-/** The purpose of the operations that the main queue is running. */
+/** What the main queue is currently doing. */
 const PURPOSES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
-  /** Returns a token. The result must be passed to `onDisk` with this token, after `submit` has returned. */
+  /**
+   * Submits a disk operation and returns its token. Pass the result and the token to `onDisk`, but only after `submit`
+   * has returned.
+   */
   readonly submit: (operation: DiskOperation) => number;
   /**
    * Whether the disk releases a batch's bytes after writing them, so that the next batch can reuse the buffer. Default:
@@ -314,7 +317,7 @@ export class Log extends Archived {
   #repair(): void {
     const recovery = this.#recovery;
     if (!this.#tryOrFail(() => recovery.finish(0))) return;
-    // Copies the hard state, because later writes must not change the recovered one.
+    // Copy the hard state, so that later writes do not alter the recovered state.
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
     this.#ordinal = recovery.ordinal;

@@ -70,8 +70,9 @@ export class HardState extends Archived {
   snapshotIndex = 0;
   snapshotTerm = 0;
   snapshotFile = '';
-  /** Whether enough peers have bound this member's data directory for the member to vote. */
+  /** Whether the member may vote, because enough peers have recorded the ID of its data directory. */
   registered = false;
+  /** The ID of each member's data directory, by member ID. */
   directories = new Map<number, number>();
 
   apply(record: StoredRecord): void {

@@ -228,8 +228,8 @@ export class Recovery extends Archived {
 
   /**
    * Keeps the entries after a snapshot only if the log matches the snapshot's last entry (Raft §7). If the entry at
-   * `index` was removed with its segment, the next entry's term decides. A leader of `term` or later had the committed
-   * entry at `index`, and an entry of an older term cannot follow it.
+   * `index` was removed with its segment, the log matches if the next entry's term is at least `term`: a leader of such
+   * a term had the committed entry at `index`, whereas an entry of an older term cannot follow that entry.
    */
   #addSnapshot(index: number, term: number): void {
     const first = this.#entries[0];

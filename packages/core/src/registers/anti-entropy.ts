@@ -1,7 +1,7 @@
 /**
  * Anti-entropy between members. A member pushes each write to its peers until they acknowledge it (hinted handoff), and
- * pulls what it missed from each peer's change feed, page by page. A new data directory announces itself to all peers
- * and fetches everything.
+ * pulls missed writes from each peer's change feed, page by page. A member with a new data directory announces the
+ * directory to all peers and fetches everything.
  */
 import { defined } from '../base/assert.ts';
 import { VectorClock } from '../clocks/index.ts';
@@ -37,11 +37,14 @@ const [BOOT_MODULUS, START_TIME_MODULUS_MS] = [2 ** 12, 2 ** 20];
 const MAX_NONCES_PER_BOOT = 2 ** 32;
 
 interface Peer {
-  /** Whether the peer knows this member's directory. */
+  /** Whether the peer has recorded the ID of this member's data directory. */
   bound: boolean;
-  /** Whether this member has fetched everything that the peer had when the peer learned of this directory and epoch. */
+  /**
+   * Whether the initial catch-up from the peer is complete. It covers everything that the peer held on learning of this
+   * member's directory and epoch.
+   */
   fetched: boolean;
-  /** The peer's quorum participation at the time of that fetch. */
+  /** The peer's quorum participation at the time of that catch-up. */
   fetchedAs: Participation;
   /** The peer's latest reported quorum participation. */
   joined: Participation;
@@ -56,7 +59,10 @@ interface Peer {
   /** When this member was last fully caught up with the peer, or -1 if it never was. */
   lastCaughtUpUs: number;
   nextPullUs: number;
-  /** A new directory that the peer announced, and the nonce that it must echo to prove that the `join` is not stale. */
+  /**
+   * A new directory that the peer announced, and the nonce that the peer must echo to prove that its `join` is not
+   * stale.
+   */
   candidate: { readonly directory: number; readonly proof: number };
 }
 
@@ -99,7 +105,7 @@ export class AntiEntropy extends Archived {
     return this.#hints.backlog;
   }
 
-  /** Whether every peer knows this directory. */
+  /** Whether every peer has recorded the ID of this member's data directory. */
   get isBoundEverywhere(): boolean {
     return [...this.#peers.values()].every(({ bound }) => bound);
   }
@@ -284,8 +290,8 @@ export class AntiEntropy extends Archived {
   // ── directories ───────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Whether this directory can recognize a stale version from this peer. A tombstone may have been collected before the
-   * directory existed, so it must first catch up with the peer (zoo rule G13).
+   * Whether this member can recognize a stale version from the peer. A tombstone may have been collected before this
+   * member's directory existed, so the member must first catch up with the peer (zoo rule G13).
    */
   canDetectStale(from: number): boolean {
     return this.#context.store.hasEverJoined || this.#peer(from).fetched;
@@ -359,7 +365,7 @@ export class AntiEntropy extends Archived {
     if (this.#context.store.boundDirectory(from) !== 0) this.#pull(from, peer);
   }
 
-  /** Starts counting in quorums once this directory has every write that its member or earlier voters acknowledged. */
+  /** Starts counting in quorums once this directory has every write acknowledged by its member or earlier voters. */
   #maybeJoin(): void {
     const { store, rules, isChangingMembership, membership } = this.#context;
     if (store.countsInQuorum || this.#isJoining || isChangingMembership) return;
@@ -385,7 +391,7 @@ export class AntiEntropy extends Archived {
       ids.filter((id) => participations.includes(getParticipation(id))).length;
     if (count(voters, ['now']) >= blockingCount(voters)) return true;
     const completeSources = count(before, ['now', 'before']);
-    // A lost directory of this member may have counted in quorums in this epoch.
+    // This member may have had an earlier directory, now lost, that counted in quorums in this epoch.
     const isReplaced = !store.hasEverJoined && voters.includes(member);
     const hasFetchedFromCurrentVoters =
       !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
@@ -400,8 +406,8 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Whether a peer has the same directory ID for every member as this member. Otherwise it may have sent a deleted
-   * version to a directory that is unknown here, and its version vector proves nothing about that directory.
+   * Whether the peer and this member agree on every member's directory ID. If not, the peer may have sent a deleted
+   * version to a directory that is unknown here, and the peer's version vector proves nothing about that directory.
    */
   #hasSameBindings(bindings: readonly number[]): boolean {
     return this.#context.bindings().every((directory, i) => bindings[i] === directory);
@@ -424,9 +430,9 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Garbage-collects tombstones in two phases (zoo rules G8, G13). First, once every member has a tombstone, nobody
-   * sends the versions that it replaced. Second, once every member has seen everything that any member had seen at that
-   * moment, delayed messages with such versions have no effect.
+   * Garbage-collects tombstones in two phases (zoo rules G8, G13). Phase 1 waits until every member has the tombstone;
+   * from then on, nobody sends the versions that it replaced. Phase 2 waits until all members have seen every write
+   * that any member had seen at the end of phase 1; from then on, delayed messages with such versions have no effect.
    */
   #collectGarbage(): void {
     const { store, rules } = this.#context;
@@ -460,8 +466,8 @@ export class AntiEntropy extends Archived {
 
 /**
  * Identifies the current numbering of this member's change feed. The boot number is not enough, because a log that lost
- * its tail yields the same boot number again. A peer would then continue at its old position, and count versions that
- * it never received.
+ * its tail yields the same boot number again. A peer would then resume at its old position, and treat versions that it
+ * never received as seen.
  */
 function computeFeedId({ boot, startedMs, store }: RegistersContext): number {
   return (

@@ -1,8 +1,8 @@
 /**
- * Finds differences between members that anti-entropy misses: weak (non-durable) versions, which no version vector
- * counts, and versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges
- * that differ until few versions are left (Meyer, "Range-based set reconciliation", 2023). The ranges are over time
- * because most differences are recent.
+ * Finds differences between members that anti-entropy misses: weak (non-durable) versions, which version vectors do not
+ * track, and versions that a damaged log has lost. Two members compare checksums of time ranges, and split the ranges
+ * that differ until few versions are left (Meyer, "Range-based set reconciliation", 2023). Versions are partitioned by
+ * timestamp rather than by key, because most differences are recent.
  */
 import { defined } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
@@ -65,7 +65,7 @@ export class Audit extends Archived {
     this.#context.send(from, { type: 'audit', collected: latestCollected, ranges: subranges });
   }
 
-  /** Sends versions, which are ordered by tag, in pages. Each page names the part of the range that it covers. */
+  /** Sends `versions`, which must be sorted by tag, in pages. Each page states which part of the range it covers. */
   #sendAll(to: number, range: TimeRange, versions: readonly Version[], wantsNewerVersions: boolean): void {
     const { store, limits } = this.#context;
     const send = (part: TimeRange, page: readonly Version[]): void =>

@@ -12,9 +12,11 @@ import { record, u32, varint } from '../consensus/codecs.ts';
 import { HYBRID_TIME, isAcceptableTime, VECTOR_CLOCK, type Version } from './version.ts';
 
 export interface CausalContext {
+  /** The writes that the client has seen, as a version vector. */
   readonly dots: VectorClock;
   /**
-   * The session's next write must get a later time. Clocks alone cannot ensure that, because of skew between members.
+   * The timestamp of the latest write seen. The session's next write must get a later timestamp, which clocks alone
+   * cannot ensure because of skew between members.
    */
   readonly latest: HybridTime;
 }

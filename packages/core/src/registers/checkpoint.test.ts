@@ -185,7 +185,7 @@ describe('a checkpoint of the registers', () => {
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
-  it('restores the store as of its start, and the current store after replaying later records (REG18, R29)', () => {
+  it('restores the store as of the checkpoint; replaying later records makes it current (REG18, R29)', () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),

@@ -75,7 +75,9 @@ export class ClockSkewMonitor extends Archived {
     return behind >= majority ? 'behind' : 'trusted';
   }
 
-  /** Whether the measured bounds put a majority, including this member, within the drift limit of this clock. */
+  /**
+   * Whether a majority, including this member, has been measured to be within the drift limit of this member's clock.
+   */
   isConfirmedAt(now: Moment): boolean {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - monotonicMs(now);

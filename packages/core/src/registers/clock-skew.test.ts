@@ -57,7 +57,7 @@ describe('a member whose wall clock differs too much from the others', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs += 60_000;
     cluster.run(5 * SECOND);
-    // Messages that arrive meanwhile do not move its clock.
+    // Messages that arrive meanwhile do not advance member 1's hybrid clock.
     cluster.runAndGetOutcome(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
     cluster.partition([1], [2, 3]);
     expect(cluster.replica(1).status().clock).toBe('ahead');
@@ -126,7 +126,7 @@ describe('the comparison of wall clocks', () => {
     expect(clockSkew.stateAt(timeAt(30_001))).toBe('trusted');
   });
 
-  it('never distrusts a clock within the limit because of slow messages (REG10)', () => {
+  it('never mistakes slow messages for clock skew (REG10)', () => {
     const exchange = fc.record({
       outboundMs: fc.nat(30_000),
       returnMs: fc.nat(30_000),

@@ -39,7 +39,7 @@ describe('after a deletion', () => {
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'absent', 'absent']);
   });
 
-  it('a member that was wiped and restarted does not retry a write whose tombstone is gone (REG6, REG8, G5, G13)', () => {
+  it('a wiped and restarted member rejects the retry of a deleted, collected write (REG6, REG8, G5, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (from, _, { type }) => from === 1 && type !== 'query';
     const tag = expectUnknownTag(cluster, cluster.write(1, 'x', 'a', 'strong'));

@@ -140,7 +140,7 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) if (operation.stage === 'waiting') this.#start(operation);
   }
 
-  /** The membership has changed, so replies from the previous epoch no longer count. */
+  /** Discards the replies from the previous epoch, which no longer count. */
   onMembershipChanged(): void {
     for (const operation of this.#operations.values()) operation.replies = [];
   }
@@ -382,8 +382,8 @@ export class Coordinator extends Archived {
 
   /**
    * Retries a write under its original tag, so that it cannot overwrite later writes (zoo rule G5). If this member
-   * already has that write or a later one, it stores that version instead, because a new copy of the retried write
-   * could outlive a deletion.
+   * already has that write or a later one, the local version is replicated instead, because a new copy of the retried
+   * write could outlive a deletion.
    */
   #retryWrite(operation: Operation, { key, value }: Extract<RegisterRequest, { type: 'write' }>, tag: Tag): void {
     const { store, rules } = this.#context;
@@ -531,7 +531,7 @@ export class Coordinator extends Archived {
     return this.#context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
   }
 
-  /** Fails a request that has had no effect. If it is the read of one key of a range, the whole range fails. */
+  /** Fails a request that has had no effect. If it is a per-key read within a range, the whole range fails. */
   #fail(operation: Operation, code: FailureCode): void {
     this.#operations.delete(operation.number);
     this.#dropKeyReads(operation);

@@ -48,6 +48,7 @@ export type RegisterEffect =
       readonly epoch: number;
       readonly addressee: number;
       readonly message: RegisterMessage;
+      /** The write sequence number that must be durable before the message is sent. */
       readonly after: Mark;
     }
   | { readonly type: 'persist'; readonly mark: Mark; readonly record: RegisterRecord }

@@ -23,7 +23,7 @@ const COMPACT_SLACK = 64;
 
 export class Feed extends Archived {
   readonly #slots: ReadonlyMap<string, Slot>;
-  /** The keys in change order. A key occurs once per change, and only the position stored in its slot is current. */
+  /** The keys in change order. A key appears once per change, but only the position recorded in its slot is current. */
   #keys: string[] = [];
   #epoch = 1;
 
@@ -144,7 +144,7 @@ export class Checkpoint extends Archived {
     if (position >= this.#position && position < this.#end) this.#preimages.push(copyKeyState(keyState));
   }
 
-  /** Must be called just before the feed removes its outdated positions. */
+  /** Translates the checkpoint's positions into the numbering that the feed will have after compaction. */
   onFeedCompacted(feed: Feed): void {
     let [readCount, unreadCount] = [0, 0];
     for (let position = 0; position < this.#end; position++) {

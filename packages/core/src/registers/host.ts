@@ -17,8 +17,8 @@ import type { DurableSummary } from './store.ts';
 import type { Sibling, Tag } from './version.ts';
 
 /**
- * When `onStopped` is called, all requests in progress have received a response. Later requests are rejected with
- * `Failed`.
+ * Options of `RegistersHost`. By the time `onStopped` is called, all requests in flight have received a response. Later
+ * requests are rejected with `Failed`.
  */
 export interface RegistersHostOptions extends RegistersOptions, JournalHostOptions {
   readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
@@ -58,8 +58,9 @@ const MAX_EPOCHS = 2 ** 16;
 const CHECKPOINT = record({ at: varint, count: varint });
 
 /**
- * Runs one member's registers without a server. Call `start`, then `request` and `turn`; each response arrives at `onAnswer` with the id of
- * its request. The option `directory` is a random number that the caller creates once and stores with the data directory.
+ * Runs one member's registers without a server. Call `start`, then `request` and `turn`. Each response is passed to
+ * `onAnswer` with its request's id. `options.directory` is a random ID that the caller generates once and stores in the
+ * data directory.
  */
 export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Request> {
   readonly #options: RegistersHostOptions;
@@ -289,7 +290,7 @@ class CheckpointScheduler extends Archived {
     this.#bytesSinceCheckpointStart += bytes;
   }
 
-  /** Called when a checkpoint starts. It does not cover the last `laterBytes` of the log. */
+  /** Called when a checkpoint starts. The checkpoint does not cover the last `excludedBytes` of the log. */
   onCheckpointStarted(laterBytes: number): void {
     this.#inProgressBytes = 0;
     this.#bytesSinceCheckpointStart = laterBytes;

@@ -70,7 +70,7 @@ describe('initial values', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'a', 'strong'))).toBe('absent');
   });
 
-  it('are loaded by a wiped member in any order, and then replaced by later writes (REG17)', () => {
+  it('are reloaded by a wiped member regardless of key order, then replaced by later writes (REG17)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.write(1, 'a', 'written', 'strong'));
     cluster.wipe(3);

@@ -37,9 +37,9 @@ export interface RangeSum extends TimeRange {
 }
 
 /**
- * The sender's quorum participation: whether it counts in the current epoch (`now`), last counted in the previous one
- * (`before`) or in an `earlier` one, or has `never` counted. On the wire, the first two values match the boolean that
- * releases with fixed membership sent.
+ * The sender's quorum participation: it counts in the current epoch (`now`), last counted in the previous epoch
+ * (`before`), last counted in an older epoch (`earlier`), or has never counted (`never`). On the wire, `never` and
+ * `now` match the boolean sent by releases with fixed membership.
  */
 const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
 export type Participation = (typeof PARTICIPATIONS)[number];
@@ -50,7 +50,10 @@ export type RegisterMessage =
    * initial data. `proof`: the nonce from a `prove` message, or 0.
    */
   | { readonly type: 'join'; readonly initial: number; readonly proof: number }
-  /** Requests another `join` that echoes this nonce, because the member is bound to a different directory. */
+  /**
+   * Challenges the receiver to resend its `join` with this nonce, because the sender has a different directory on
+   * record for it.
+   */
   | { readonly type: 'prove'; readonly proof: number }
   | { readonly type: 'bound'; readonly joined: Participation }
   /** Requests the newest version of a key. */
@@ -80,10 +83,11 @@ export type RegisterMessage =
       readonly operation: number;
       readonly round: number;
       readonly page: KeyPage;
+      /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
       readonly bindings: readonly number[];
     }
-  /** Asks the receiver to hold this version or a newer one. */
+  /** Asks the receiver to store this version, unless it already has a newer one. */
   | { readonly type: 'store'; readonly operation: number; readonly round: number; readonly version: Version }
   | {
       readonly type: 'stored';
@@ -91,6 +95,7 @@ export type RegisterMessage =
       readonly round: number;
       /** The newest durable version, if it is newer than the one to store. */
       readonly newer: Version | null;
+      /** Whether the sender counts in the current epoch's quorums. */
       readonly votes: boolean;
       readonly bindings: readonly number[];
     }

@@ -20,12 +20,14 @@ export interface Reply {
   readonly member: number;
   readonly directory: number;
   readonly countsInQuorum: boolean;
+  /** The data directory ID of each member, as known to the replying member. */
   readonly bindings: readonly number[];
   /**
    * After a query: the member's newest version. After a store: a newer version that the member has, or null if it has
    * none.
    */
   readonly version: Version | null;
+  /** After a query: the tag that a new write must exceed. */
   readonly floor: Tag | null;
   /** The member's page of a range. */
   readonly page: KeyPage | null;
@@ -44,8 +46,9 @@ export interface RangeScan {
 }
 
 export interface Operation {
+  /** Identifies the operation in messages between members. */
   readonly number: number;
-  /** For a read of one key of a range, the number of the range's operation. Null for a client's own request. */
+  /** For a per-key read within a range, the `number` of the range operation. Null for a client's request. */
   readonly parent: number | null;
   /** The client's request id. */
   readonly id: number;
@@ -64,6 +67,7 @@ export interface Operation {
   /** Whether this member's own copy is durable. */
   isLogged: boolean;
   replies: Reply[];
+  /** Whether the request has had to wait for its session token, so that the wait is counted only once. */
   hasWaited: boolean;
   rangeScan: RangeScan | null;
 }

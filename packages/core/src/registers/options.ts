@@ -25,9 +25,9 @@ export const REGISTER_TIMING: RegisterTiming = {
 export interface Bucket {
   readonly prefix: string;
   /**
-   * `strong`: weaker writes are rejected, so strong reads see every acknowledged write. `siblings`: all concurrent
-   * values of a key are kept, and only requests for siblings are served. Which keys keep siblings is fixed when the
-   * store is created and must be the same at all members.
+   * The bucket's policy. `strong`: weaker writes are rejected, so strong reads see every acknowledged write.
+   * `siblings`: all concurrent values of a key are kept, and only sibling requests are served. The set of keys that
+   * keep siblings is fixed when the store is created, and must be the same on all members.
    */
   readonly admits: 'any' | 'strong' | 'siblings';
 }

@@ -53,7 +53,7 @@ describe('strong ranges', () => {
     expect(cluster.runAndGetOutcome(strongRange(cluster, 3, 'a/'))).toBe('a/1=new a/2=old a/3=new');
   });
 
-  it('make the weak versions that they return durable (REG19, REG5)', () => {
+  it('persist any weak versions that they return (REG19, REG5)', () => {
     const cluster = createFilledCluster();
     cluster.shouldDrop = (_, to) => to === 3;
     cluster.runAndGetOutcome(cluster.write(1, 'a/4', 'weak', 'weak'), MS);

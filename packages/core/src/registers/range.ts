@@ -50,6 +50,7 @@ export function scanLocal(
 export interface MergedPage {
   /** The last key that all pages cover, or null if they cover the rest of the range. */
   readonly through: string | null;
+  /** The newest versions of the keys on which a majority agrees. */
   readonly agreed: readonly Version[];
   /** The newest versions of the keys on which no majority agrees. */
   readonly disputed: readonly Version[];
@@ -91,7 +92,7 @@ export function mergePages(
 
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
-/** The coordinator's operations that a strong range needs. */
+/** What a strong range read needs from the coordinator. */
 export interface RangeSteps {
   /** Requests the next page from the voters. */
   readonly requestPage: (range: Operation) => void;

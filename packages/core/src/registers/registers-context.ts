@@ -85,6 +85,7 @@ const PENDING = record<PendingRecord>({ mark: varint, record: REGISTER_RECORD, c
 export class RegistersContext extends Archived {
   readonly member: number;
   readonly directory: number;
+  /** This member and its data directory, as named in dots (write IDs). */
   readonly origin: string;
   readonly timing: RegisterTiming;
   readonly limits: RegisterLimits;
@@ -229,8 +230,8 @@ export class RegistersContext extends Archived {
   }
 
   /**
-   * Addresses the message to the peer's current data directory, so that a later incarnation of the peer ignores it. The
-   * message is held until the log write with sequence number `after` is durable.
+   * Sends a message once the write sequence number `requiredMark` is durable. The message is addressed to the peer's
+   * current data directory, so that a later incarnation of the peer ignores it.
    */
   send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.boundDirectory(to)): void {
     if (addressee === 0 && message.type !== 'join') return;
@@ -330,7 +331,8 @@ export class RegistersContext extends Archived {
     if (this.clockState !== 'trusted') return null;
     const reading = this.#clock.send(this.now.wallMs);
     if (reading.type === 'time') return reading.time;
-    // The hybrid clock ran ahead with a wrong wall clock. Replace it once a majority confirms the corrected time.
+    // A wrong wall clock has pushed the hybrid clock ahead. Reset the hybrid clock once a majority confirms the
+    // corrected time.
     if (!this.clockSkew.isConfirmedAt(this.now)) return null;
     this.#clock = this.#newClock();
     const retry = this.#clock.send(this.now.wallMs);

@@ -94,7 +94,7 @@ describe('levels', () => {
     expect(cluster.describeOutcome(cluster.read(3, 'effect', 'causal'))).toBe('b');
   });
 
-  it('without a majority of the configured members there are no strong writes or reads (REG4, G1)', () => {
+  it('strong reads and writes fail without a majority of the configured members (REG4, G1)', () => {
     const cluster5 = new RegistersCluster(5);
     cluster5.partition([1, 2], [3, 4, 5]);
     const [minorityWrite, majorityWrite] = [
@@ -134,7 +134,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
 
-  it('a strong write gets a higher tag than a majority has, even with a slow clock (REG4, G3)', () => {
+  it('a strong write’s tag exceeds every tag in its quorum, even if its clock is slow (REG4, G3)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs -= 400;
     cluster.shouldDrop = (_, to, message) => to === 1 && carriesVersion(message.type);
@@ -228,7 +228,7 @@ describe('levels', () => {
 });
 
 describe('outcomes', () => {
-  it('an unfinished write is Unknown, and a retry with its tag undoes no later write (REG6, G5)', () => {
+  it('an unfinished write is Unknown; retrying it with its tag cannot undo a later write (REG6, G5)', () => {
     const cluster = new RegistersCluster(3);
     const tag = makeUnknownWrite(cluster, 'x', 'a');
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', 'b', 'strong'))).toBe('written at strong');
@@ -544,7 +544,7 @@ describe('tombstones', () => {
 });
 
 describe('clocks', () => {
-  it('a member whose clock is ahead of most others creates no tags from it, and counts the rejections (REG10, G10)', () => {
+  it('a member whose clock is far ahead rejects eventual writes and counts the rejections (REG10, G10)', () => {
     const cluster = new RegistersCluster(3);
     cluster.member(1).wallMs += 60_000;
     cluster.run(2 * SECOND);
@@ -559,7 +559,7 @@ describe('clocks', () => {
     const version: Version = {
       key: 'x',
       tag: { time, member: 2, incarnation: 200, boot: 1 },
-      // The tag names a replaced directory, because the current one knows its own writes.
+      // Use a replaced directory as the origin, because the current directory would detect a write that it never made.
       dot: { origin: '2#200', sequence: 1 },
       dependencies: VectorClock.empty,
       value: utf8('future'),

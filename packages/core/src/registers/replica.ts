@@ -45,7 +45,9 @@ export interface RegistersStatus {
   /** Number of requests in flight. */
   readonly underway: number;
   readonly stalenessMs: number | null;
-  /** `ahead` or `behind`: the wall clock's skew from a majority exceeds the limit, so it is not used for tags. */
+  /**
+   * `ahead` or `behind` if the wall clock differs from a majority's by more than the limit. Tags then do not use it.
+   */
   readonly clock: ClockState;
   /** Members suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   readonly away: readonly number[];
@@ -53,7 +55,8 @@ export interface RegistersStatus {
 }
 
 /**
- * Rejects requests and ignores messages until the `start` event. The host must deliver `persisted` after every sync.
+ * One member's replica. It rejects requests and ignores messages until the `start` event. The host must deliver a
+ * `persisted` event after every sync.
  */
 export class Registers extends Archived {
   readonly #context: RegistersContext;

@@ -12,14 +12,14 @@ const isInvalid = (request: RegisterRequest): boolean =>
   checkRequest(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
 
 test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([
-  ['bytes of a key', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],
-  ['three-byte characters of a key', 1_365, (count) => ({ ...READ, key: '€'.repeat(count) })],
-  ['bytes of a prefix', 4_096, (bytes) => ({ ...RANGE, prefix: 'k'.repeat(bytes) })],
-  ['bytes of a value', 1_048_576, (bytes) => ({ ...WRITE, value: new Uint8Array(bytes) })],
-  ['bytes of a sibling', 1_048_576, (bytes) => ({ ...SIBLING_WRITE, value: new Uint8Array(bytes) })],
-  ['bytes of a context', 65_536, (bytes) => ({ ...SIBLING_WRITE, context: new Uint8Array(bytes) })],
-  ['entries of a range', 10_000, (limit) => ({ ...RANGE, limit })],
-  ['microseconds of a timeout', 86_400_000_000, (timeoutUs) => ({ ...READ, timeoutUs })],
+  ['key size in bytes', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],
+  ['key length in three-byte characters', 1_365, (count) => ({ ...READ, key: '€'.repeat(count) })],
+  ['prefix size in bytes', 4_096, (bytes) => ({ ...RANGE, prefix: 'k'.repeat(bytes) })],
+  ['value size in bytes', 1_048_576, (bytes) => ({ ...WRITE, value: new Uint8Array(bytes) })],
+  ['sibling size in bytes', 1_048_576, (bytes) => ({ ...SIBLING_WRITE, value: new Uint8Array(bytes) })],
+  ['context size in bytes', 65_536, (bytes) => ({ ...SIBLING_WRITE, context: new Uint8Array(bytes) })],
+  ['number of entries in a range', 10_000, (limit) => ({ ...RANGE, limit })],
+  ['timeout in microseconds', 86_400_000_000, (timeoutUs) => ({ ...READ, timeoutUs })],
 ])('the limit on the %s is %i', (_, max, buildRequest) => {
   expect([max, max + 1].map((size) => isInvalid(buildRequest(size)))).toEqual([false, true]);
 });

@@ -94,7 +94,7 @@ export type FailureCode =
   | 'ClockDrift'
   /** The key's bucket accepts only strong writes. */
   | 'LevelRefused'
-  /** The key keeps siblings. Use requests for siblings; they cannot be strong. */
+  /** The key keeps siblings. Use `readSiblings` and `writeSibling`, which do not support the strong level. */
   | 'SiblingsOnly'
   /** The key keeps only its latest value. Use ordinary reads and writes. */
   | 'NoSiblings'
@@ -248,7 +248,7 @@ function isValueTooLong(value: Uint8Array | null): boolean {
   return (value?.length ?? 0) > MAX_VALUE_BYTES;
 }
 
-/** A UTF-16 unit takes at most three bytes in UTF-8, so most names need no encoding to be checked. */
+/** A UTF-16 unit takes at most three bytes in UTF-8, so most keys can be checked without encoding them. */
 function isNameTooLong(name: string): boolean {
   return name.length * 3 > MAX_KEY_BYTES && utf8(name).length > MAX_KEY_BYTES;
 }

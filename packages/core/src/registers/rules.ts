@@ -183,7 +183,7 @@ export function laterVersion({ compare }: RegisterRules, a: Version | null, b: V
   return order > 0 ? a : b;
 }
 
-/** Whether both members hold the same durable version, or both hold none. A weak version can vanish, so it never counts. */
+/** Whether `a` and `b` are the same durable version, or both null. A weak version can vanish, so it never matches. */
 export function isSameVersion({ compare }: RegisterRules, a: Version | null, b: Version | null): boolean {
   if (a === null || b === null) return a === b;
   return a.dot !== null && b.dot !== null && compare(a.tag, b.tag) === 0;

@@ -31,7 +31,7 @@ function writtenTag(cluster: RegistersCluster, request: number): Tag | null {
 }
 
 describe('siblings', () => {
-  it('all concurrent writes are kept; a write with the context of a read replaces what that read returned (REG15)', () => {
+  it('concurrent writes are all kept; writing with a read’s context replaces the values read (REG15)', () => {
     const cluster = createCluster();
     cluster.partition([1], [2, 3]);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
@@ -69,7 +69,7 @@ describe('siblings', () => {
     expect(compareTags(writtenTag(cluster, second), writtenTag(cluster, first))).toBeGreaterThan(0);
   });
 
-  it('in any order of delivery, all members end with the writes that no later writer had seen (REG15, G9)', () => {
+  it('in any delivery order, members converge on the writes that no later writer had seen (REG15, G9)', () => {
     const step = fc.record({
       member: fc.integer({ min: 1, max: 3 }),
       action: fc.constantFrom('write', 'delete', 'read', 'deliver', 'deliver'),

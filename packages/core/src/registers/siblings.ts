@@ -1,7 +1,7 @@
 /**
  * Keys that keep concurrent values (siblings), represented as dotted version vector sets. Each version contains
- * everything that its writer knew about the key. A store keeps the versions that no other version includes; their merge
- * is the key's state.
+ * everything that its writer knew about the key. A store keeps the versions that no other version subsumes; merging
+ * them yields the key's state.
  */
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
@@ -19,7 +19,7 @@ import {
   type Version,
 } from './version.ts';
 
-/** Versions of one key, none of which includes another. */
+/** Versions of one key, none of which subsumes another. */
 export type Siblings = readonly Version[];
 
 export function toSiblingSet(versions: Siblings): SiblingSet {
@@ -29,7 +29,9 @@ export function toSiblingSet(versions: Siblings): SiblingSet {
   );
 }
 
-/** Adds a version and drops those that it includes. Returns the same list if another version includes the new one. */
+/**
+ * Adds a version and drops the versions that it subsumes. Returns the same list if the new version is itself subsumed.
+ */
 export function addSiblingVersion(versions: Siblings, version: Version): Siblings {
   if (versions.some((other) => isIncluded(version, other))) return versions;
   return [...versions.filter((other) => !isIncluded(other, version)), version];
@@ -77,7 +79,7 @@ export interface SiblingWrite {
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
 export class SiblingWriter extends Archived {
   readonly #context: RegistersContext;
-  /** The latest version of each key that is not durable yet. The key's next dot must follow that version's dots. */
+  /** For each key, the latest version that is not yet durable. The key's next dot must follow that version's dots. */
   #pending = new Map<string, Version>();
 
   constructor(context: RegistersContext) {

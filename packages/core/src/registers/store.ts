@@ -363,8 +363,8 @@ export class Store extends Archived {
   }
 
   /**
-   * Raises `collectedThrough` to a peer's value. This is persisted only once, in the `joined` record. After that, every
-   * collection involves this member, which logs it.
+   * Raises `collectedThrough` to a peer's value. A value learned this way is persisted only once, in the `joined`
+   * record. After joining, this member takes part in every tombstone collection and logs each of them itself.
    */
   advanceCollectedThrough(tag: Tag | null): void {
     this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
@@ -424,6 +424,7 @@ export class Store extends Archived {
     }
   }
 
+  /** Returns whether the version is causally ready, and if so, makes the version vector cover it. */
   #tryDeliver({ dot, dependencies }: Version): boolean {
     if (dot === null) return false;
     if (covers(this.#metadata.vector, dot)) return true;

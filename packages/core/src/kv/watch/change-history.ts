@@ -8,6 +8,7 @@ import { isWithin } from '../bounds.ts';
 import type { Version } from '../version.ts';
 
 export interface HistoryLimits {
+  /** Maximum number of changes. */
   readonly changes: number;
   /** Maximum size of all keys together. */
   readonly keysBytes: number;

@@ -30,7 +30,9 @@ export function sizeOfEvent(event: WatchEvent): number {
   return key.length + (event.type === 'put' ? event.kv.value.length : 0) + previousBytes;
 }
 
-/** Returns the pair at the revision before the change, unless that is compacted, as etcd does. */
+/**
+ * Returns the key-value pair at the revision before the change. As in etcd, it is null if that revision is compacted.
+ */
 function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
   // Past versions are stored by the generation (block of revisions) in which they were superseded, so the previous

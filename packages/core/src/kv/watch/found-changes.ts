@@ -35,7 +35,7 @@ export class FoundChanges {
   /** The first revisions of all blocks, sorted; null when that must be recomputed. */
   #sortedStarts: Float64Array | null = null;
   #size = 0;
-  /** The buffer for new keys, which is filled up to `#keysEnd`. */
+  /** The buffer for new keys, which is filled up to `#writeOffset`. */
   #keys = new Uint8Array(0);
   #keysEnd = 0;
 

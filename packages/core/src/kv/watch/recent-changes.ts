@@ -1,10 +1,11 @@
 /**
- * The most recent changes of a store in order, for watches that are up to date. It shares the store's own objects, and
- * is used only while there are watches.
+ * A store's most recent changes, in order, for watches that are up to date. The buffer references the store's `Version`
+ * objects without copying them, and is used only while there are watches.
  */
 import type { Version } from '../version.ts';
 
 export interface RecentLimits {
+  /** Maximum number of changes. */
   readonly changes: number;
   /** Maximum size of keys and values. */
   readonly sizeBytes: number;

@@ -24,7 +24,10 @@ function formatEvent({ revision, key, previous, ...event }: WatchEvent): string 
 }
 
 describe('the change history', () => {
-  /** Writes 1,000 keys, then 300 of them again. Returns the events of the last 200 changes, and how many reads they need. */
+  /**
+   * Writes 1,000 keys and overwrites 300. Then watches the last 200 changes, and returns the events and the number of
+   * `read` calls needed.
+   */
   function resumeWatch(prepare: (watches: Watches) => void): { readonly events: string[]; readonly reads: number } {
     const recent = { changes: 60, sizeBytes: 10_000 };
     const piece = { events: 50, sizeBytes: 10_000, searched: 20 };
@@ -54,7 +57,7 @@ describe('the change history', () => {
     expect(reads).toBeLessThan(20);
   });
 
-  it('is replaced by a search of the store if it does not reach back far enough (W11)', () => {
+  it('is bypassed in favour of a store scan when it does not reach back far enough (W11)', () => {
     const { events, reads } = resumeWatch((watches) => watches.keepHistory({ changes: 100, keysBytes: 10_000 }));
     expect(events).toEqual(Array.from({ length: 200 }, (_, i) => `${1_102 + i} k${100 + i}=${1_100 + i}`));
     expect(reads).toBeGreaterThan(50);

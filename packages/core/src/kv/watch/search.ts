@@ -3,8 +3,8 @@
  * reads only the history. Otherwise it reads every version of these keys, because the store is ordered by key, not by time. It
  * works in small steps, and writes continue between them.
  *
- *   listed changes ── all are read ──────────────────► done: changes in the order in which they happened
- *     └── the next one is no longer listed ──► current versions ──► past versions ──► done
+ *   change history ── fully read ────────────────────► done: changes in the order in which they happened
+ *     └── the next change has been evicted ──► current versions ──► past versions ──► done
  *
  * A version that is superseded during the search moves from `current` to `past`. Scanning `current` first finds it once
  * or twice, but never misses it. All lagging watches of these keys share one search.
@@ -33,6 +33,7 @@ export class Search {
   readonly #keys: KeyRange;
   readonly #from: number;
   readonly #historyCursor: HistoryCursor | null;
+  /** What is being scanned: the change history (`listed`), the current versions, or the past versions. */
   #stage: 'listed' | 'current' | 'past' | 'done';
   /** The key at which the current stage continues. */
   #nextKey: Uint8Array;
@@ -65,7 +66,7 @@ export class Search {
     return this.#from;
   }
 
-  /** The last revision whose changes are all found. */
+  /** The last revision that the search covers. */
   get through(): number {
     return this.#through;
   }
@@ -133,7 +134,7 @@ export class Search {
       this.#nextKey = successor(this.#nextKey);
       return 0;
     }
-    // A version created at revision `#from` or later cannot have been superseded in an earlier generation.
+    // A version created at `#fromRevision` or later cannot have been superseded in an earlier generation.
     const generation = stage === 'current' ? revisionToGeneration(this.#from) : this.#generation + 1;
     this.#enterGeneration(nextGeneration(stores.past, generation));
     return remaining - 1;

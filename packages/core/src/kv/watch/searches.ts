@@ -8,8 +8,8 @@ import { VersionCache } from './version-cache.ts';
 import type { WatchedRange } from './watched-ranges.ts';
 
 /**
- * A watch joins an unfinished search only if the search starts at most this many revisions earlier. Otherwise the search
- * might be truncated before it reaches the watch.
+ * A watch joins an unfinished search only if the search starts at most this many revisions before the watch. Otherwise
+ * truncation might drop the revisions that the watch needs.
  */
 const NEAR_REVISIONS = 16_384;
 /**
@@ -32,15 +32,15 @@ export class Searches {
   /** The change history, or null if it is not enabled. */
   history: ChangeHistory | null = null;
 
-  /** `cacheLimits` limits the versions that are cached for other watches. */
+  /** `cacheLimits` bounds the cache through which watches share the versions that they load. */
   constructor(limits: SearchLimits, cacheLimits: RecentLimits) {
     this.#limits = limits;
     this.#versionCache = new VersionCache(cacheLimits);
   }
 
   /**
-   * Returns a search that finds the changes of this range from revision `next` on. The search may be shared with other watches. `leave`
-   * must be called with the result.
+   * Returns a search, possibly shared with other watches, for the changes to this range from `fromRevision` on. The
+   * caller must release the search with `leave`.
    */
   join(range: WatchedRange, next: number, throughRevision: number, stores: VersionStores): Search {
     for (const search of range.searches) {
@@ -129,7 +129,7 @@ export class Searches {
   /** Truncates a search that exceeds both its fair share and the remaining free capacity. */
   #truncate(search: Search): void {
     const { all, each } = this.#limits;
-    // Truncating only at twice the limit makes it rare.
+    // Wait until the search reaches twice the limit, so that truncation is rare.
     if (search.size < 2 * each) return;
     const largeSearches = [...this.#searches].filter(({ size }) => size > each);
     const free = all - largeSearches.reduce((sum, { size }) => sum + size, -search.size);

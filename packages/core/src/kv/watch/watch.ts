@@ -41,7 +41,7 @@ export interface ReadLimits {
   readonly searched: number;
 }
 
-/** The events of the most recent read of a watch. Other watches at the same position reuse them. */
+/** The result of the most recent `Watch.read`, cached for other watches at the same position. */
 export interface SharedEvents {
   readonly range: WatchedRange;
   /** The first revision that the read covered. */
@@ -60,6 +60,7 @@ export interface SharedEvents {
 
 /** What a watch needs from `Watches`. */
 export interface WatchFeed {
+  /** The cached result of the most recent read, or null. */
   shared: SharedEvents | null;
   readonly store: () => VersionedStore;
   readonly recent: RecentChanges;
@@ -118,7 +119,7 @@ export class Watch {
     return this.#isWaiting;
   }
 
-  /** Whether catching up takes several reads, or a search. Other watches should read first. */
+  /** Whether catching up will take several reads or a search. If so, the caller should serve other watches first. */
   get isBehind(): boolean {
     return this.#hasMore || this.#nextRevision < Math.min(this.#feed.recent.first, this.#feed.store().revision + 1);
   }

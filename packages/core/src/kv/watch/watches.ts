@@ -1,5 +1,5 @@
 /**
- * All watches of one store. After each change it finds the watches to notify.
+ * Manages all watches on one store, and determines which of them to notify after each change.
  *
  *   const watches = new Watches(machine);              // call watches.observe() after each applied batch
  *   const watch = watches.open({ keys }, () => read(watch));
@@ -33,12 +33,15 @@ export const WATCH_LIMITS: WatchLimits = {
   places: { all: 262_144, each: 250 },
 };
 
-/** The default history, which needs at most 13 MB. */
+/** The default history limits, which bound its memory at 13 MB. */
 const HISTORY_LIMITS: HistoryLimits = { changes: 262_144, keysBytes: 8 * 1024 * 1024 };
 
 /** Only tests replace these rules, to inject bugs. */
 export interface WatchRules {
-  /** Whether the recent changes miss some revisions: after a peer's snapshot, or after a very large transaction. */
+  /**
+   * Whether revisions are missing from the recent changes, as happens after a peer's snapshot or a very large
+   * transaction.
+   */
   readonly hasGap: (firstRecent: number, seen: number) => boolean;
 }
 
@@ -52,7 +55,7 @@ export class Watches {
   readonly #ranges = new WatchedRanges();
   readonly #searches: Searches;
   readonly #feed: WatchFeed;
-  /** The store that reports changes to `#recent`, or null. */
+  /** The store that reports to `#recentChanges`, or null. */
   #store: VersionedStore | null = null;
   #seenRevision = 0;
   /** Watches whose keys have changed. The next `observe` call notifies them. */
@@ -131,7 +134,7 @@ export class Watches {
     for (const watch of [...this.#watches]) watch.onNews();
   }
 
-  /** Returns the current store, and makes it report its changes to `#recent`. */
+  /** Returns the current store, and makes it report to `#recentChanges`. */
   #currentStore(): VersionedStore {
     const { versions } = this.#source;
     if (versions !== this.#store) versions.record(this.#recent);
@@ -158,8 +161,8 @@ export class Watches {
   }
 
   /**
-   * Called when revisions [from, through] are evicted from the recent changes. If `observe` has not seen them yet, this
-   * is the last chance to wake the watches that they concern. Otherwise every watch would have to search the store.
+   * Called when revisions [from, through] are evicted from the recent changes. If `observe` has not processed them yet,
+   * the affected watches must be woken now. Otherwise every watch would have to search the store.
    */
   #onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.#searches.onForgotten(versions, from, through);

@@ -1,4 +1,4 @@
-/** Appends an item to the list under this name, and creates the list if needed. */
+/** Appends an item to the list stored under `key`, creating the list if needed. */
 export function addTo<Name, Item>(lists: Map<Name, Item[]>, name: Name, item: Item): void {
   const list = lists.get(name);
   if (list === undefined) lists.set(name, [item]);

@@ -32,7 +32,7 @@ test.each<[string, string, ...unknown[]]>([
   ['checkLinearizable', 'a model in place of the options', events, 'register'],
   ['checkLinearizable', 'a misspelled option', events, { modle: 'queue' }],
   ['checkLinearizable', 'an incomplete model', events, { model: { name: 'gauge' } }],
-  ['checkLinearizable', 'first values as an object', events, { firstValues: { x: 1 } }],
+  ['checkLinearizable', 'firstValues given as an object', events, { firstValues: { x: 1 } }],
   ['checkKv', 'a string as a revision', [], { firstRevision: '1' }],
   ['checkTransactions', 'events in place of operations', events],
   ['checkTransactions', 'an unknown level', operations, { model: 'repeatable-read' }],

@@ -11,6 +11,7 @@ export interface Span {
   readonly result: unknown;
   readonly from: number;
   readonly to: number;
+  /** Whether a linearization must include the operation, because it completed successfully. */
   readonly isRequired: boolean;
 }
 

@@ -12,13 +12,13 @@ export function createRandomInt(seed: number): RandomInt {
 interface InFlightOperation {
   readonly process: number;
   readonly template: OperationTemplate;
+  /** Whether the operation is still pending (`asked`), has taken effect (`happened`), or has failed (`refused`). */
   state: 'asked' | 'happened' | 'refused';
   result: unknown;
 }
 
 /**
- * Average number of attempts at an operation that is currently impossible, such as releasing a free lock, before it
- * fails.
+ * An operation that is currently impossible, such as releasing a free lock, fails after this many attempts on average.
  */
 const MEAN_ATTEMPTS = 12;
 

@@ -37,12 +37,12 @@ const MALFORMED: [string, unknown[], RegExp][] = [
   ['an unknown type', [{ ...WRITE_EVENT, type: 'done' }], /^line 1 has the unknown type "done": use one of invoke, ok/],
   ['an unknown f', [{ ...WRITE_EVENT, f: 'sing' }], /^line 1 has the unknown f "sing": use one of read, write, cas/],
   [
-    'a completion of another key',
+    'a completion for a different key',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', key: 'b' }],
     /^line 2 .* make them the same/,
   ],
   [
-    'a completion with another value',
+    'a completion with a different value',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, type: 'ok', value: 2 }],
     /^line 2 .* repeat the value/,
   ],
@@ -51,7 +51,7 @@ const MALFORMED: [string, unknown[], RegExp][] = [
     [WRITE_EVENT, { ...WRITE_EVENT, process: 2 }],
     /^line 2 has index 0 after 0: put the events in order/,
   ],
-  ['a cas of one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
+  ['a cas with only one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
   [
     'an f from a different model',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, process: 2, f: 'append' }],

@@ -183,7 +183,7 @@ function getOperationValue(invoke: HistoryEvent, ok: HistoryEvent | null): unkno
   return ok?.value ?? invoke.value ?? null;
 }
 
-/** Checks that a value has the form of an event. The model checks the values of its operation. */
+/** Checks that a value has the shape of an event. The event's `value` field is left for the model to validate. */
 export function checkEvent(value: unknown, position: number, where: Where): HistoryEvent {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw malformedHistoryError(where(position), 'is not an object: write {index, process, type, f, key, value, time}');
@@ -220,9 +220,7 @@ export function toStoredValue(value: unknown): unknown {
   return toJsonForm(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
 }
 
-/**
- * Converts a BigInt, Set or Map. JSON would reject the first, and serialize the others as `{}`, making them all equal.
- */
+/** Converts a BigInt, Set or Map. `JSON.stringify` would throw on a BigInt, and serialize every Set or Map as `{}`. */
 function toJsonForm(value: unknown): unknown {
   if (typeof value === 'bigint') return parseExactInteger(`${value}`);
   if (!(value instanceof Set || value instanceof Map)) return value;
@@ -240,7 +238,7 @@ export function canonicalJson(value: unknown): string {
   return stringifyCanonical(toStoredValue(value));
 }
 
-/** Like `canonicalJson`, for a result of `toStoredValue`. As in JSON, the value's own `toJSON` is not applied again. */
+/** Like `canonicalJson`, for a result of `toJsonValue`. As in JSON, the value's own `toJSON` is not applied again. */
 export function stringifyCanonical(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;

@@ -96,7 +96,7 @@ test('an operation that is open for too long makes the verdict unknown, but hide
   );
 });
 
-test('the memory does not grow with the length of the history (L6)', () => {
+test('memory use does not grow with the length of the history (L6)', () => {
   const pick = createRandomInt(5);
   const checker = new LinearizabilityChecker('register');
   const peaks: number[] = [];
@@ -128,7 +128,7 @@ test('the memory does not grow with the length of the history (L6)', () => {
   expect(Math.max(...peaks)).toBeLessThan(400);
 });
 
-test('a stream without events, or without successes, is not valid (D5)', () => {
+test('a stream without events, or without successes, gets the verdict unknown (D5)', () => {
   expect(new LinearizabilityChecker().verdict()).toMatchObject({ result: 'unknown', keys: 0 });
   expect(feedEvents(history([1, 'invoke', 'write', 1])).verdict()).toMatchObject({
     result: 'unknown',
@@ -156,7 +156,7 @@ test('the model is inferred from the operations, and errors name the event', () 
   );
 });
 
-test('a custom model works like the others, and is checked as a whole if its keys are not separate objects', () => {
+test('supports a custom model, and checks all keys together if it is not partitioned', () => {
   const accounts: Model<readonly [number, number]> = {
     name: 'accounts',
     functions: {

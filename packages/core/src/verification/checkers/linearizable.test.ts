@@ -240,7 +240,7 @@ describe('unknown outcomes (L2)', () => {
     expect(checkLinearizable(history(...timedOut, ...read(2, null))).result).toBe('valid');
   });
 
-  test('an operation that never completed is unknown too, and counted (D6)', () => {
+  test('an operation that never completed is counted as indeterminate too (D6)', () => {
     const verdict = checkLinearizable(history([1, 'invoke', 'write', 1], ...read(2, 1)));
     expect(verdict.result).toBe('valid');
     expect(verdict.operations.write).toEqual({ ok: 0, fail: 0, info: 1 });
@@ -284,7 +284,7 @@ describe('client histories (L3)', () => {
     }
   });
 
-  test('a register that is linearizable by construction is valid, with unknown operations in it', () => {
+  test('a history that is linearizable by construction is valid, despite indeterminate operations', () => {
     for (let seed = 0; seed < 20; seed++) {
       const events = generateHistory(createRandomInt(seed), 1500, 5);
       const verdict = checkLinearizable(events, { minimumOk: 500 });
@@ -412,11 +412,11 @@ describe('a no-op is not linearized eagerly (L7)', () => {
 });
 
 describe('a verdict is valid only with enough evidence (L4)', () => {
-  test('an empty history is not valid (D5)', () => {
+  test('an empty history gets the verdict unknown (D5)', () => {
     expect(checkLinearizable([])).toMatchObject({ result: 'unknown', keys: 0 });
   });
 
-  test('a history in which nothing succeeded is not valid (D5)', () => {
+  test('a history in which nothing succeeded gets the verdict unknown (D5)', () => {
     const verdict = checkLinearizable(history([1, 'invoke', 'write', 1], [1, 'info', 'write', 1]));
     expect(verdict.result).toBe('unknown');
     expect(verdict.reason).toContain('only 0 operations succeeded');
@@ -460,7 +460,7 @@ describe('a verdict is valid only with enough evidence (L4)', () => {
     expect(checkLinearizable(history(...events, ...oneMore)).result).toBe('invalid');
   });
 
-  test('unknown writes that nobody read cost nothing', () => {
+  test('indeterminate writes that nobody read cost nothing', () => {
     const events: EventTuple[] = [];
     for (let i = 0; i < 1000; i++) events.push([i, 'invoke', 'write', i], [i, 'info', 'write', i]);
     for (let i = 0; i < 100; i++) {

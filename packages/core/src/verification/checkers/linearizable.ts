@@ -32,7 +32,7 @@ export interface CheckOptions extends FirstValues {
    * Default: 1.
    */
   readonly minimumOk?: number;
-  /** Names positions in error messages. `RecordedHistory.where` names lines. */
+  /** Formats an event's position for error messages. Pass `RecordedHistory.where` to get line numbers. */
   readonly where?: Where;
 }
 

@@ -17,9 +17,9 @@ export interface RecordedOperation {
    */
   readonly value: unknown;
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** Positions in the history. */
+  /** The position of the invocation in the history. */
   readonly invokedAt: number;
-  /** Infinity for `info`. */
+  /** The position of the completion, or Infinity if the outcome is `info`. */
   readonly completedAt: number;
 }
 
@@ -61,7 +61,7 @@ export function quoteKey(key: string): string {
   return JSON.stringify(key);
 }
 
-/** Describes an operation, for example: process 1's write of 2 to "x" (event 4). */
+/** Describes an operation, for example: process 1's write of 2 at "x" (event 4). */
 export function describeOperation(operation: RecordedOperation): string {
   const { f, key, value, invokedAt } = operation;
   return `process ${clientOf(operation)}'s ${f} of ${formatValue(value)} at ${quoteKey(key)} (event ${invokedAt})`;

@@ -85,7 +85,7 @@ function satisfies(operations: readonly RecordedOperation[], order: Order, model
   );
 }
 
-/** Whether some linear extension of `order` over the items satisfies `passes`. */
+/** Whether some linear extension of `order` over the items satisfies `predicate`. */
 function someExtension(
   order: Order,
   items: readonly number[],

@@ -118,7 +118,7 @@ function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
   });
 }
 
-describe('against the definitions', () => {
+describe('compared with a brute-force checker', () => {
   test.each(MODELS)(
     '%s: the bad patterns and a search through all causal orders agree',
     (model) => {
@@ -171,8 +171,8 @@ function allHistories(shape: readonly number[]): RecordedOperation[][] {
 }
 
 /**
- * Simulates replicas with causal delivery. With `lastWins`, conflicts are resolved by Lamport timestamp, and otherwise
- * by arrival order.
+ * Simulates replicas with causal delivery. Conflicts are resolved by Lamport timestamp if `isLastWriterWins` is set,
+ * and otherwise by arrival order.
  */
 function runReplicas(seed: number, lastWins: boolean, operations: number): RecordedOperation[] {
   let draws = 0;
@@ -220,7 +220,7 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
   return sequentialHistory(...history);
 }
 
-describe('stores', () => {
+describe('simulated stores', () => {
   test(
     'causal delivery satisfies CM, and with last-writer-wins it satisfies CCv',
     () => {

@@ -122,8 +122,8 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
 }
 
 /**
- * Whether indeterminate writes could explain a difference, that is, whether at most one value remains after removing
- * the values they wrote.
+ * Whether indeterminate writes could explain a difference: ignoring the values that they wrote leaves at most one
+ * distinct value.
  */
 function mayExplain(indeterminateWrites: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
   if (indeterminateWrites.length === 0) return false;

@@ -20,8 +20,8 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * Limits for a truncated drawing: the number of older writes of the value that the violation observed, and the number
- * of operations after the violation.
+ * Limits for a truncated drawing: how many older writes of the value seen by the violating operation are kept, and how
+ * many operations after the violation.
  */
 const MAX_OLDER_WRITES = 4;
 const MAX_AFTER_VIOLATION = 3;
@@ -177,7 +177,7 @@ export class Axis {
     }
   }
 
-  /** Number of moments. Their ranks count from 0. */
+  /** Number of points on the axis. A point's rank is its index, counted from 0. */
   get length(): number {
     return this.#moments.length;
   }

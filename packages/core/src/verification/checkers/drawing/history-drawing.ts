@@ -54,11 +54,12 @@ export interface LeaderSpan {
   readonly toUs: number | null;
 }
 
-/** The story (the report of a failed run): its member events and messages. */
+/** A narrative report of a failed run: what happened to the members, and the messages between them. */
 export interface DrawnStory {
   /** The headline, such as the name of the violated invariant. `sentence` gives the details. */
   readonly title: string;
   readonly sentence: string;
+  /** The timeline of events. */
   readonly moments: readonly { readonly atUs: number; readonly text: string }[];
   readonly diagram: SpaceTimeDrawing;
 }

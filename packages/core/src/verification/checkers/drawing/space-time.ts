@@ -165,7 +165,7 @@ function layOut(
 class RowBuilder {
   readonly times: string[] = [];
   readonly #members: readonly number[];
-  /** Time of the last omitted moment. Messages sent before it start above the first row. */
+  /** Time of the last omitted event. Messages sent before it start above the first row. */
   readonly #sinceUs: number;
   readonly #builder = new ChartBuilder();
   readonly #sendMarks = new Map<string, number>();

@@ -167,7 +167,7 @@ describe('drawText with a long history', () => {
   const last = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
-  it('keeps the violation, the operations just before it and the write that it saw, and counts the others', () => {
+  it('keeps the violation, its predecessors and the write it saw, and counts omitted operations', () => {
     const operations = [...sequence(200, (i) => ({ value: i === 17 ? 'old' : i })), last];
     const text = drawText({ operations, violation: { operation: last, sentence }, maxOperations: 5 });
     expect(text).toMatchInlineSnapshot(`

@@ -35,7 +35,7 @@ interface Strokes {
   readonly arrow: string;
 }
 
-/** The first, middle and last column of a bar, and the character for a bar of one column. */
+/** The characters for the start, middle and end of a bar, and for a bar that is one column wide. */
 type Stroke = readonly [string, string, string, string];
 
 const UNICODE: Strokes = {

@@ -98,7 +98,7 @@ function normalizeInstant(text: string): string {
   return `${instant.toISOString().slice(0, 19)}${digits === '' ? '' : `.${digits}`}Z`;
 }
 
-/** Converts a map key to a property name. Keywords without a namespace get the given one. */
+/** Converts a map key to a property name. Unqualified keywords are placed in `namespace`. */
 export function toPropertyName(key: unknown, namespace: string): string {
   if (typeof key !== 'string') return canonicalJson(key);
   if (namespace !== '' && key.startsWith(':')) {

@@ -185,7 +185,7 @@ export class EdnReader {
     });
   }
 
-  /** Returns what the pattern matches here, and skips it. */
+  /** Consumes and returns the text that the pattern matches at the current position. */
   #match(pattern: RegExp): string {
     pattern.lastIndex = this.#position;
     const start = this.#position;

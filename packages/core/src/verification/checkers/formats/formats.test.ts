@@ -57,7 +57,7 @@ describe('a history means the same in each format (F1)', () => {
     ['edn', EDN_LINES],
     ['edn', `[${EDN_LINES}]`],
     ['edn', `#jepsen.history.History [${EDN_LINES.replaceAll('{:process', '#jepsen.history.Op{:process')}]`],
-  ])('%s is detected from its content and read', (format, text) => {
+  ])('%s is detected from the content, and parsed', (format, text) => {
     expect(formatOf(text)).toBe(format);
     const { events } = readHistory(text);
     expect(toTuples(events)).toEqual(expected);
@@ -248,7 +248,7 @@ describe("Jepsen's values (F4)", () => {
   });
 });
 
-describe('skipped lines are counted, and one that may be an event makes the verdict uncertain (F5)', () => {
+describe('skipped lines are counted, and make the verdict uncertain if they may be events (F5)', () => {
   test('nemesis events, header lines and footer lines are skipped', () => {
     const { leftOut, doubt, events } = readHistory(
       `Run 7\n{"process":"nemesis","type":"info","f":"start"}\n${JSONL}\nend\n`,

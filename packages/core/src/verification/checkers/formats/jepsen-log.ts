@@ -15,8 +15,8 @@ const DAMAGED_OPERATION =
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
 const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
 /**
- * Matches a client's name as a string, keyword or symbol. It excludes `:type`, which is an EDN map key, and a log
- * prefix.
+ * Matches a client's name as a string, keyword or symbol. Does not match the EDN map key `:type` or a logger name such
+ * as `jepsen.util`.
  */
 const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;

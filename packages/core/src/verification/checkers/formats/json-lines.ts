@@ -70,7 +70,7 @@ function normalizeEvent(
   };
 }
 
-/** Converts a date such as 2026-01-02T10:00:00Z. Anything else stays as it is. */
+/** Converts a date such as 2026-01-02T10:00:00Z to epoch milliseconds. Other values are returned unchanged. */
 function parseTimestamp(time: unknown): unknown {
   if (typeof time !== 'string' || !/^\d{4}-\d\d-\d\d[T ]\d\d:/.test(time)) return time;
   // This parses a date and reads no clock.

@@ -11,7 +11,7 @@ export interface SkippedLines {
 /** A history that was parsed from a file. It knows the line of each event, for error messages. */
 export interface RecordedHistory {
   readonly events: HistoryEvent[];
-  /** Names the line of a position, as in "line 7". Pass it to the checkers as `where`. */
+  /** Maps an event's position to its source line, as in "line 7". Pass it to the checkers as the `where` option. */
   readonly where: Where;
   /** The lines that the parser skipped, by category. */
   readonly leftOut: readonly SkippedLines[];

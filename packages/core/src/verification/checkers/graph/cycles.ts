@@ -2,9 +2,9 @@ import { computeLevels } from './components.ts';
 import type { Digraph, Edge } from './digraph.ts';
 
 export interface CycleShape {
-  /** At least one edge of the cycle has a label in `start`. */
+  /** At least one edge of the cycle has a label in this mask. The search starts from that edge. */
   readonly start: number;
-  /** All other edges have a label in `rest`. */
+  /** All other edges have a label in this mask. */
   readonly rest: number;
   /** No two edges with a label in this mask may be adjacent on the cycle. */
   readonly nonAdjacentLabels?: number;
@@ -40,7 +40,7 @@ export class CycleSearch {
 
   /**
    * Returns the topological levels (see `computeLevels`) that prune the search for a shape, or null. They help only if
-   * `rest` excludes the edges of `start`, because the graph is then mostly acyclic.
+   * `otherLabels` and `requiredLabels` are disjoint, because the graph of the other edges is then mostly acyclic.
    */
   levels(shape: CycleShape): Int32Array | null {
     return (shape.rest & shape.start) === 0 ? computeLevels(this.#graph, shape.rest) : null;

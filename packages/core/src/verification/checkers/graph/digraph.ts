@@ -60,7 +60,7 @@ export class Digraph {
     return node >= this.plainNodeCount;
   }
 
-  /** Returns the number of the first edge that leaves a node. The others follow, up to `firstEdge(node + 1)`. */
+  /** Returns the index of a node's first outgoing edge. Its other edges follow, up to `firstEdge(node + 1)`. */
   firstEdge(node: number): number {
     return this.#offsets[node] ?? 0;
   }

@@ -9,10 +9,10 @@ const NO_PREDECESSOR = -1;
 
 /**
  * Reduces a log whose values are each appended once to a register that holds the last appended value. Reads reveal each
- * value's predecessor, so its append becomes a `cas` from that predecessor. An append that no read contains comes after
- * all others, and becomes a plain write. This leaves the search few choices.
+ * value's predecessor, so the value's append becomes a `cas` from that predecessor. An append that no read contains
+ * comes after all others, and becomes a plain write. This leaves the search few choices.
  *
- * Only reads that returned before `endPosition` are used, because a later read cannot contradict an earlier one.
+ * Only reads that returned before `endPosition` are used, so that a later read cannot make an earlier read look wrong.
  */
 export function translateAppendsToCas(
   history: readonly HistoryEvent[],

@@ -20,8 +20,8 @@ const BASE_PRIORITY = 100;
 const RECORDS_PER_ROUND = 10;
 
 /**
- * A round (the search for one operation's return), with the number of its `seen` and `results` records that have been
- * enqueued.
+ * A round (the search for one operation's return), with the number of its `visited` and `results` records that have
+ * been enqueued.
  */
 interface TrackedRound {
   readonly round: Round;
@@ -53,7 +53,7 @@ export class BestFirst {
    */
   #queue: number[][] = [];
 
-  /** `nextReturn` returns the operation that returns next, or null after the last one. */
+  /** `nextReturn` yields the next operation to complete, or null after the last. */
   constructor(search: FrontierSearch, memoryLimit: number, first: Pending, nextReturn: () => Pending | null) {
     this.#search = search;
     this.#memoryLimit = memoryLimit;

@@ -89,7 +89,7 @@ export class Configurations {
     return copy;
   }
 
-  /** Renumbers states and used sets. Both mappings must be injective. */
+  /** Renumbers the states and the sets of used operations (see `UsedSets`). Both mappings must be injective. */
   rewrite(mapState: (old: number) => number, mapUsedSet: (old: number) => number): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
       if (this.data[offset] === SUPERSEDED) continue;
@@ -99,7 +99,7 @@ export class Configurations {
     if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
   }
 
-  /** Collects the used sets of all records. */
+  /** Adds the id of each record's set of used operations to `target`. */
   collectUsedSets(target: Set<number>): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
       if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED] as number);

@@ -194,13 +194,13 @@ export class FrontierSearch {
     });
   }
 
-  /** Registers an operation of unknown outcome. Returns its kind (see `UnknownKinds`). */
+  /** Registers an operation of unknown outcome. Returns its kind (see `IndeterminateKinds`). */
   addIndeterminate(call: Call, operation = 0): number {
     this.#newestUnknown = operation;
     return this.#kinds.add(call, operation, this.#machine);
   }
 
-  /** Undoes one `leaveOpen` when a search backtracks. */
+  /** Undoes one `markIndeterminate` when a search backtracks. */
   undoLeaveOpen({ action }: Pending): void {
     if (action !== UNAVAILABLE && !this.#machine.isReadOnly(action)) this.#kinds.undoAdd(action);
   }

@@ -58,7 +58,7 @@ export class KeyHistory {
   }
 
   /**
-   * Returns a linearization of everything that returned before the operation `end` did, or an empty array if the search
+   * Returns a linearization of everything that returned before `endOperation` did, or an empty array if the search
    * takes too long.
    */
   linearizeBefore(end: number): number[] {

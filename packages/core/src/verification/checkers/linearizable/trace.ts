@@ -45,7 +45,7 @@ export class Trace {
       if (placement === 'placed') {
         order.push(operation);
       } else if (!placed.has(operation)) {
-        // Any point at which the operation was covered is legal, so use the first.
+        // The operation is legal at any of its `unchanged` or `hidden` nodes, so use the first.
         placed.add(operation);
         if (placement === 'unchanged') order.push(operation);
         else order.splice(-1, 0, operation);

@@ -3,7 +3,7 @@ import { type Columns, FAIL, OK } from './columns.ts';
 import { ValueTable } from './value-table.ts';
 
 const NEVER = 0x7fffffff;
-/** Marks a read without a response, which belongs to no cluster. */
+/** Marks a read that has no response. */
 const NONE = -1;
 
 /**
@@ -22,10 +22,11 @@ export class Zones {
   readonly #events: Int32Array;
   /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
   readonly #clusterOf: Int32Array;
-  /** The following arrays are indexed by cluster. */
+  /** This array and the next two are indexed by cluster. */
   readonly #isWritten: Uint8Array;
   readonly #firstReturn: Int32Array;
   readonly #lastInvocation: Int32Array;
+  /** Cluster indexes, ordered by their first return. */
   readonly #byFirstReturn: Int32Array;
 
   private constructor(columns: Columns, events: Int32Array, clusterOf: Int32Array, clusters: number) {
@@ -126,7 +127,7 @@ export class Zones {
     return (event < 0 ? this.#columns.completedAt[~event] : this.#columns.invokedAt[event]) as number;
   }
 
-  /** Checks the zones of the first `clusters` clusters, which are in the order of their first returns. */
+  /** Checks the zones of the first `clusterCount` clusters in `#byFirstReturn`. */
   #areZonesDisjoint(clusters: number): boolean {
     let forwardStart = NEVER;
     let forwardEnd = -1;

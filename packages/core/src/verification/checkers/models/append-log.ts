@@ -25,7 +25,7 @@ class LogNode {
   }
 }
 
-/** The dependency token for the end of the log (see `Model.gives`). It cannot collide with the JSON of any value. */
+/** The topic for the end of the log (see `Model.gives`). It cannot collide with the JSON of any value. */
 const END = 'end';
 
 /** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */

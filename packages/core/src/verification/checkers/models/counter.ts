@@ -26,7 +26,7 @@ export const COUNTER: Model<number> = {
     if (f === 'add' && !Number.isSafeInteger(argument)) return 'adds a value that is not an integer: use an integer';
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
-  // The dependencies that an operation produces and consumes, which prune the search (see `Model.gives`).
+  // Search hints: the topics that an operation produces and consumes (see `Model.gives`).
   gives: (call) => (call.f === 'read' ? [] : [SUM_TOKEN]),
   takes: (call) => (call.f === 'read' ? [SUM_TOKEN] : []),
   canWait: (call) => call.f !== 'read',

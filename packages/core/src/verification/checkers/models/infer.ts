@@ -43,8 +43,8 @@ export function isAlias(f: string, model: Model): boolean {
 }
 
 /**
- * Translates an event into the model's function names. Many stores return an empty string for a missing key, so
- * registers treat both alike.
+ * Translates an event into the model's function names. Many stores return an empty string for a missing key, so for
+ * registers an empty string becomes null.
  */
 export function resolveAlias(model: Model, event: HistoryEvent): HistoryEvent {
   if (!isAlias(event.f, model)) return event;

@@ -20,7 +20,7 @@ export const LOCK: Model<string> = {
     return state === from ? to : IMPOSSIBLE;
   },
   complaint: ({ f, argument, result }: Call) => validateEcho(f, argument, result),
-  // The dependencies that an operation produces and consumes, which prune the search (see `Model.gives`).
+  // Search hints: the topics that an operation produces and consumes (see `Model.gives`).
   gives: (call) => [call.f === 'acquire' ? getHolder(call) : FREE],
   takes: (call) => [call.f === 'acquire' ? FREE : getHolder(call)],
 };

@@ -17,8 +17,8 @@ export interface FunctionKind {
   /** Whether the function never changes the state. */
   readonly reads: boolean;
   /**
-   * Whether the function always changes the state. Informational only: no verdict depends on it, and false is always
-   * correct.
+   * Whether the function always changes the state. Informational only: no verdict depends on it, so false is always
+   * safe.
    */
   readonly changes: boolean;
   /** Whether the response carries information beyond success, such as a value. */

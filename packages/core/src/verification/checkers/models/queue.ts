@@ -2,9 +2,7 @@ import { canonicalJson } from '../history.ts';
 import { ALWAYS_MUTATES, type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES_AND_RETURNS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/**
- * Dependency tokens for the two ends of the queue (see `Model.gives`). They cannot collide with the JSON of any value.
- */
+/** The topics for the two ends of the queue (see `Model.gives`). They cannot collide with the JSON of any value. */
 const FRONT = 'front';
 const BACK = 'back';
 

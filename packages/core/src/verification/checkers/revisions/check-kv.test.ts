@@ -280,7 +280,7 @@ describe('checkKv on example histories (V3)', () => {
     [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision }] }],
   ];
 
-  test('a long history with many unknown writes is valid, and becomes invalid if one write is removed', () => {
+  test('a long history with indeterminate writes is valid, and invalid once a write is removed', () => {
     const requests = fc.sample(request, { seed: 1, numRuns: 400 });
     const events = generateHistory(createRandomInt(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
@@ -348,7 +348,7 @@ describe('checkKv on example histories (V3)', () => {
     expect(checkKv(swap(false, 2, [{ kvs: [{ key: 'a', value: 'x' }] }])).result).toBe('invalid');
   });
 
-  test('an empty history is not valid (D5)', () => {
+  test('an empty history gets the verdict unknown (D5)', () => {
     expect(checkKv([])).toMatchObject({ result: 'unknown', reason: expect.stringContaining('only 0 operations') });
   });
 
