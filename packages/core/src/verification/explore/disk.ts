@@ -27,7 +27,7 @@ export function applyRecord(disk: Recovered, record: LogRecord): Recovered {
   }
 }
 
-/** Returns the log with this entry, which replaces all entries at its index and above. */
+/** Returns the log with `entry` appended, after dropping all entries at its index and above. */
 export function withEntry(entries: readonly Entry[], entry: Entry): readonly Entry[] {
   return [...entries.filter((each) => each.index < entry.index), entry];
 }

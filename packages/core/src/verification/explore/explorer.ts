@@ -35,7 +35,7 @@ export interface ExploreProgress {
 /** Actions that lead from an initial state to some state. */
 export interface Walk<State, Action> {
   readonly actions: readonly Action[];
-  /** One line for each action. */
+  /** A one-line description of each action. */
   readonly described: readonly string[];
   /** The state to which the actions lead. */
   readonly state: State;

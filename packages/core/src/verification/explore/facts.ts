@@ -21,8 +21,8 @@ export class Facts {
   }
 
   /**
-   * Returns the id of the set extended by the facts in `view`, a member's state with the id `localStateId`. The empty
-   * set has id 0.
+   * Adds the facts in `view` to set `setId` and returns the id of the resulting set. `view` describes the local state
+   * `localStateId`. The empty set has id 0.
    */
   extend(set: number, localStateId: number, view: MemberView): number {
     const key = localStateId * 0x4000000 + set;

@@ -35,10 +35,10 @@ export interface Model<State, Action> {
   next(state: State, action: Action): State | null;
   encode(state: State): Encoding;
   /**
-   * Symmetry reduction: returns a representative of all states that differ from this one only by a renaming that
-   * preserves the model and its properties. The fewer representatives a class has, the fewer states are visited. Any
-   * choice within the class is sound, because the explorer expands the actual states and uses representatives only for
-   * deduplication.
+   * Symmetry reduction: returns a representative of the state's equivalence class. States are equivalent if they differ
+   * only by a renaming that preserves the model and its properties. The fewer representatives a class has, the fewer
+   * states are visited. Any choice within the class is sound, because the explorer expands the actual states and uses
+   * representatives only for deduplication.
    */
   representative?(state: State): State;
   describe(action: Action): string;

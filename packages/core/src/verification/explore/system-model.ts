@@ -15,12 +15,13 @@ const NONE = -1;
 type Budget = (typeof BUDGETS)[number];
 
 /**
- * The state of the whole system. Each number is the id of a member's local state, a set of facts (past events that
- * invariants need) or an envelope (a message with sender and receiver); see `LocalStates` and `Facts`.
+ * The state of the whole system, in terms of interned ids (see `LocalStates` and `Facts`). A fact is a past event that
+ * invariants need. An envelope is a message with its sender and receiver.
  */
 export interface SystemState {
   /** The local state of each member, in the order of the system's members. */
   readonly members: readonly number[];
+  /** The id of the set of facts recorded so far. */
   readonly facts: number;
   /** The envelopes in flight, in ascending order. The same envelope may occur more than once. */
   readonly network: readonly number[];
@@ -34,7 +35,7 @@ export interface SystemState {
 
 /** Something that can happen next in the system. */
 export type SystemAction =
-  /** `member` counts from 0. */
+  /** `member` is a zero-based index into the system's members. */
   | { readonly type: 'timeout' | 'persist' | 'crash' | 'propose'; readonly member: number }
   | { readonly type: 'deliver' | 'duplicate' | 'drop'; readonly envelope: number };
 
@@ -146,8 +147,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   }
 
   /**
-   * Returns the envelopes in flight after removing `consumedEnvelope` and adding `sends`, in ascending order. Messages
-   * that their receivers will always ignore are dropped.
+   * Returns the envelopes in flight after removing `consumedEnvelope` and adding `sentEnvelopes`, in ascending order.
+   * Messages that their receivers will always ignore are dropped.
    */
   #inFlight(
     from: SystemState,

@@ -67,7 +67,7 @@ export interface SystemBounds {
   readonly persists: 'immediate' | 'delayed';
 }
 
-/** What properties can see of one member. */
+/** The state of one member, as exposed to invariants and goals. */
 export interface MemberView {
   readonly member: number;
   readonly status: ReplicaStatus;
@@ -93,7 +93,7 @@ export type Fact =
   | { readonly type: 'committed'; readonly index: number; readonly entry: Entry; readonly term: number }
   | { readonly type: 'applied'; readonly index: number; readonly entry: Entry };
 
-/** What properties can see of the whole system. */
+/** The state of the whole system, as exposed to invariants and goals. */
 export interface SystemView {
   readonly members: readonly MemberView[];
   readonly facts: readonly Fact[];

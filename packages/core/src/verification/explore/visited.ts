@@ -10,7 +10,7 @@ export interface Visited {
   readonly memoryBytes: number;
   /** Returns the id of the state with this encoding, or NONE. */
   find(encoding: Encoding): number;
-  /** Adds the state that the last `find` did not find. */
+  /** Adds the state passed to the last `find` call, which must have returned NONE. */
   append(parent: number): void;
   /** Returns the id of the state from which this one was discovered, or NONE for an initial state. */
   getParent(state: number): number;

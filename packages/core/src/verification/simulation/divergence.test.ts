@@ -9,7 +9,10 @@ import type { Timeline } from './timeline.ts';
 
 const SEED = 4;
 
-/** Returns a Raft scenario that drops one in `oneIn` messages using `Math.random`, which no seed controls. */
+/**
+ * Returns a Raft scenario that drops each message with probability 1 / `oneIn`. It uses `Math.random`, which no seed
+ * controls.
+ */
 function nondeterministicRaft(oneIn: number) {
   return generalRaft({
     sabotage: {
@@ -78,7 +81,7 @@ describe('finding the first divergence of two runs', () => {
     expect(divergence?.sentence).toContain('the second run is over');
   });
 
-  it('narrows the divergence to the interval before the first recorded hashes that differ', () => {
+  it('narrows the divergence to the interval that ends at the first hash mismatch', () => {
     const recorded = generalRaft().record(SEED).hashes;
     const other = [...recorded.slice(0, 3), 5, 6];
     expect(findDivergentRange(recorded, recorded, HASH_EVERY)).toBeNull();

@@ -8,6 +8,7 @@ export interface SeekableRun {
   hashAt(event: number): number;
   /** Returns the steps after the previous event, up to this one. Past the last event, returns the remaining steps. */
   stepsAt(event: number): readonly Step[];
+  /** Whether the run has at least this many events. */
   reaches(event: number): boolean;
 }
 

@@ -31,11 +31,16 @@ export interface KvOptions {
 /** The result of `checkKv`. */
 export interface KvVerdict {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Why the result is `unknown`, or, for `invalid`, why there may be an earlier violation. Otherwise null. */
+  /**
+   * For `unknown`, why the check was inconclusive. For `invalid`, why there may be an earlier violation, if that is
+   * possible. Otherwise null.
+   */
   readonly reason: string | null;
+  /** Operation counts by function and outcome. */
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   /** The highest revision in any response. */
   readonly lastRevision: number;
+  /** Number of states explored. */
   readonly states: number;
   readonly violation?: KvViolation;
 }

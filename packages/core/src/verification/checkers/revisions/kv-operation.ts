@@ -10,10 +10,7 @@ export interface PutRequest {
 
 export interface RangeRequest {
   readonly key: string;
-  /**
-   * The end of the range, which is not included. Without it, the range is only `key`. "\u0000" means from `key` to the
-   * end.
-   */
+  /** The exclusive end of the range. If omitted, the range contains only `key`. "\u0000" means no upper bound. */
   readonly end?: string;
   /** The revision to read. Default: the latest. */
   readonly revision?: number;
@@ -78,8 +75,8 @@ export interface KvHistoryResponse {
 export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', 'txn'];
 
 /**
- * Validates a request. Returns null, or the problem as a clause to follow a location such as "line 3". `depth` limits
- * nesting.
+ * Validates a request. Returns null if it is valid. Otherwise returns a clause that describes the problem, to be
+ * appended to a location such as "line 3". `depth` is the current nesting depth.
  */
 export function validateRequest(f: string, value: unknown, depth = 0): string | null {
   if (!isRecord(value)) return `is a ${f} without its request: write an object`;

@@ -10,7 +10,9 @@ export type ReplayResult =
   | { readonly type: 'invalid'; readonly states: number; readonly reason: string }
   | { readonly type: 'unknown'; readonly states: number; readonly revision: number };
 
-/** A possible state of the store. `used` lists the writes of unknown outcome that led to it, as sorted request keys. */
+/**
+ * A possible state of the store. `usedWrites` lists the indeterminate writes that led to it, as sorted request keys.
+ */
 interface CandidateState {
   readonly state: KvState;
   readonly used: readonly string[];
@@ -29,7 +31,7 @@ export class Replay {
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
   /**
-   * Writes of unknown outcome, grouped by request. `notBefore` lists the lowest possible sort key of each write, in
+   * Writes of unknown outcome, grouped by request. `minSortKeys` lists the lowest possible sort key of each write, in
    * invocation order.
    */
   readonly #indeterminateWrites = new Map<string, { readonly call: Call; readonly notBefore: number[] }>();

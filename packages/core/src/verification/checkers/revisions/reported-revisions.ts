@@ -39,7 +39,8 @@ export type MemberReport =
       readonly answer: Required<Pick<KvHistoryResponse, 'revision' | 'kvs'>>;
     }
   /**
-   * The member accepts a watch on all keys, at this revision. `from` is the start revision; null means the next one.
+   * The member accepted a watch on all keys while it was at `revision`. `from` is the watch's start revision; null
+   * means the next revision.
    */
   | {
       readonly type: 'watch';
@@ -78,6 +79,7 @@ type ReportedRead = Extract<MemberReport, { type: 'read' }>;
 export interface RevisionCheckerState {
   readonly revisions: readonly (readonly [revision: number, member: string, changes: readonly ReportedChange[]])[];
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
+  /** The newest revision that each member has reported. */
   readonly newest: readonly (readonly [member: string, revision: number])[];
   /** Members that have announced that their reads may be stale. */
   readonly alone: readonly string[];

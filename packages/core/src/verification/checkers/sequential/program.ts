@@ -23,7 +23,7 @@ export interface OptionalStep {
 export class Program {
   readonly processes: Step[][] = [];
   readonly optionalSteps: OptionalStep[] = [];
-  /** For each key, the id of its initial value, null. */
+  /** For each key, the id of the pair that holds its initial value (null). */
   readonly initialPairs: number[] = [];
   /**
    * For each key-value pair: how many mandatory operations observe it, and how many operations of any kind write it.

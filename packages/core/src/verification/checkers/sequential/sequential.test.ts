@@ -153,7 +153,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(orders).result).toBe('invalid');
   });
 
-  test('an unknown write may take effect after a later read by the same process (D6)', () => {
+  test('an indeterminate write may take effect after a later read by the same process (D6)', () => {
     const history = sequentialHistory([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
     expect(checkSequential(history).result).toBe('valid');
     expect(
@@ -161,7 +161,7 @@ describe('sequential consistency', () => {
     ).toContain('saw what no operation can have written');
   });
 
-  test('an unknown write that was used too early is tried again where it is needed', () => {
+  test('an indeterminate write that was placed too early is tried again where it is needed', () => {
     const history = sequentialHistory(
       [0, 'write', 1, 'x', 'info'],
       [1, 'read', 1],
@@ -172,7 +172,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(history).result).toBe('valid');
   });
 
-  test('a history without a successful read is unknown, and so is a search that hits its limit (D5)', () => {
+  test('the result is unknown if no read succeeded or the search hits its limit (D5)', () => {
     expect(checkSequential([])).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkSequential(sequentialHistory([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
     expect(checkSequential(sequentialHistory([0, 'write', 1]))).toMatchObject({ result: 'unknown' });

@@ -33,8 +33,7 @@ export interface SessionPair {
 /** A violation of a session guarantee. */
 export interface SessionViolation {
   /**
-   * The violated guarantee. If there are several, they cannot all hold, but the values alone do not show which one
-   * fails.
+   * The violated guarantees. If several are listed, at least one is violated, but the values alone do not show which.
    */
   readonly guarantees: readonly SessionGuarantee[];
   readonly key: string;

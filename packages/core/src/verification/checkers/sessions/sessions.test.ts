@@ -227,7 +227,7 @@ describe('histories that violate a single guarantee (Terry et al.)', () => {
 });
 
 describe('edge cases and inconclusive histories', () => {
-  test('a history without operations or without successful reads is unknown (D5)', () => {
+  test('the verdict is unknown for an empty history or one without successful reads (D5)', () => {
     for (const history of [[], sequentialHistory([0, 'write', 1]), sequentialHistory([0, 'read', null, 'x', 'info'])]) {
       expect(checkSessions(history)).toMatchObject({ result: 'unknown', violations: [] });
     }

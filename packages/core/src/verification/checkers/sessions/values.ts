@@ -110,7 +110,7 @@ export class ValueOrder {
     return found ?? null;
   }
 
-  /** `ownWrite` is the position at which the session itself writes the value, or -1. */
+  /** `ownWritePosition` is the position at which the session itself writes the value, or -1. */
   #read(session: Session, value: number, position: number, ownWrite: number): void {
     const { lastRead, writes } = session;
     if (lastRead !== null) this.#addOrderEdge('monotonic-reads', lastRead.value, value, lastRead.operation, position);

@@ -80,12 +80,12 @@ export class Dependencies {
     this.builder.addEdge(this.writer(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
-  /** Adds edges from each of `readers`, which read `version`, to the writer of `later`, which replaced it. */
+  /** Adds edges from each of `readers`, which read `version`, to the writer of `nextVersion`, which overwrote it. */
   addReplacement(readers: readonly Transaction[], version: number, later: number, label: number): void {
     for (const reader of readers) this.builder.addEdge(reader.id, this.writer(later), label, version, later);
   }
 
-  /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `later` elements. */
+  /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `laterElements`. */
   addReadWrite(readers: readonly Transaction[], version: number, later: readonly number[]): void {
     if (readers.length === 0 || later.length === 0) return;
     const writers = new Set(later.map((element) => this.writer(element)));

@@ -14,7 +14,7 @@ import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from '.
 
 interface ListRead {
   readonly transaction: Transaction;
-  /** The list without the transaction's own trailing appends, which leaves what others had committed. */
+  /** The list without the transaction's own trailing appends: the part that other transactions had committed. */
   readonly elements: readonly number[];
 }
 
@@ -64,7 +64,7 @@ export class ListAnalysis {
 
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
-    // For each key: the list that the transaction read last (`base`), and its appends since then (`own`).
+    // For each key: the list that the transaction read last, and its appends since then.
     const localStates = new Map<number, { base: readonly number[] | null; own: number[] }>();
     const ownAppends = new Set<number>();
     for (const step of transaction.steps) {

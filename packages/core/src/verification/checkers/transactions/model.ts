@@ -128,7 +128,7 @@ export interface TransactionVerdict extends ConsistencyVerdict<TransactionViolat
   readonly anomalies: Readonly<Partial<Record<Anomaly, number>>>;
   /** Anomalies that were found but that the model allows. */
   readonly tolerated: readonly TransactionViolation[];
-  /** Set on a `valid` verdict if anomalies may have gone unnoticed, with the reason. */
+  /** On a `valid` verdict, explains why anomalies may have gone unnoticed. Absent if there is no such reason. */
   readonly caveat?: string;
   readonly transactions: Readonly<Record<'ok' | 'fail' | 'info', number>>;
 }

@@ -101,7 +101,10 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
 }
 
 type MicroOperation = readonly ['append' | 'w' | 'r', unknown, unknown];
-/** Knossos writes `:read` and `:write`, and EDN's keywords begin with a colon. */
+/**
+ * Accepted names of each micro-operation, including Knossos's `:read` and `:write`. The leading colon of an EDN keyword
+ * is stripped before the lookup.
+ */
 const FUNCTION_ALIASES: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
   ['append', 'append'],
   ['w', 'w'],

@@ -30,7 +30,6 @@ export interface Run {
   readonly clients: number;
   readonly transactions: number;
   readonly keys: number;
-  /** Percentages of transactions that fail and that get no response. */
   readonly fail: number;
   readonly info: number;
 }

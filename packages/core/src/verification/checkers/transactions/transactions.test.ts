@@ -110,7 +110,7 @@ describe('examples from the literature', () => {
     expect(violation?.sentence).toContain('T1 appended 2 to "x" and T2 appended 5 after it');
   });
 
-  test('Adya, G1a: a read of a transaction that aborted', () => {
+  test('Adya, G1a: a read of a value written by an aborted transaction', () => {
     const history = sequentialHistory([0, 'txn', [['w', 'x', 10]], '', 'fail'], [1, 'txn', [['r', 'x', 10]], '']);
     expect(findAnomalies(history)).toEqual(['G1a']);
   });
@@ -140,7 +140,7 @@ describe('examples from the literature', () => {
     ).toContain('G1b');
   });
 
-  test('Adya, H_1c: two transactions that read each other are G1c', () => {
+  test('Adya, H_1c: two transactions that read each other’s writes form a G1c cycle', () => {
     const history = concurrent(
       [
         ['w', 'x', 1],
@@ -234,7 +234,7 @@ describe('examples from the literature', () => {
     });
   });
 
-  test('Elle, section 6.1 (TiDB): missing an append that precedes one’s own is read skew', () => {
+  test('Elle, section 6.1 (TiDB): missing an append ordered before the reader’s own is read skew', () => {
     const history = concurrent(
       [
         ['append', 34, 2],
@@ -458,7 +458,7 @@ describe('other anomalies and edge cases', () => {
     expect(checkTransactions(partlyObserved)).toMatchObject({ result: 'invalid', anomalies: { 'G-single': 1 } });
   });
 
-  test('a history without transactions, commits or reads is unknown, not valid (D5)', () => {
+  test('the verdict is unknown, not valid, without transactions, commits or reads (D5)', () => {
     for (const history of [
       [],
       sequentialHistory([0, 'txn', [['append', 'x', 1]], '', 'info']),

@@ -12,10 +12,13 @@ import {
 
 export interface ProtocolMeasurements {
   readonly name: string;
-  /** The default cluster size, at which everything except `growth` is measured. */
+  /** The default cluster size. All measurements use it, except the per-size message counts in `growth`. */
   readonly members: number;
+  /** The cost of committing one write. */
   readonly commit: CommitCost;
+  /** Write latencies within one data centre. */
   readonly lan: Latencies;
+  /** Write latencies across regions. */
   readonly regions: Latencies;
   /** For each fault, the longest time without any response. */
   readonly outagesUs: Readonly<Record<OutageFault, number>>;

@@ -42,7 +42,7 @@ function read(cluster: PaxosCluster): string {
 const carriesEntries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
 
 describe('Paxos on a slow disk', () => {
-  it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment (M3)', (members) => {
+  it.each([1, 3])('a write survives if all %i members crash as soon as it is acknowledged (M3)', (members) => {
     for (const seed of SEEDS) {
       const cluster = startCluster({ seed, members, diskSpeed: SLOW_DISK });
       for (const value of ['one', 'two']) {
@@ -177,7 +177,7 @@ describe('leadership', () => {
     }
   });
 
-  it('leadership is regained with a higher ballot after a member promised a candidate that then crashed (M7)', () => {
+  it("a leader wins a higher ballot after a member's promise to a candidate that then crashed (M7)", () => {
     const cluster = startCluster({ seed: 5, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     const leader = cluster.leader();

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { generalPaxos } from './searches.ts';
 
 const SEEDS = 10;
-/** Runs only this seed. A failure prints the command that sets it. */
+/** If set, only this seed runs. A failing test prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('Paxos under random faults', () => {

@@ -28,6 +28,7 @@ interface ObservedMember {
   commitIndex: number;
   appliedIndex: number;
   appliedTerm: number;
+  /** The ballot that the member currently reports as promised, durable or not. */
   promised: number;
   /**
    * The highest ballot that the member has durably promised or accepted. The fields from here on survive crashes, until
@@ -87,7 +88,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    */
   #deferredProposals = new Set<number>();
 
-  /** The first `founders` members bootstrap the cluster. The others may be added later. */
+  /** The first `founderCount` members bootstrap the cluster. The others may be added later. */
   constructor(members: number, violated: RunContext['violated'], founders: number) {
     super(violated);
     this.#observed = Array.from({ length: members + 1 }, newObservedMember);

@@ -38,6 +38,7 @@ type Outgoing = PbftMessage | Reply;
 export interface ByzantineOptions {
   readonly member: number;
   readonly members: readonly number[];
+  /** The IDs of all Byzantine members. */
   readonly byzantine: readonly number[];
   readonly collusionSeed: number;
   readonly window: number;
@@ -105,8 +106,8 @@ export class ByzantineMember extends Archived {
   }
 
   /**
-   * Backs a peer's suspicion of the primary, but tells only that peer, which receives either this member's own
-   * suspicion or a forged quorum.
+   * Seconds a peer's suspicion of the primary, but only to that peer. Sends either this member's own suspicion or a
+   * forged quorum of suspicions.
    */
   #supportSuspicion(suspicion: Suspicion): void {
     const { member, members, send } = this.#options;
@@ -233,7 +234,10 @@ export class ByzantineMember extends Archived {
     return { type: 'committed', commits, batch: [] };
   }
 
-  /** Returns a vote for the empty batch: with an invalid signature of another member, or validly signed by this one. */
+  /**
+   * Returns a vote for the empty batch. A forged vote names `voter` and has an invalid signature. Otherwise this member
+   * signs the vote in its own name.
+   */
   #vote(type: Vote['type'], voter: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;
     const vote = { type, member, view, sequence, digest: this.#proofs.emptyBatchDigest } as const;
@@ -318,7 +322,7 @@ export class ByzantineMember extends Archived {
 export interface EquivocatorOptions {
   readonly member: number;
   readonly members: readonly number[];
-  /** Byzantine members get the unchanged messages, so that they can collude. */
+  /** Whether a member is correct. Byzantine members receive the original messages, so that they can collude. */
   readonly isCorrect: (member: number) => boolean;
 }
 
@@ -343,7 +347,7 @@ export class Equivocator extends Archived {
     if (message?.type === 'proposal') this.#remember(message.prePrepare.digest, message.batch);
   }
 
-  /** Returns the frames to send to a member or client instead of this one. */
+  /** Returns the frames to send to a member or client in place of `frame`. */
   rewrite(to: number, frame: Uint8Array): readonly Uint8Array[] {
     const { members, isCorrect } = this.#options;
     const message = decodeFrame(frame);
@@ -380,7 +384,7 @@ export class Equivocator extends Archived {
     return this.#proofs.sign<Vote>({ ...vote, digest: this.#proofs.digestBatch(batch) });
   }
 
-  /** Returns a single request of the batch. Consecutive correct members get different ones. */
+  /** Returns a batch with just one of the requests in `batch`. Consecutive correct members get different requests. */
   #pickRequestFor(to: number, batch: readonly Request[]): readonly Request[] {
     const { members, isCorrect } = this.#options;
     const index = members.filter(isCorrect).indexOf(to) % Math.max(1, batch.length);

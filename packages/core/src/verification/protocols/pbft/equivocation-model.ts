@@ -50,7 +50,7 @@ interface MemberState {
   readonly executed: string | null;
   /** The interned IDs of the messages that this member has sent. */
   readonly sent: readonly number[];
-  /** The interned IDs of the view changes that it has received and may still need. */
+  /** The interned IDs of the view changes that this member has received and may still need. */
   readonly receivedViewChanges: readonly number[];
 }
 
@@ -204,8 +204,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   /**
-   * Returns the view changes that the Byzantine member can send. Each claims either that nothing was prepared, or that
-   * a batch was prepared for which the member has a certificate.
+   * Returns the view changes that the Byzantine member can send. Each reports either no prepared batch, or one batch
+   * for which the member holds a prepared certificate.
    */
   #byzantineViewChanges(sent: readonly number[]): readonly number[] {
     if (this.#options.viewChange === false) return [];
@@ -242,7 +242,10 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return [...groups.values()];
   }
 
-  /** Delivers messages to a member, or fires its timeout if there are none. `before` is null when the member starts. */
+  /**
+   * Delivers messages to a member, or fires its timeout if there are none. `previousId` is the ID of the member's
+   * current state, or null when the member starts.
+   */
   #step(member: number, before: number | null, messages: readonly number[]): Step {
     const key = `${member} ${before} ${messages.join()}`;
     const step = this.#steps.get(key) ?? this.#compute(member, before, messages);

@@ -82,7 +82,6 @@ function keyedHash(signer: number, bytes: Uint8Array): RollingHash {
   return hash;
 }
 
-/** Returns an invalid signature. */
 export function invalidSignature(randomBits: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u32(randomBits);

@@ -7,7 +7,7 @@ import { EquivocationModel } from './equivocation-model.ts';
 import { generalPbft, longPbft } from './searches.ts';
 
 const SEEDS = 5;
-/** Runs only this seed. A failure prints the command that sets it. */
+/** If set, only this seed runs. A failing test prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('PBFT with Byzantine members, under random faults', () => {

@@ -38,7 +38,7 @@ interface Member {
   pbft: Pbft;
   /** Records that are durable. */
   log: Uint8Array[];
-  /** Records that are not durable yet. `mark` is the write's sequence number. */
+  /** Records that are not durable yet. */
   unsynced: { readonly mark: number; readonly bytes: Uint8Array }[];
   /** Outgoing messages that wait for earlier writes to become durable. */
   held: Send[];
@@ -74,7 +74,7 @@ export class PbftCluster {
   heldMessages: Envelope[] = [];
   /** Messages that reached the members in `byzantine`. */
   byzantineInbox: Envelope[] = [];
-  /** Members whose disks are stalled: no write completes until `sync`. */
+  /** Members whose disks are stalled: no write completes until `resumeDisk` is called. */
   readonly stalledDisks = new Set<number>();
   nowUs = 0;
   /** Called after a member has handled a message, or a timer (`input` is then null). */
@@ -89,7 +89,7 @@ export class PbftCluster {
     this.run(1);
   }
 
-  /** Returns the signing helpers of a member, with only its own key. */
+  /** Returns a member's signing helpers, which can sign only with that member's key. */
   proofs(member: number, rules: Partial<PbftRules> = {}): Proofs {
     const signer = createSigner(member);
     const window = this.#settings.shape?.window ?? 16;

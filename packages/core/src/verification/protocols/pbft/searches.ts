@@ -18,7 +18,7 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
 /**
- * Only one in this many seeds has seven members, because four-member runs catch five times as many bugs per unit of
+ * Only one in this many seeds uses seven members, because four-member runs catch five times as many bugs per unit of
  * work.
  */
 const SEVEN_MEMBERS_ONE_IN = 16;

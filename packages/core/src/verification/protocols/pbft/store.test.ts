@@ -6,7 +6,7 @@ import { pbftStore } from './replicated-store.ts';
 import { generalPbftStore } from './searches.ts';
 
 const SEEDS = 5;
-/** Runs only this seed. A failure prints the command that sets it. */
+/** If set, only this seed runs. A failing test prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('the key-value store on PBFT', () => {

@@ -8,8 +8,8 @@ import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import { closedConnections } from './searches.ts';
 
 /**
- * A quarter of the view timeout. This is longer than the primary may stay silent after a *hint*, which is a report that
- * its connection has closed.
+ * A quarter of the view timeout: long enough for members to suspect a primary that stays silent after a *hint* (a
+ * report that the connection to it has closed).
  */
 const SHORT_WAIT_US = 100 * MS;
 const LONG_WAIT_US = 2_000 * MS;

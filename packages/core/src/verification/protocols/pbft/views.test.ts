@@ -130,7 +130,7 @@ describe('PBFT, view changes (§4.4)', () => {
     expect((second - first) / first).toBeCloseTo(2, 0);
   });
 
-  it('once f + 1 members, not just f, request later views, a member joins the lowest one (B8, PB12)', () => {
+  it('a member joins the lowest requested view once f + 1 members request later views (B8, PB12)', () => {
     const cluster = new PbftCluster(4);
     cluster.shouldDrop = () => true;
     cluster.deliverTo(2, emptyViewChange(cluster, 4, 7));

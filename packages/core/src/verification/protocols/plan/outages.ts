@@ -100,7 +100,7 @@ export class Outages extends Agent<Action> {
   }
 }
 
-/** Returns the average time between two outages, if outages of this length take up this fraction of the time. */
+/** Returns the mean time between outages, given the fraction of time spent down and the mean length of an outage. */
 function meanUptimeUs(perMillion: number, outageUs: number): number {
   return Math.floor((outageUs * (MILLION - perMillion)) / perMillion);
 }

@@ -108,7 +108,7 @@ export class WarsTrials {
     return quantile(this.#readsUs[r - 1], fraction);
   }
 
-  /** Returns how long after its acknowledgement this fraction of the writes is visible to reads (t-visibility). */
+  /** Returns the time after acknowledgement by which `fraction` of the writes are visible to reads (t-visibility). */
   visibleUs(r: number, w: number, fraction: number): number {
     return quantile(this.#visibilitySamples(r, w), fraction);
   }

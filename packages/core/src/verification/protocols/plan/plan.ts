@@ -27,6 +27,7 @@ export interface PlanReport {
   /** Time from the first request to the last answer, in microseconds. */
   readonly simulatedUs: number;
   readonly memberOutages: number;
+  /** Number of partitions between regions. */
   readonly regionCuts: number;
   readonly requests: readonly PlannedRequests[];
   /** The delays after a write's acknowledgement at which reads probed for it, in microseconds. */

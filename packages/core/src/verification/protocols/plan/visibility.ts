@@ -54,8 +54,9 @@ export interface PlannedVisibility {
   readonly written: Level;
   /** The consistency level of the reads. */
   readonly read: Level;
-  /** Name of the region, or null for all regions. */
+  /** The name of the writer's region, or null for all regions. */
   readonly writer: string | null;
+  /** The name of the reader's region, or null for all regions. */
   readonly reader: string | null;
   readonly probes: number;
   /** For each delay in `PROBED_US`, the fraction of reads that saw the write, or null if there were no reads. */

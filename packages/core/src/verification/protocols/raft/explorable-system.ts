@@ -24,7 +24,7 @@ export interface RaftSystemOptions {
   /** The initial disk of each member, instead of empty disks. Use a reachable state. */
   readonly start?: readonly RaftStart[];
   readonly rules?: Partial<RaftRules>;
-  /** Whether the network carries rejections that only announce a later term (see `isNotice`). Default: no. */
+  /** Whether the network carries rejections that only announce a later term (see `isTermNotice`). Default: no. */
   readonly notices?: boolean;
   /** Whether to use symmetry reduction; default: yes, unless `start` is given. Turn it off for comparison. */
   readonly symmetry?: boolean;

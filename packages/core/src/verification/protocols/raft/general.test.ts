@@ -3,7 +3,7 @@ import { type CampaignReport, unreachedConditions } from '../../simulation/searc
 import { generalRaft } from './searches.ts';
 
 const SEEDS = 40;
-/** Runs only this seed. A failure prints the command that sets it. */
+/** If set, only this seed runs. A failing test prints the command that sets this variable. */
 const onlySeed = process.env['POLDER_SEED'];
 
 describe('Raft under random faults', () => {

@@ -27,11 +27,11 @@ interface Vote {
 
 /** The durable commitments that a member has made to others. The member must never forget them. */
 interface Commitments {
-  /** The latest term in which it voted, acknowledged or led. */
+  /** The latest term in which the member voted, acknowledged entries or led. */
   term: number;
-  /** The member for which it voted in that term, or 0 if none is known. */
+  /** The candidate that the member voted for in `term`, or 0 if none is known. */
   votedFor: number;
-  /** The last term in which it acknowledged entries, and the highest index that it acknowledged in that term. */
+  /** The last term in which the member acknowledged entries, and the highest index acknowledged in that term. */
   acknowledgedTerm: number;
   acknowledgedIndex: number;
   appliedIndex: number;
@@ -243,13 +243,14 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /**
-   * A member is idle only if its whole log is applied, because an entry left by an earlier leader may still be
-   * committed.
+   * Whether the member is idle at `index`. Its whole log must be applied, because an entry left by an earlier leader
+   * may still be committed.
    */
   restsAt(index: number, { lastIndex }: ReplicaStatus): boolean {
     return lastIndex === index;
   }
 
+  /** Checks all written and committed log entries against the entries that were applied. */
   sweep(): void {
     for (let i = 0; i < this.applied.length; i++) {
       const applied = defined(this.applied[i], 'applied entries have no gap');
@@ -346,8 +347,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     for (let i = base; i < maxCommittedIndex && i - base < terms.length; i++) {
       const applied = this.applied[i];
       if (applied !== undefined && terms[i - base] !== applied.term) {
-        const sentence = `member ${member} leads term ${term} with another entry at ${i + 1}`;
-        this.violated('Leader Completeness', `${sentence} than the one committed before, of term ${applied.term}`, {
+        const sentence = `member ${member} leads term ${term} although its entry at ${i + 1}`;
+        this.violated('Leader Completeness', `${sentence} differs from the committed entry of term ${applied.term}`, {
           members: [member],
           term,
           index: i + 1,

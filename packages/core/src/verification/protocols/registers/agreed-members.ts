@@ -88,7 +88,7 @@ export class AgreedMembers extends Archived {
     return delaysUs[member];
   }
 
-  /** Whether it is time for the next change, if the members are ready for it. */
+  /** Whether it is time for the next change. The caller must still check that the members are ready. */
   get isDue(): boolean {
     const nowUs = this.#options.nowUs();
     const { epoch } = this.latest;
@@ -97,7 +97,9 @@ export class AgreedMembers extends Archived {
     return this.#options.spares > 0 && isTime && nowUs < LAST_CHANGE_US;
   }
 
-  /** Adds, promotes, demotes, removes or replaces a member. `voting` lists the members that count towards quorums. */
+  /**
+   * Adds, promotes, demotes, removes or replaces a member. `activeVoters` lists the members that count towards quorums.
+   */
   change(voting: readonly number[]): void {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));

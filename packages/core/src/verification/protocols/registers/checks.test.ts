@@ -10,6 +10,7 @@ interface Step {
   readonly requestedLevel: Level;
   readonly degradeTo?: Level;
   readonly level: Level;
+  /** The value that is written or read. */
   readonly v: number | null;
   readonly fails?: boolean;
   /** The client whose session includes this step. If absent, the step belongs to no session. */

@@ -52,6 +52,7 @@ function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] 
 }
 
 interface RangeResponse {
+  /** The key-value pairs that the range returned. */
   readonly v: readonly (readonly [key: string, v: number])[];
   readonly more: boolean;
 }

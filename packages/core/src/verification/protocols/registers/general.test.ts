@@ -17,7 +17,7 @@ describe('the registers under random faults', () => {
     if (onlySeed === undefined) expectExercised(report);
   });
 
-  it('a member whose log lost writes that others have seen stops instead of reusing version numbers (REG21)', () => {
+  it('a member that lost already replicated writes stops instead of reusing version numbers (REG21)', () => {
     const report = generalRegisters().run({ seeds: 1, from: 5 });
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });

@@ -136,7 +136,7 @@ export class RegistersInvariants extends Archived {
     this.#incarnationCounts.set(member, currentCounts);
   }
 
-  /** Called when a member crashes. `memory` is its state at that moment, or null if it was still reading its log. */
+  /** Called when a member crashes. `state` is its state at that moment, or null if it was still reading its log. */
   onDied(member: number, memory: DurableSummary | null): void {
     this.#incarnationCounts.delete(member);
     if (memory !== null) this.#statesAtCrash.set(member, memory);
@@ -158,7 +158,7 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  /** Called when a member's disk is damaged. Writes that only this member was known to hold may be lost. */
+  /** Called when a member is removed or its disk is damaged. Writes that only this member held may be lost. */
   onDamaged(member: number): void {
     this.#statesAtCrash.delete(member);
     this.#siblings.onDamaged(member);
@@ -253,7 +253,7 @@ export class SiblingInvariants extends Archived {
     }
   }
 
-  /** Called when a member's disk is damaged. Writes that only this member was known to hold may be lost. */
+  /** Called when a member is removed or its disk is damaged. Writes that only this member held may be lost. */
   onDamaged(member: number): void {
     this.#acknowledged = this.#acknowledged.filter((each) => each.member !== member);
   }

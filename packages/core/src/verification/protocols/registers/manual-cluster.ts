@@ -39,7 +39,7 @@ class Member {
   boot = 0;
   /** Records that are durable. */
   log: RegisterRecord[] = [];
-  /** Records that are not durable yet. `mark` is the write's sequence number. */
+  /** Records that are not durable yet. */
   unsynced: { mark: number; record: RegisterRecord }[] = [];
   /** Outgoing messages that wait for earlier writes to become durable. */
   held: Send[] = [];

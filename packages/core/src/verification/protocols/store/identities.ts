@@ -7,7 +7,7 @@ import { type ReplacementNotice, withReplacementStage } from '../../../consensus
 import type { ConfiguredMember } from '../../../consensus/replica.ts';
 import { jsonMap } from '../../simulation/json-codecs.ts';
 
-/** What a host's data directory records about its member. */
+/** The member identity recorded in a host's data directory. */
 export interface Identity {
   readonly directory: number;
   /** The member's ID. An applicant (see `role`) still has its former ID, but does not use it. */

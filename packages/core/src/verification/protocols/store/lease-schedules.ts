@@ -19,7 +19,7 @@ export interface LeaseScheduleOptions<Message extends { readonly type: string },
   readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
   /** The message type that requests a vote or promise. */
   readonly voteRequestType: Message['type'];
-  /** Whether this message is the first one of an election. Default: every request. */
+  /** Whether this message is the first one of an election. Default: true for every vote request. */
   readonly startsCampaign?: (message: Message) => boolean;
   /** The message type with which a follower responds to its leader. */
   readonly responseType: Message['type'];

@@ -296,7 +296,7 @@ function kindOf(frame: Uint8Array): number {
 }
 
 const MAX_ENTRIES = 3;
-/** Reports show only the size of longer values. */
+/** For values longer than this, reports show only the size. */
 const MAX_VALUE_BYTES = 100;
 
 /** Human-readable summaries of messages and states. `fields` lists the message fields to show besides the entries. */

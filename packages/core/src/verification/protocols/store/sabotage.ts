@@ -46,7 +46,7 @@ export interface Sabotage<Message, Rules> {
   readonly replacementRules: Partial<ReplacementRules>;
   /** Creates the lessor, which decides when leases expire. It may read a different clock than the driver. */
   readonly lessor: (clock: Clock) => Lessor;
-  /** Replaces a transaction of the durable store. */
+  /** Splits a transaction of the durable store into the transactions that are actually written. */
   readonly transactionsOf: (transaction: Transaction) => readonly Transaction[];
   readonly watchRules: Partial<WatchRules>;
   /** Whether the member serves clients before it has caught up with what was committed when it started. */

@@ -32,7 +32,7 @@ type Reader = (typeof READERS)[number] | 'new';
 const SLOW_READER_LAG = 40;
 /** Interval, in revisions, at which the `new` client reopens its watch. */
 const NEW_WATCH_REVISIONS = 16;
-/** Every `PAST_EVERY` revisions, a client reads a revision that is up to `PAST_REVISIONS` old. */
+/** Every this many revisions, a client reads at a revision that is up to `MAX_HISTORICAL_AGE` revisions old. */
 const PAST_EVERY = 4;
 const PAST_REVISIONS = 50;
 

@@ -128,7 +128,7 @@ class ScheduleClients {
   }
 }
 
-/** Longer values are shown only by their size, because they are just filler for messages and snapshots. */
+/** Values longer than this are just filler for messages and snapshots, so reports show only their size. */
 const MAX_VALUE_BYTES = 16;
 
 function toIntent({ request }: StoreRequest): Intent {

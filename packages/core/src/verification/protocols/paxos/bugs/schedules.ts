@@ -27,7 +27,7 @@ export function elect(cluster: PaxosCluster, candidate: number, voters: readonly
   cluster.runUntil(() => cluster.member(candidate).status()?.role === 'leader', 3_000_000);
 }
 
-/** Retries a write until it succeeds. Throws a `Violation` after `withinUs`; `why` completes its message. */
+/** Retries a write until it succeeds. After `withinUs`, throws a `Violation` whose message ends with `context`. */
 function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why: string): void {
   let id = cluster.propose(member, put('through'));
   const succeeded = (): boolean => {
@@ -182,7 +182,7 @@ export function write(cluster: PaxosCluster, member: number, value: string): voi
   throw new Violation('Schedule', `"${value}" was not written`, cluster.nowUs);
 }
 
-/** Reads from the member. It need not respond, but must not return a value older than `newest`. */
+/** Reads from the member. The member need not respond, but must not return a value older than `latestValue`. */
 export function mustRead(cluster: PaxosCluster, member: number, newest: string): void {
   const id = cluster.read(member, { type: 'range', key: utf8('k') });
   cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 1_000_000);
@@ -195,7 +195,8 @@ export function mustRead(cluster: PaxosCluster, member: number, newest: string):
 }
 
 /**
- * Returns a cluster of `members` members. The first `initial` are voters and the others are learners. Member 1 leads.
+ * Returns a cluster of size `members`, led by member 1. The first `initial` members are voters and the rest are
+ * learners.
  */
 function withLearners(
   sabotage: PaxosSabotage,

@@ -37,7 +37,7 @@ function restrictMessages(cluster: SimulatedCluster, candidate: number, follower
   };
 }
 
-/** Waits until the member leads. Returns false if it is not elected, which is correct in some of these schedules. */
+/** Waits until the member leads. Returns false if it is not elected, which is the expected result in some schedules. */
 function elect(cluster: SimulatedCluster, member: number, followers: readonly number[]): boolean {
   restrictMessages(cluster, member, followers);
   return cluster.runUntil(() => cluster.member(member).status()?.role === 'leader', 3_000_000);
@@ -78,8 +78,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * An old leader returns. Its log is longer but ends in an earlier term than the shorter log that holds a committed
- * entry.
+ * An old leader returns with a log that is longer than the others but ends in an earlier term. The shorter logs hold a
+ * committed entry.
  */
 export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(3, sabotage, seed, recording);
@@ -241,8 +241,8 @@ export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * A member loses power right after a sync has failed. If it reported those writes as durable, it has now forgotten
- * them.
+ * A member loses power right after a sync has failed. If the member wrongly reported the unsynced writes as durable, it
+ * has now lost acknowledged entries.
  */
 export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(3, sabotage, seed, recording);
