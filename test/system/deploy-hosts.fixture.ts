@@ -1,5 +1,5 @@
 /**
- * Runs on the simulated hosts of `deploy.test.ts`. `deployOnHosts` runs the commands of docs/DEPLOY.md there; `containers`
+ * Runs on the simulated hosts of `deploy.test.ts`. `hosts` runs the commands of docs/DEPLOY.md there; `containers`
  * starts members with the environment of examples/deploy/kubernetes.yaml.
  */
 import { readFileSync } from 'node:fs';

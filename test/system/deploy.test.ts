@@ -18,7 +18,7 @@ function run(target: 'hosts' | 'containers'): string {
 }
 
 test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TLS, a user and a backup', () => {
-  expect(run('hosts')).toMatch(/Authentication Enabled[^]*holds\n[^]*world\n[^]*all steps passed/);
+  expect(run('hosts')).toMatch(/Authentication Enabled[^]*valid\n[^]*world\n[^]*all steps passed/);
 });
 
 test.runIf(canIsolate)('members in containers find each other despite delayed DNS and an address change', () => {

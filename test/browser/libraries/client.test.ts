@@ -33,10 +33,10 @@ async function useStore([url, noCorsUrl, user]: readonly [string, string, typeof
   await changes.return?.();
   await store.close();
   return {
-    counted: newCount,
+    newCount,
     watchedText: change?.type === 'put' && change.entry.text,
     storedText: getResult.entry?.text,
-    refusal: corsError,
+    corsError,
   };
 }
 

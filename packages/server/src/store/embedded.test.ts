@@ -104,7 +104,7 @@ describe('a single member', () => {
     for (const request of requests) {
       await expect(member.txn(request)).rejects.toMatchObject({
         code: 'InvalidRequest',
-        message: expect.stringMatching(/Nothing was changed/),
+        message: expect.stringMatching(/nothing was changed/i),
       });
     }
     expect(await member.put('key', 'value')).toMatchObject({ revision: 2 });
