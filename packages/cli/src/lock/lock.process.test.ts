@@ -91,12 +91,15 @@ describe('lock with a command', () => {
     ['SIGINT', 130, WITH_CHILD],
     ['SIGHUP', 129, WITH_CHILD],
     ['SIGTERM', 137, ['--grace-ms', '50', ...IGNORES_SIGNALS]],
-  ] as const)('%s stops the command and its children with exit code %i, and releases the lock', async (signal, code, args) => {
-    const run = polder('lock', 'signal', ...LONG_TTL, ...args);
-    await run.waitForOutput('started');
-    expect(await run.stop(signal)).toBe(code);
-    expect(await countKeys('signal')).toBe(0);
-  });
+  ] as const)(
+    '%s stops the command and its children with exit code %i, and releases the lock',
+    async (signal, code, args) => {
+      const run = polder('lock', 'signal', ...LONG_TTL, ...args);
+      await run.waitForOutput('started');
+      expect(await run.stop(signal)).toBe(code);
+      expect(await countKeys('signal')).toBe(0);
+    },
+  );
 
   test('holds the lock until the command has cleaned up, even after a second signal', async () => {
     const script = 'trap "echo cleaning; read line; exit 7" TERM; echo started; while :; do sleep 0.05; done';

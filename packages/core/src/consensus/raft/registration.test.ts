@@ -99,9 +99,10 @@ describe('a member with a new data directory', () => {
     ]);
     expect(voter.term).toBe(4);
     const rejection = { type: 'refused', directory: directoryOf(1) } as const;
-    expect(voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }), 'rejections get no reply').toEqual(
-      [],
-    );
+    expect(
+      voter.step({ type: 'receive', from: 2, directory: 999, message: rejection }),
+      'rejections get no reply',
+    ).toEqual([]);
     const joining = new RaftBench({ members: 0 });
     expect(effectsOfType(joining.receive(2, rejection), 'stop').map(({ code }) => code)).toEqual(['DirectoryReplaced']);
     expect(sendEffects(requestVoteFrom(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);

@@ -51,7 +51,11 @@ const MALFORMED: [string, unknown[], RegExp][] = [
     [WRITE_EVENT, { ...WRITE_EVENT, process: 2 }],
     /^line 2 has index 0 after 0: put the events in order/,
   ],
-  ['a cas with only one value', [{ ...WRITE_EVENT, f: 'cas' }], /^line 1 is a cas without its two values: write \[old, new\]/],
+  [
+    'a cas with only one value',
+    [{ ...WRITE_EVENT, f: 'cas' }],
+    /^line 1 is a cas without its two values: write \[old, new\]/,
+  ],
   [
     'an f from a different model',
     [WRITE_EVENT, { ...WRITE_EVENT, index: 1, process: 2, f: 'append' }],
