@@ -30,17 +30,21 @@ interface AnomaliesRow {
 }
 
 export function benchAnomalies(): AnomaliesReport {
-  const lists = generateTransactions(TRANSACTIONS, 'list-append', false);
-  const quarter = lists.slice(0, TRANSACTIONS / 4);
-  const registers = generateTransactions(TRANSACTIONS, 'register', false);
-  const stale = generateTransactions(TRANSACTIONS, 'list-append', true);
+  const listHistory = generateTransactions(TRANSACTIONS, 'list-append', false);
+  const quarterHistory = listHistory.slice(0, TRANSACTIONS / 4);
+  const registerHistory = generateTransactions(TRANSACTIONS, 'register', false);
+  const staleHistory = generateTransactions(TRANSACTIONS, 'list-append', true);
   const singleOperations = generateSingleOperations(OPERATIONS);
   const rows = [
-    measure('list-append, quarter length', quarter, () => checkTransactions(quarter).result),
-    measure('list-append', lists, () => checkTransactions(lists).result),
-    measure('list-append, real time', lists, () => checkTransactions(lists, { model: 'strict-serializable' }).result),
-    measure('list-append, stale snapshots', stale, () => checkTransactions(stale).result),
-    measure('registers', registers, () => checkTransactions(registers).result),
+    measure('list-append, quarter length', quarterHistory, () => checkTransactions(quarterHistory).result),
+    measure('list-append', listHistory, () => checkTransactions(listHistory).result),
+    measure(
+      'list-append, real time',
+      listHistory,
+      () => checkTransactions(listHistory, { model: 'strict-serializable' }).result,
+    ),
+    measure('list-append, stale snapshots', staleHistory, () => checkTransactions(staleHistory).result),
+    measure('registers', registerHistory, () => checkTransactions(registerHistory).result),
     measure('causal, CC', singleOperations, () => checkCausal(singleOperations).result),
     measure('causal, CCv', singleOperations, () => checkCausal(singleOperations, { model: 'CCv' }).result),
     measure('causal, CM', singleOperations, () => checkCausal(singleOperations, { model: 'CM' }).result),
@@ -65,7 +69,11 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
  * Generates a history of transactions with one to four steps, each applied atomically when it completes. With
  * `hasStaleReads`, some transactions read an older state.
  */
-function generateTransactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
+function generateTransactions(
+  count: number,
+  type: 'list-append' | 'register',
+  hasStaleReads: boolean,
+): RecordedOperation[] {
   let randomCounter = 0;
   const randomInt = (bound: number): number => scaled(draw(1, 0, 0, randomCounter++), bound);
   const activeKeys = Array.from({ length: CONCURRENT_KEYS }, (_, key) => key);
@@ -80,13 +88,14 @@ function generateTransactions(count: number, type: 'list-append' | 'register', s
     }
     const [{ process, invokedAt } = { process: 0, invokedAt: 0 }] = inFlight.splice(randomInt(inFlight.length), 1);
     const readOnly = randomInt(3) === 0;
-    const staleness = stale && readOnly && randomInt(100) === 0 ? 1 : 0;
+    const staleness = hasStaleReads && readOnly && randomInt(100) === 0 ? 1 : 0;
     const value = Array.from({ length: 1 + randomInt(4) }, () => {
       const slot = randomInt(CONCURRENT_KEYS);
       const key = activeKeys[slot] ?? 0;
       const list = lists.get(key) ?? [];
-      const seen = list.slice(0, list.length - staleness);
-      if (readOnly || randomInt(2) === 0) return ['r', key, type === 'list-append' ? seen : (seen.at(-1) ?? null)];
+      const visibleValues = list.slice(0, list.length - staleness);
+      if (readOnly || randomInt(2) === 0)
+        return ['r', key, type === 'list-append' ? visibleValues : (visibleValues.at(-1) ?? null)];
       lists.set(key, [...list, nextValue]);
       if (list.length + 1 >= MAX_WRITES_PER_KEY) activeKeys[slot] = nextKey++;
       return [type === 'list-append' ? 'append' : 'w', key, nextValue++];

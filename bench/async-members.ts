@@ -86,7 +86,7 @@ export interface AsyncMembersReport {
 }
 
 export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
-  const machine = createScenario(
+  const stateMachineScenario = createScenario(
     participants<Message, State>({
       name: 'tickets',
       members: 3,
@@ -94,11 +94,11 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
       create: (self) => new Dispenser(self),
     }),
   );
-  const async = createScenario(nodes({ name: 'tickets', members: 3, program: asyncDispenser }));
+  const asyncScenario = createScenario(nodes({ name: 'tickets', members: 3, program: asyncDispenser }));
   const totals = { machine: { events: 0, us: 0 }, async: { events: 0, us: 0 } };
   // Rounds alternate, so that other load on the machine slows both equally. The first round warms up.
   for (let round = 0; round <= ROUNDS; round++) {
-    for (const [name, subject] of [['machine', machine] as const, ['async', async] as const]) {
+    for (const [name, subject] of [['machine', stateMachineScenario] as const, ['async', asyncScenario] as const]) {
       const before = process.cpuUsage();
       const { events, violations } = await run(subject, { seeds: SEEDS, from: 1 + round * SEEDS });
       if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
@@ -121,9 +121,9 @@ const uniqueTicketsCheck = check('Unique', (history) => {
 function createScenario<Types extends ProtocolTypes>(
   replicas: ScenarioOptions<Types>['replicas'],
 ): Scenario<ProtocolTypes> {
-  const take = direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
+  const takeWorkload = direct('tickets', 'none', () => ({ f: 'take', key: '', value: null }));
   return (scenario({ replicas }) as unknown as Scenario<ProtocolTypes>)
-    .workload(take)
+    .workload(takeWorkload)
     .faults(swarm(partition(), network.any(), crash(), disk.slow()))
     .check(uniqueTicketsCheck);
 }

@@ -35,21 +35,23 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
       ['round robin, fetch', createRoundRobinCall(backends.addresses)],
       ['undici BalancedPool', createPoolCall(backends.addresses)],
     ]);
-    const results = new Map([...subjects.keys()].map((subject) => [subject, { tookMs: [] as number[], failed: 0 }]));
+    const results = new Map(
+      [...subjects.keys()].map((subject) => [subject, { latenciesMs: [] as number[], failed: 0 }]),
+    );
     // The first round warms up. Each round rotates the order of the subjects, so that load spikes affect all of them.
     for (let round = 0; round <= (quick ? 1 : ROUNDS); round++) {
       const first = round % subjects.size;
       const order = [...subjects].slice(first).concat([...subjects].slice(0, first));
       for (const [subject, call] of order) {
         progress(`balancer: ${subject}, round ${round}`);
-        const { tookMs, failed } = await runLoad(call);
+        const { latenciesMs, failed } = await runLoad(call);
         const result = results.get(subject);
         if (round === 0 || result === undefined) continue;
-        for (const latencyMs of tookMs) result.tookMs.push(latencyMs);
+        for (const latencyMs of latenciesMs) result.latenciesMs.push(latencyMs);
         result.failed += failed;
       }
     }
-    return Array.from(results, ([subject, { tookMs, failed }]) => summarize(subject, tookMs, failed));
+    return Array.from(results, ([subject, { latenciesMs, failed }]) => summarize(subject, latenciesMs, failed));
   } finally {
     await backends.stop();
   }
@@ -93,23 +95,23 @@ async function loadUndiciPool(): Promise<(addresses: readonly string[]) => Call>
 }
 
 /** Runs one round of closed-loop load: each caller makes its calls sequentially. */
-async function runLoad(call: Call): Promise<{ tookMs: readonly number[]; failed: number }> {
-  const tookMs: number[] = [];
+async function runLoad(call: Call): Promise<{ latenciesMs: readonly number[]; failed: number }> {
+  const latenciesMs: number[] = [];
   let failed = 0;
   const endMs = performance.now() + ROUND_MS;
-  const caller = async (): Promise<void> => {
+  const runCaller = async (): Promise<void> => {
     for (let startMs = performance.now(); startMs < endMs; startMs = performance.now()) {
       try {
         await call();
-        tookMs.push(performance.now() - startMs);
+        latenciesMs.push(performance.now() - startMs);
       } catch {
         failed++;
       }
       await sleep(THINK_TIME_MS);
     }
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
-  return { tookMs, failed };
+  await Promise.all(Array.from({ length: CALLERS }, runCaller));
+  return { latenciesMs, failed };
 }
 
 function summarize(subject: string, latenciesMs: number[], failed: number): BalancerRow {

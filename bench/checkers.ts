@@ -8,33 +8,33 @@ import {
 } from '@polder/core/checkers';
 import { generateStringHistory } from '@polder/test-support/text-log';
 import { createRandomInt, generateRegisterHistory, type RegisterHistoryOptions, withStaleRead } from './histories.ts';
-import { wingGong } from './wing-gong.ts';
+import { checkWithWingGong } from './wing-gong.ts';
 
 const HISTORIES = 10_000;
-const WARM_UP = 500;
+const WARM_UP_HISTORIES = 500;
 const MAX_PEER_STEPS = 200_000;
 /** Modelled on Jepsen's etcd histories: five clients, few distinct values, and almost no pause between operations. */
 const WITH_CRASHES: RegisterHistoryOptions = {
   operations: 100,
   clients: 5,
-  values: 5,
-  swapPercent: 30,
-  crashPercent: 5,
+  distinctValues: 5,
+  casPercent: 30,
+  timeoutPercent: 5,
 };
 const EIGHT_CLIENTS: RegisterHistoryOptions = { ...WITH_CRASHES, clients: 8 };
 const UNIQUE_VALUES: RegisterHistoryOptions = {
   operations: 1_000_000,
   clients: 8,
-  values: 0,
-  swapPercent: 0,
-  crashPercent: 1,
+  distinctValues: 0,
+  casPercent: 0,
+  timeoutPercent: 1,
 };
 const LONG_HISTORY: RegisterHistoryOptions = {
   operations: 100_000,
   clients: 8,
-  values: 5,
-  swapPercent: 30,
-  crashPercent: 0,
+  distinctValues: 5,
+  casPercent: 30,
+  timeoutPercent: 0,
 };
 
 const STRING_LOGS = 10;
@@ -98,7 +98,7 @@ export interface CheckersReport {
 
 export function benchCheckers(): CheckersReport {
   const histories = generateCorpus(WITH_CRASHES);
-  for (const history of histories.slice(0, WARM_UP)) checkLinearizable(history);
+  for (const history of histories.slice(0, WARM_UP_HISTORIES)) checkLinearizable(history);
   const verdictList: string[] = [];
   const many = measure(histories, (history) => {
     const { result } = checkLinearizable(history);
@@ -107,7 +107,7 @@ export function benchCheckers(): CheckersReport {
   });
   let historyIndex = 0;
   const manyByPeer = measure(histories, (history) => {
-    const isLinearizable = wingGong(history, MAX_PEER_STEPS);
+    const isLinearizable = checkWithWingGong(history, MAX_PEER_STEPS);
     const result = isLinearizable === null ? 'unknown' : isLinearizable ? 'valid' : 'invalid';
     if (isLinearizable !== null && result !== verdictList[historyIndex])
       throw new Error(`history ${historyIndex}: our checker and Wing and Gong disagree`);
@@ -115,10 +115,10 @@ export function benchCheckers(): CheckersReport {
     return result;
   });
   const crowded = measure(generateCorpus(EIGHT_CLIENTS), (history) => checkLinearizable(history).result);
-  const long = [generateRegisterHistory(createRandomInt(1), LONG_HISTORY)];
+  const longHistories = [generateRegisterHistory(createRandomInt(1), LONG_HISTORY)];
   let mostKept = 0;
-  const atOnce = measure(long, (history) => checkLinearizable(history).result);
-  const streamed = measure(long, (history) => {
+  const atOnce = measure(longHistories, (history) => checkLinearizable(history).result);
+  const streamed = measure(longHistories, (history) => {
     const checker = new LinearizabilityChecker('cas-register');
     for (const [i, event] of history.entries()) {
       checker.add(event);
@@ -165,7 +165,7 @@ function applyStringOperation(state: unknown, f: string, value: unknown): string
 function checkStringsWithPeer(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
   const verdictList = keys.map((key) => {
-    return wingGong(
+    return checkWithWingGong(
       history.filter((event) => event.key === key),
       MAX_PEER_STEPS,
       applyStringOperation,
@@ -197,9 +197,9 @@ function generateSetHistory(adds: number): HistoryEvent[] {
 
 function generateCorpus(options: RegisterHistoryOptions): (readonly HistoryEvent[])[] {
   return Array.from({ length: HISTORIES }, (_, seed) => {
-    const pick = createRandomInt(seed);
-    const events = generateRegisterHistory(pick, options);
-    return seed % 4 === 0 ? withStaleRead(pick, events) : events;
+    const randomInt = createRandomInt(seed);
+    const events = generateRegisterHistory(randomInt, options);
+    return seed % 4 === 0 ? withStaleRead(randomInt, events) : events;
   });
 }
 

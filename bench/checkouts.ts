@@ -10,16 +10,16 @@ export interface ComparisonOptions {
    * The module that each process runs. It receives the checkout path and `args`, signals readiness, and then responds
    * to each `SeedRange` message.
    */
-  readonly subject: string;
+  readonly modulePath: string;
   readonly args?: readonly string[];
   /** Path of the other built checkout, or null to run only this one. */
-  readonly against: string | null;
-  readonly seeds: number;
-  readonly warmUps: number;
-  readonly counted: number;
+  readonly otherCheckout: string | null;
+  readonly seedsPerRound: number;
+  readonly warmUpRounds: number;
+  readonly measuredRounds: number;
 }
 
-export interface Seeds {
+export interface SeedRange {
   readonly from: number;
   /** Number of consecutive seeds, starting at `from`. */
   readonly seeds: number;
@@ -27,17 +27,17 @@ export interface Seeds {
 
 /** Returns the results of the measured rounds: first this checkout's, then the other's. */
 export async function runAlternating<Result>(options: ComparisonOptions): Promise<Result[][]> {
-  const { subject, args = [], against, seeds, warmUps, counted } = options;
-  const checkouts = [resolve(import.meta.dirname, '..'), ...(against === null ? [] : [resolve(against)])];
-  const children = checkouts.map((checkout) => fork(subject, [checkout, ...args]));
+  const { modulePath, args = [], otherCheckout, seedsPerRound, warmUpRounds, measuredRounds } = options;
+  const checkouts = [resolve(import.meta.dirname, '..'), ...(otherCheckout === null ? [] : [resolve(otherCheckout)])];
+  const children = checkouts.map((checkout) => fork(modulePath, [checkout, ...args]));
   const results = children.map((): Result[] => []);
   try {
     await Promise.all(children.map(nextMessage));
-    for (let round = 0; round < warmUps + counted; round++) {
+    for (let round = 0; round < warmUpRounds + measuredRounds; round++) {
       for (const [index, child] of round % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
-        child.send({ from: 1 + round * seeds, seeds } satisfies Seeds);
+        child.send({ from: 1 + round * seedsPerRound, seeds: seedsPerRound } satisfies SeedRange);
         const result = await nextMessage(child);
-        if (round >= warmUps) results[index]?.push(result as Result);
+        if (round >= warmUpRounds) results[index]?.push(result as Result);
       }
     }
   } finally {

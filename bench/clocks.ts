@@ -7,7 +7,7 @@ import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/
 import * as thing from '@thi.ng/vclock';
 import npm from 'vectorclock';
 
-const MEMBERS = [3, 10, 100] as const;
+const MEMBER_COUNTS = [3, 10, 100] as const;
 const PAIRS = 400;
 const WARM_UP_ROUNDS = 40;
 const ROUNDS = 160;
@@ -37,14 +37,14 @@ export interface ClockRow {
 }
 
 /** Builds a pair of clocks. The pairs cycle through four relations: equal, before, after and concurrent. */
-function buildClockPair(members: number, pair: number, kind: Kind): [Counts, Counts] {
+function buildClockPair(members: number, pairIndex: number, kind: Kind): [Counts, Counts] {
   const memberId = (i: number): string => `member-${String(i).padStart(3, '0')}`;
   const a: Counts = {};
-  for (let i = 0; i < members; i++) a[memberId(i)] = 10 + ((i * 7 + pair) % 50);
+  for (let i = 0; i < members; i++) a[memberId(i)] = 10 + ((i * 7 + pairIndex) % 50);
   const b = { ...a };
   const [first, last] = [memberId(0), memberId(members - 1)];
-  if (pair % 4 === 1 || pair % 4 === 3) b[last] = (b[last] ?? 0) + 1;
-  if (pair % 4 === 2 || pair % 4 === 3) a[first] = (a[first] ?? 0) + 1;
+  if (pairIndex % 4 === 1 || pairIndex % 4 === 3) b[last] = (b[last] ?? 0) + 1;
+  if (pairIndex % 4 === 2 || pairIndex % 4 === 3) a[first] = (a[first] ?? 0) + 1;
   if (kind === 'other members') delete b[memberId(members >> 1)];
   return [a, b];
 }
@@ -52,7 +52,7 @@ function buildClockPair(members: number, pair: number, kind: Kind): [Counts, Cou
 /** Processes every pair once. The returned number keeps the work from being optimized away. */
 type Pass = () => number;
 
-function polderPass(pairs: readonly [Counts, Counts][], kind: Kind, operation: Operation): Pass {
+function createPolderPass(pairs: readonly [Counts, Counts][], kind: Kind, operation: Operation): Pass {
   const clocks = pairs.map(
     ([a, b]) => [VectorClock.from(Object.entries(a)), VectorClock.from(Object.entries(b))] as const,
   );
@@ -69,12 +69,17 @@ function polderPass(pairs: readonly [Counts, Counts][], kind: Kind, operation: O
   };
 }
 
-interface ObjectClocks {
+interface ClockLibrary {
   readonly compare: (a: Counts, b: Counts) => number;
   readonly merge: (a: Counts, b: Counts) => Counts;
 }
 
-function objectPass(library: ObjectClocks, pairs: readonly [Counts, Counts][], kind: Kind, operation: Operation): Pass {
+function createLibraryPass(
+  library: ClockLibrary,
+  pairs: readonly [Counts, Counts][],
+  kind: Kind,
+  operation: Operation,
+): Pass {
   const { compare, merge } = library;
   const messages = pairs.map(([a, b]) => [a, JSON.stringify(b)] as const);
   return () => {
@@ -89,7 +94,7 @@ function objectPass(library: ObjectClocks, pairs: readonly [Counts, Counts][], k
 }
 
 function measureNs(pass: Pass): number {
-  const perOperation: number[] = [];
+  const nsPerOperation: number[] = [];
   let sink = 0;
   for (let round = 0; round < WARM_UP_ROUNDS + ROUNDS; round++) {
     let passes = 0;
@@ -98,10 +103,10 @@ function measureNs(pass: Pass): number {
       sink += pass();
       passes++;
     }
-    if (round >= WARM_UP_ROUNDS) perOperation.push(((performance.now() - startMs) * 1e6) / (passes * PAIRS));
+    if (round >= WARM_UP_ROUNDS) nsPerOperation.push(((performance.now() - startMs) * 1e6) / (passes * PAIRS));
   }
   if (Number.isNaN(sink)) throw new Error('a benchmark computed nothing');
-  return Math.min(...perOperation);
+  return Math.min(...nsPerOperation);
 }
 
 function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
@@ -118,7 +123,7 @@ function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
 export function benchClocks(): ClockRow[] {
   const rows: ClockRow[] = [];
   for (const operation of ['compare', 'merge'] as const) {
-    for (const members of MEMBERS) {
+    for (const members of MEMBER_COUNTS) {
       for (const kind of KINDS) {
         const pairs = Array.from({ length: PAIRS }, (_, pair) => buildClockPair(members, pair, kind));
         checkLibrariesAgree(pairs);
@@ -126,9 +131,9 @@ export function benchClocks(): ClockRow[] {
           operation,
           members,
           kind,
-          polderNs: measureNs(polderPass(pairs, kind, operation)),
-          vectorclockNs: measureNs(objectPass(npm, pairs, kind, operation)),
-          thingNs: measureNs(objectPass(thing, pairs, kind, operation)),
+          polderNs: measureNs(createPolderPass(pairs, kind, operation)),
+          vectorclockNs: measureNs(createLibraryPass(npm, pairs, kind, operation)),
+          thingNs: measureNs(createLibraryPass(thing, pairs, kind, operation)),
         });
       }
     }

@@ -8,14 +8,14 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
 import { describeMachine, type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
-import { Load } from './kv/load.ts';
+import { LoadGenerator } from './kv/load.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
 
-type Write = 'put' | 'strong write';
+type WriteOperation = 'put' | 'strong write';
 
 /** Every member serves the registers regardless of its consensus protocol, so the registers row uses a Raft cluster. */
-const PROTOCOLS: readonly { title: string; name: string; members: number; write: Write }[] = [
+const PROTOCOLS: readonly { title: string; name: string; members: number; write: WriteOperation }[] = [
   { title: 'Raft', name: 'raft', members: 3, write: 'put' },
   { title: 'Multi-Paxos', name: 'paxos', members: 3, write: 'put' },
   { title: 'Registers, strong', name: 'raft', members: 3, write: 'strong write' },
@@ -41,7 +41,7 @@ export interface ConsensusReport {
 
 export async function benchConsensus(progress: (line: string) => void, quick: boolean): Promise<ConsensusReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const loads: Load<Write>[] = [];
+  const loads: LoadGenerator<WriteOperation>[] = [];
   for (const { title, name, members } of PROTOCOLS) {
     progress(`starting ${members} members: ${title}`);
     const flagsOf = (member: string, root: string): string[] => [
@@ -51,7 +51,12 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
     ];
     const cluster = await Cluster.start({ name: 'polder', members, flagsOf });
     loads.push(
-      await Load.start<Write>({ cluster, createRequests: createPolderRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
+      await LoadGenerator.start<WriteOperation>({
+        cluster,
+        createRequests: createPolderRequests,
+        keys: KEYS,
+        valueBytes: VALUE_BYTES,
+      }),
     );
   }
   const createMeasures = (callers: number) =>

@@ -22,16 +22,16 @@ export interface TrialOptions {
   readonly rules: RaftRules;
   /** Network conditions after the crash. With `hasSlowHeartbeats`, they apply before the crash too. */
   readonly network: NetworkConditions;
-  readonly slowHeartbeats: boolean;
+  readonly hasSlowHeartbeats: boolean;
   /** Whether two of the four survivors lag behind (by one and two entries), and so cannot be elected. */
-  readonly unequalLogs: boolean;
+  readonly hasUnequalLogs: boolean;
   /** Time limit for the election in one trial. */
   readonly limitUs: number;
 }
 
 export interface Downtimes {
   /** Times from the crash until another member leads, in ascending order. */
-  readonly ms: readonly number[];
+  readonly durationsMs: readonly number[];
   /** Number of trials that timed out. */
   readonly unfinished: number;
   /** Number of trials that were rerun, because an election timeout expired before the crash. */
@@ -56,7 +56,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
   let repeated = 0;
   let clusters = 0;
   let trial: ElectionTrial | null = null;
-  for (let done = 0; done < options.trials; ) {
+  for (let completedTrials = 0; completedTrials < options.trials; ) {
     if (trial === null || trial.runCount === TRIALS_PER_CLUSTER) {
       trial = new ElectionTrial(options.seed * 1_000 + ++clusters, options, random);
     }
@@ -66,7 +66,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
       assert(repeated < 20 * options.trials, 'election trials rarely lose their leader before the crash');
       continue;
     }
-    done++;
+    completedTrials++;
     if (downtimeUs === 'unfinished') {
       unfinished++;
       trial = null;
@@ -74,11 +74,11 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
       ms.push(downtimeUs / 1_000);
     }
   }
-  return { ms: ms.sort((a, b) => a - b), unfinished, repeated };
+  return { durationsMs: ms.sort((a, b) => a - b), unfinished, repeated };
 }
 
 /** Returns the mean time from a broadcast to the slowest of the four responses. */
-export function broadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds = 10_000): number {
+export function estimateBroadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds = 10_000): number {
   const random = new RandomStreams(1);
   const latencyUs = (peer: number): number => {
     return minLatencyUs + random.below(RANDOM_STREAM.latency, peer, maxLatencyUs - minLatencyUs + 1);
@@ -112,19 +112,19 @@ class ElectionTrial {
   /** Runs one trial, and returns the microseconds from the crash until a new leader is elected. */
   run(): number | 'repeat' | 'unfinished' {
     const cluster = this.#cluster;
-    const { timing, network, slowHeartbeats, unequalLogs, limitUs } = this.#options;
+    const { timing, network, hasSlowHeartbeats, hasUnequalLogs, limitUs } = this.#options;
     this.runCount++;
     this.#settle();
     const leader = cluster.leader();
-    const targetIndexes = unequalLogs ? this.#pickTargetIndexes(leader) : [];
+    const targetIndexes = hasUnequalLogs ? this.#pickTargetIndexes(leader) : [];
     let lastHeartbeatUs = 0;
     const lagFilter = createLagFilter(leader, new Map(targetIndexes));
     cluster.filter = (from, to, message) => {
       if (from === leader && message.type === 'append') lastHeartbeatUs = cluster.nowUs;
       return lagFilter(from, to, message);
     };
-    if (unequalLogs) this.#replicateToTargets(leader, targetIndexes);
-    if (slowHeartbeats) cluster.setWeather(network);
+    if (hasUnequalLogs) this.#replicateToTargets(leader, targetIndexes);
+    if (hasSlowHeartbeats) cluster.setWeather(network);
     for (let beat = 0; beat <= HEARTBEATS_BEFORE_CRASH; beat++) {
       const before = cluster.nowUs;
       cluster.runUntil(() => lastHeartbeatUs > before, 2 * timing.heartbeatUs);
@@ -137,11 +137,11 @@ class ElectionTrial {
     const crashedUs = cluster.nowUs;
     cluster.setWeather(network);
     cluster.crash(leader);
-    const elected = cluster.runUntil(() => cluster.leader() !== 0, limitUs);
+    const hasNewLeader = cluster.runUntil(() => cluster.leader() !== 0, limitUs);
     const downtimeUs = cluster.nowUs - crashedUs;
     cluster.restart(leader);
     if (!keptLeadership || !logsMatchTargets) return 'repeat';
-    return elected ? downtimeUs : 'unfinished';
+    return hasNewLeader ? downtimeUs : 'unfinished';
   }
 
   /** Waits until all members are up, follow the same leader, and have committed its whole log. */

@@ -30,8 +30,8 @@ export async function startEmbedded(
   switch (kind) {
     case 'store': {
       const member = await startMember(options);
-      let next = 0;
-      return toEmbeddedMember(member, (value) => member.put(`bench/${next++ % KEYS}`, value));
+      let writeCount = 0;
+      return toEmbeddedMember(member, (value) => member.put(`bench/${writeCount++ % KEYS}`, value));
     }
     case 'sqlite': {
       const entry = pathToFileURL(resolve(checkout, 'packages/server/dist/sqlite/index.js')).href;
@@ -47,13 +47,13 @@ export async function startEmbedded(
         sql.prepare('insert or replace into bench values (?, ?)').run(id, value);
       });
       void db.migrate(SCHEMA).catch(() => undefined);
-      let next = 0;
+      let writeCount = 0;
       const writeRandom = (value: Uint8Array) => insert(randomUUID(), value);
-      return { ...toEmbeddedMember(db, (value) => put(next++ % KEYS, value)), reader: db, writeRandom };
+      return { ...toEmbeddedMember(db, (value) => put(writeCount++ % KEYS, value)), reader: db, writeRandom };
     }
     case 'machine': {
       const identityCodec = { encode: (value: Uint8Array) => value, decode: (value: Uint8Array) => value };
-      const machine = () => {
+      const createByteCounter = () => {
         let sizeBytes = 0;
         return {
           apply: (value: Uint8Array): number => {
@@ -69,7 +69,7 @@ export async function startEmbedded(
       };
       const replicated = await startReplicated({
         ...options,
-        stateMachine: machine,
+        stateMachine: createByteCounter,
         codecs: { command: identityCodec },
       });
       return toEmbeddedMember(replicated, (value) => replicated.propose(value));

@@ -4,11 +4,11 @@
  */
 
 import { etcdVersion } from '@polder/test-support/etcd-process';
+import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-cluster.ts';
 import type { EmbeddedKind } from './embedded-member.ts';
-import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-trio.ts';
 import { Cluster } from './kv/cluster.ts';
 import { describeMachine, median } from './kv/kv.ts';
-import { Load } from './kv/load.ts';
+import { LoadGenerator } from './kv/load.ts';
 import { createKvRequests } from './kv/requests.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 
@@ -56,7 +56,7 @@ export async function benchEmbedded(progress: (line: string) => void, quick: boo
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const rows: EmbeddedRow[] = [];
   const version = etcdVersion();
-  const etcd = version === null ? null : await EtcdPuts.start();
+  const etcd = version === null ? null : await EtcdBaseline.start();
   for (const kind of ['machine', 'store'] as const) rows.push(...(await measureRows(kind, plan, etcd, progress)));
   const etcdPutsPerSecond = etcd?.best() ?? null;
   await etcd?.stop();
@@ -69,7 +69,7 @@ export async function benchEmbedded(progress: (line: string) => void, quick: boo
 async function measureRows(
   kind: EmbeddedKind,
   plan: Plan,
-  etcd: EtcdPuts | null,
+  etcd: EtcdBaseline | null,
   progress: (line: string) => void,
 ): Promise<EmbeddedRow[]> {
   const cluster = await startEmbeddedCluster(kind);
@@ -104,7 +104,7 @@ export async function measureSlice(
   const leaderBefore = process.cpuUsage();
   const startMs = performance.now();
   const endMs = startMs + durationMs;
-  const proposer = async (): Promise<void> => {
+  const runProposer = async (): Promise<void> => {
     for (let sentMs = performance.now(); sentMs < endMs; ) {
       await leader.write(VALUE);
       const nowMs = performance.now();
@@ -112,7 +112,7 @@ export async function measureSlice(
       sentMs = nowMs;
     }
   };
-  await Promise.all(Array.from({ length: concurrency }, proposer));
+  await Promise.all(Array.from({ length: concurrency }, runProposer));
   const seconds = (performance.now() - startMs) / 1_000;
   const { user, system } = process.cpuUsage(leaderBefore);
   const followersSpentMs = followersCpuMs() - followersBefore;
@@ -137,24 +137,24 @@ function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]
 }
 
 /** Measures etcd after each row, so that temporary load on the machine affects both stores. */
-class EtcdPuts {
-  readonly #load: Load<'put'>;
+class EtcdBaseline {
+  readonly #load: LoadGenerator<'put'>;
   readonly #rates = new Map<number, number[]>(ETCD_CALLERS.map((callers) => [callers, []]));
 
-  private constructor(load: Load<'put'>) {
+  private constructor(load: LoadGenerator<'put'>) {
     this.#load = load;
   }
 
-  static async start(): Promise<EtcdPuts> {
+  static async start(): Promise<EtcdBaseline> {
     const cluster = await Cluster.start({ name: 'etcd', members: 3 });
-    const load = await Load.start<'put'>({
+    const load = await LoadGenerator.start<'put'>({
       cluster,
       createRequests: createKvRequests,
       keys: 10_000,
       valueBytes: VALUE.length,
     });
-    await load.fill('put');
-    return new EtcdPuts(load);
+    await load.preloadKeys('put');
+    return new EtcdBaseline(load);
   }
 
   async measure(durationMs: number): Promise<void> {
@@ -186,17 +186,17 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond: etcd, load }: Emb
     ...columns.map((kind) => `leader’s CPU µs: ${kind}`),
   ];
   const lines = [...new Set(rows.map(({ concurrency }) => concurrency))].map((concurrency) => {
-    const kinds = rows.filter((row) => row.concurrency === concurrency);
+    const matchingRows = rows.filter((row) => row.concurrency === concurrency);
     return [
       formatInteger(concurrency),
-      ...kinds.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
-      ...kinds.map(({ opsPerSecond }) => (etcd === null ? '' : (opsPerSecond / etcd).toFixed(2))),
-      ...kinds.map(({ p99Ms }) => formatCompact(p99Ms)),
-      ...kinds.map(({ leaderCpuUs }) => formatCompact(leaderCpuUs)),
+      ...matchingRows.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
+      ...matchingRows.map(({ opsPerSecond }) => (etcd === null ? '' : (opsPerSecond / etcd).toFixed(2))),
+      ...matchingRows.map(({ p99Ms }) => formatCompact(p99Ms)),
+      ...matchingRows.map(({ leaderCpuUs }) => formatCompact(leaderCpuUs)),
     ];
   });
-  const best = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
-  return `${markdownTable(header, lines)}\n\n${best}. Final load average: ${load.toFixed(1)}`;
+  const baselineNote = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
+  return `${markdownTable(header, lines)}\n\n${baselineNote}. Final load average: ${load.toFixed(1)}`;
 }
 
 export function formatEmbedded(report: EmbeddedReport): string {

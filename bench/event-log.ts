@@ -104,12 +104,12 @@ function measureMemory(): NodeJS.MemoryUsage {
 }
 
 export function formatEventLog(report: EventLogReport): string {
-  const us = (ns: number): string => `${(ns / 1e3).toFixed(2)} us`;
+  const formatAsUs = (ns: number): string => `${(ns / 1e3).toFixed(2)} us`;
   return [
     `event log: ${report.events} events of ${report.processes} processes, a file of ${report.fileMb.toFixed(0)} MB`,
     `  recorded and formatted at ${report.recordUs.toFixed(1)} us per event; read and checked in ${report.loadSeconds.toFixed(1)} s`,
     `  in memory ${report.columnsMb.toFixed(0)} MB of columns and ${report.heapMb.toFixed(0)} MB of heap, besides the file's text`,
-    `  happens-before ${us(report.happensBeforeNs)}, past count ${us(report.pastCountNs)}, ` +
-      `future count ${us(report.futureCountNs)}, concurrent count ${us(report.concurrentCountNs)}`,
+    `  happens-before ${formatAsUs(report.happensBeforeNs)}, past count ${formatAsUs(report.pastCountNs)}, ` +
+      `future count ${formatAsUs(report.futureCountNs)}, concurrent count ${formatAsUs(report.concurrentCountNs)}`,
   ].join('\n');
 }

@@ -14,8 +14,8 @@ import { RAFT_RULES } from '@polder/core';
 import { NORMAL_NETWORK } from '@polder/core/simulation';
 import { type CumulativeChart, drawCumulativeChart, type Line, type Panel } from './charts/cumulative-chart.ts';
 import {
-  broadcastMs,
   type Downtimes,
+  estimateBroadcastMs,
   type LatencyRange,
   measureDowntimes,
   type TrialOptions,
@@ -92,7 +92,7 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
     });
   };
   const figure = measureVariant('as in the paper', {});
-  const slowHeartbeats = measureVariant('slow heartbeats', { slowHeartbeats: true });
+  const slowHeartbeats = measureVariant('slow heartbeats', { hasSlowHeartbeats: true });
   const preVote = measureVariant('with pre-vote', { rules: RAFT_RULES });
   progress('default timeouts');
   const defaults = measureDefaults();
@@ -105,13 +105,13 @@ export function benchElections(progress: (line: string) => void): ElectionsRepor
     new URL('default-elections.svg', FIGURES),
     drawCumulativeChart(buildDefaultsChart(defaults.map(({ line }) => line))),
   );
-  const summaries = (measured: readonly Measurement[]): Summary[] => measured.map(({ summary }) => summary);
+  const toSummaries = (measurements: readonly Measurement[]): Summary[] => measurements.map(({ summary }) => summary);
   return {
-    broadcastMs: broadcastMs(PAPER_LATENCY),
-    figure: summaries(figure),
-    slowHeartbeats: summaries(slowHeartbeats),
-    preVote: summaries(preVote),
-    defaults: summaries(defaults),
+    broadcastMs: estimateBroadcastMs(PAPER_LATENCY),
+    figure: toSummaries(figure),
+    slowHeartbeats: toSummaries(slowHeartbeats),
+    preVote: toSummaries(preVote),
+    defaults: toSummaries(defaults),
     seconds: (performance.now() - startMs) / 1_000,
   };
 }
@@ -129,8 +129,8 @@ function measureRange({ fromMs, toMs, published }: TimeoutRange, options: Partia
     timing,
     rules: { ...RAFT_RULES, asksFirst: () => false },
     network: PAPER_NETWORK,
-    slowHeartbeats: false,
-    unequalLogs: true,
+    hasSlowHeartbeats: false,
+    hasUnequalLogs: true,
     limitUs: LIMIT_US,
     ...options,
   });
@@ -139,30 +139,33 @@ function measureRange({ fromMs, toMs, published }: TimeoutRange, options: Partia
 function measureDefaults(): Measurement[] {
   // Polder's defaults: a timeout of 1 to 2 s, a heartbeat every 100 ms, and pre-vote.
   const timing = { heartbeatUs: 100_000 };
-  const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, slowHeartbeats: true, limitUs: 60_000_000 };
+  const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, hasSlowHeartbeats: true, limitUs: 60_000_000 };
   const lossy = { ...NORMAL_NETWORK, lossPerMillion: 50_000 };
   return [
-    measure('quiet network', '', { ...base, network: NORMAL_NETWORK, unequalLogs: false }),
-    measure('5 % of messages lost', '', { ...base, network: lossy, unequalLogs: false }),
-    measure('slow network', '', { ...base, network: PAPER_NETWORK, unequalLogs: false }),
-    measure('slow, two logs behind', '', { ...base, network: PAPER_NETWORK, unequalLogs: true }),
+    measure('quiet network', '', { ...base, network: NORMAL_NETWORK, hasUnequalLogs: false }),
+    measure('5 % of messages lost', '', { ...base, network: lossy, hasUnequalLogs: false }),
+    measure('slow network', '', { ...base, network: PAPER_NETWORK, hasUnequalLogs: false }),
+    measure('slow, two logs behind', '', { ...base, network: PAPER_NETWORK, hasUnequalLogs: true }),
   ];
 }
 
 function measure(name: string, published: string, options: TrialOptions): Measurement {
   const { trials } = options;
-  const { ms, unfinished, repeated }: Downtimes = measureDowntimes(options);
-  const quantileMs = (fraction: number): number | null => ms[Math.ceil(fraction * trials) - 1] ?? null;
-  const meanMs = ms.reduce((sum, each) => sum + each, 0) / ms.length;
+  const { durationsMs, unfinished, repeated }: Downtimes = measureDowntimes(options);
+  const quantileMs = (fraction: number): number | null => durationsMs[Math.ceil(fraction * trials) - 1] ?? null;
+  const meanMs = durationsMs.reduce((sum, each) => sum + each, 0) / durationsMs.length;
   const quantiles = { medianMs: quantileMs(0.5), meanMs, p99Ms: quantileMs(0.99), worstMs: quantileMs(1) };
-  return { line: { name, ms, trials }, summary: { name, published, trials, ...quantiles, unfinished, repeated } };
+  return {
+    line: { name, ms: durationsMs, trials },
+    summary: { name, published, trials, ...quantiles, unfinished, repeated },
+  };
 }
 
 function buildFigureChart(lines: readonly Line[]): CumulativeChart {
-  const panel = (
+  const createPanel = (
     title: string,
     panelLines: readonly Line[],
-    rest: Pick<Panel, 'anchors' | 'fromMs' | 'toMs'>,
+    rest: Pick<Panel, 'referencePoints' | 'fromMs' | 'toMs'>,
   ): Panel => ({
     title,
     lines: panelLines,
@@ -176,24 +179,24 @@ function buildFigureChart(lines: readonly Line[]): CumulativeChart {
     description:
       'The Raft paper’s Figure 16 from Polder’s simulator: the more random the timeouts, the sooner a leader is elected.',
     panels: [
-      panel('More randomness: fewer split votes', top, {
+      createPanel('More randomness: fewer split votes', top, {
         fromMs: 70,
         toMs: 10_000,
-        anchors: [
-          { ms: 10_000, fraction: 0, text: 'paper: over 10 s', line: 0, side: 'left' },
-          { ms: 287, fraction: 0.5, text: 'paper: median 287 ms', line: 2, side: 'right, lower' },
-          { ms: 513, fraction: 1, text: 'paper: worst 513 ms', line: 4, side: 'above' },
+        referencePoints: [
+          { ms: 10_000, fraction: 0, text: 'paper: over 10 s', lineIndex: 0, side: 'left' },
+          { ms: 287, fraction: 0.5, text: 'paper: median 287 ms', lineIndex: 2, side: 'right, lower' },
+          { ms: 513, fraction: 1, text: 'paper: worst 513 ms', lineIndex: 4, side: 'above' },
         ],
       }),
-      panel(
+      createPanel(
         'Shorter timeouts: faster elections, until latency dominates',
         [...lines.slice(TOP_PANEL_RANGES.length), ...top.slice(-1)],
         {
           fromMs: 8,
           toMs: 1_000,
-          anchors: [
-            { ms: 152, fraction: 1, text: 'paper: worst 152 ms', line: 0, side: 'above' },
-            { ms: 35, fraction: 0, text: 'paper: mean 35 ms', line: 0, side: 'below' },
+          referencePoints: [
+            { ms: 152, fraction: 1, text: 'paper: worst 152 ms', lineIndex: 0, side: 'above' },
+            { ms: 35, fraction: 0, text: 'paper: mean 35 ms', lineIndex: 0, side: 'below' },
           ],
         },
       ),
@@ -213,7 +216,7 @@ function buildDefaultsChart(lines: readonly Line[]): CumulativeChart {
       {
         title: 'Cumulative share of trials that elected a new leader',
         lines,
-        anchors: [],
+        referencePoints: [],
         fromMs: 800,
         toMs: 5_000,
       },
@@ -224,35 +227,35 @@ function buildDefaultsChart(lines: readonly Line[]): CumulativeChart {
 
 export function formatElections(report: ElectionsReport): string {
   const formatMs = (ms: number | null): string => (ms === null ? '> 10 s' : `${Math.round(ms)} ms`);
-  const row = (cells: readonly string[]): string =>
+  const formatRow = (cells: readonly string[]): string =>
     `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(24) : cell.padStart(10))).join('')}`;
-  const line = ({ name, medianMs, meanMs, worstMs, unfinished, trials, published }: Summary): string => {
+  const formatSummary = ({ name, medianMs, meanMs, worstMs, unfinished, trials, published }: Summary): string => {
     const mean = unfinished === 0 ? formatMs(meanMs) : '';
     const remarks = [
       ...(unfinished === 0 ? [] : [`${unfinished} of ${trials} over 10 s`]),
       ...(published === '' ? [] : [`paper: ${published}`]),
     ];
-    return `${row([name, formatMs(medianMs), mean, formatMs(worstMs)])}   ${remarks.join('; ')}`.trimEnd();
+    return `${formatRow([name, formatMs(medianMs), mean, formatMs(worstMs)])}   ${remarks.join('; ')}`.trimEnd();
   };
   const variantRows = report.figure.map(({ name, medianMs, worstMs }, i) => {
     const [slow, preVote] = [report.slowHeartbeats[i], report.preVote[i]];
-    const pair = (summary: { medianMs: number | null; worstMs: number | null } | undefined): string[] =>
+    const toCells = (summary: { medianMs: number | null; worstMs: number | null } | undefined): string[] =>
       summary === undefined ? [] : [formatMs(summary.medianMs), formatMs(summary.worstMs)];
-    return row([name, ...pair({ medianMs, worstMs }), ...pair(slow), ...pair(preVote)]);
+    return formatRow([name, ...toCells({ medianMs, worstMs }), ...toCells(slow), ...toCells(preVote)]);
   });
   return [
     `Figure 16 of the Raft paper: five servers, broadcast time ${report.broadcastMs.toFixed(1)} ms (${report.seconds.toFixed(0)} s)`,
-    row(['election timeouts', 'median', 'mean', 'worst']),
-    ...report.figure.map(line),
+    formatRow(['election timeouts', 'median', 'mean', 'worst']),
+    ...report.figure.map(formatSummary),
     '',
     'The same, median and worst, when heartbeats are as slow as votes, and with pre-vote, which is Polder’s default',
-    row(['election timeouts', 'figure', '', 'slow', '', 'pre-vote', '']),
+    formatRow(['election timeouts', 'figure', '', 'slow', '', 'pre-vote', '']),
     ...variantRows,
     '',
     'Polder’s default timeouts (1 to 2 s, heartbeat 100 ms, pre-vote): time without a leader after a crash',
-    row(['', 'median', 'p99', 'worst']),
+    formatRow(['', 'median', 'p99', 'worst']),
     ...report.defaults.map(({ name, medianMs, p99Ms, worstMs }) =>
-      row([name, ...[medianMs, p99Ms, worstMs].map(formatMs)]),
+      formatRow([name, ...[medianMs, p99Ms, worstMs].map(formatMs)]),
     ),
     `Trials rerun because a timeout expired before the crash: ${report.figure.reduce((sum, { repeated }) => sum + repeated, 0)}`,
   ].join('\n');

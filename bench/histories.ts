@@ -13,11 +13,11 @@ export interface RegisterHistoryOptions {
   readonly operations: number;
   readonly clients: number;
   /** Number of distinct values. With 0, each write has a unique value. */
-  readonly values: number;
+  readonly distinctValues: number;
   /** Percentage of compare-and-swap operations. The rest are reads and writes in equal parts. */
-  readonly swapPercent: number;
+  readonly casPercent: number;
   /** Percentage of operations that time out. They may take effect at any later time, or never. */
-  readonly crashPercent: number;
+  readonly timeoutPercent: number;
 }
 
 interface Call {
@@ -47,11 +47,12 @@ export function generateRegisterHistory(randomInt: RandomInt, options: RegisterH
     else if (call.f === 'cas' && (call.value as unknown[])[0] === currentValue)
       currentValue = (call.value as unknown[])[1];
   };
-  const nextValue = (): number => (options.values === 0 ? startedCount + 1 : 1 + randomInt(options.values));
+  const nextValue = (): number =>
+    options.distinctValues === 0 ? startedCount + 1 : 1 + randomInt(options.distinctValues);
   const startCall = (): void => {
     const process = idleProcesses.splice(randomInt(idleProcesses.length), 1)[0] as number;
     const roll = randomInt(100);
-    const f = roll < options.swapPercent ? 'cas' : roll % 2 === 0 ? 'read' : 'write';
+    const f = roll < options.casPercent ? 'cas' : roll % 2 === 0 ? 'read' : 'write';
     const argument =
       f === 'read'
         ? null
@@ -65,7 +66,7 @@ export function generateRegisterHistory(randomInt: RandomInt, options: RegisterH
   };
   const finishCall = (index: number, call: Call): void => {
     calls.splice(index, 1);
-    if (randomInt(100) < options.crashPercent) {
+    if (randomInt(100) < options.timeoutPercent) {
       emit(call, 'info', call.value);
       timedOutCalls.push(call);
       idleProcesses.push(nextProcessId++);

@@ -34,7 +34,7 @@ const CHANGES_PER_SECOND = 10;
 const LIST_EVERY_MS = 10_000;
 const COMPACT_EVERY_MS = 5 * 60_000;
 const EVENT_TTL_S = 3_600n;
-const GRACE_MS = 120_000;
+const CATCH_UP_TIMEOUT_MS = 120_000;
 
 export interface KubernetesReport {
   readonly minutes: number;
@@ -55,7 +55,7 @@ const podKey = (n: number): Uint8Array => encoder.encode(`/registry/pods/default
 const leaseKey = (n: number): Uint8Array => encoder.encode(`/registry/leases/kube-node-lease/node-${n}`);
 
 class ApiServer {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   /** Requests that failed or timed out, possibly just because the machine is overloaded. */
   readonly failures: string[] = [];
   readonly durations = new Map<string, number[]>();
@@ -108,7 +108,7 @@ class ApiServer {
     }
     // There is no other writer, so a conflict is a violation unless the previous write's outcome was unknown. Like the
     // API server, continue from the revision in the response.
-    if (!wasUncertain) this.faults.push(`${kind}: ${name} was not at revision ${knownRevision}`);
+    if (!wasUncertain) this.violations.push(`${kind}: ${name} was not at revision ${knownRevision}`);
     const response = txnResponse.responses[0]?.response;
     const currentObject = response?.$case === 'responseRange' ? response.value.kvs[0] : undefined;
     this.#revisions.set(name, currentObject?.modRevision ?? 0n);
@@ -122,28 +122,28 @@ class ApiServer {
     const prefix = encoder.encode('/registry/pods/');
     const rangeEnd = afterPrefix(prefix);
     let [key, revision, objectCount, writes] = [prefix, 0n, 0, 0];
-    const seen = new Set<string>();
+    const seenKeys = new Set<string>();
     for (;;) {
       const request: Partial<EtcdRequest<'range'>> = { key, rangeEnd, limit: BigInt(PAGE_SIZE), revision };
       const page = await this.measure('list page', () => this.#client.call('read', 'range', request));
       if (page === null) return null;
       revision ||= page.header?.revision ?? 0n;
-      for (const pair of page.kvs) this.#check(pair, revision, seen);
+      for (const pair of page.kvs) this.#checkListedObject(pair, revision, seenKeys);
       objectCount += page.kvs.length;
       writes += page.kvs.reduce((sum, { version }) => sum + Number(version), 0);
       const last = page.kvs.at(-1);
       if (!page.more || last === undefined) break;
       key = Buffer.concat([last.key, new Uint8Array(1)]);
     }
-    if (objectCount !== OBJECTS) this.faults.push(`list: ${objectCount} objects instead of ${OBJECTS}`);
+    if (objectCount !== OBJECTS) this.violations.push(`list: ${objectCount} objects instead of ${OBJECTS}`);
     return writes;
   }
 
-  #check({ key, modRevision }: KeyValue, revision: bigint, seen: Set<string>): void {
+  #checkListedObject({ key, modRevision }: KeyValue, revision: bigint, seenKeys: Set<string>): void {
     const name = Buffer.from(key).toString();
-    if (modRevision > revision) this.faults.push(`list: ${name} is newer than the revision of the list`);
-    if (seen.has(name)) this.faults.push(`list: ${name} was listed twice`);
-    seen.add(name);
+    if (modRevision > revision) this.violations.push(`list: ${name} is newer than the revision of the list`);
+    if (seenKeys.has(name)) this.violations.push(`list: ${name} was listed twice`);
+    seenKeys.add(name);
   }
 
   /** Returns the total number of writes to the objects, retrying the list until every page succeeds. */
@@ -166,10 +166,10 @@ class ApiServer {
     const request = { key, rangeEnd: afterPrefix(key), countOnly: true };
     const response = await this.measure('count', () => this.#client.call('read', 'range', request));
     if (response !== null && response.count !== BigInt(NODES))
-      this.faults.push(`count: ${response.count} instead of ${NODES}`);
+      this.violations.push(`count: ${response.count} instead of ${NODES}`);
   }
 
-  async revision(): Promise<bigint> {
+  async fetchRevision(): Promise<bigint> {
     const response = await this.measure('get', () => this.#client.call('read', 'range', { key: podKey(0) }));
     return response?.header?.revision ?? 0n;
   }
@@ -190,48 +190,49 @@ function rangeOp(key: Uint8Array): RequestOp {
 
 /** A watch on one resource type. It must report every change exactly once and in order. */
 class Watch {
-  events = 0;
+  eventCount = 0;
   progress = 0;
   revision = 0n;
   readonly #prefix: Uint8Array;
-  readonly #faults: string[];
+  readonly #violations: string[];
 
-  constructor(resource: string, faults: string[]) {
+  constructor(resource: string, violations: string[]) {
     this.#prefix = encoder.encode(`/registry/${resource}/`);
-    this.#faults = faults;
+    this.#violations = violations;
   }
 
-  async run(client: GrpcClient, from: bigint, signal: AbortSignal): Promise<void> {
+  async run(client: GrpcClient, startRevision: bigint, signal: AbortSignal): Promise<void> {
     const key = this.#prefix;
-    const create = messageOf(WatchCreateRequest, {
+    const createRequest = messageOf(WatchCreateRequest, {
       key,
       rangeEnd: afterPrefix(key),
-      startRevision: from,
+      startRevision,
       prevKv: true,
       progressNotify: true,
     });
-    const request = { requestUnion: { $case: 'createRequest', value: create } } as const;
+    const request = { requestUnion: { $case: 'createRequest', value: createRequest } } as const;
     const metadata = { hasleader: 'true' };
     const message = WatchRequest.encode(request).finish();
     try {
       for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', message, { signal, metadata }))
         this.#onResponse(decodeWatchResponse(bytes));
-      if (!signal.aborted) this.#faults.push('watch: ended unexpectedly');
+      if (!signal.aborted) this.#violations.push('watch: ended unexpectedly');
     } catch (error) {
-      this.#faults.push(`watch: ${String(error)}`);
+      this.#violations.push(`watch: ${String(error)}`);
     }
   }
 
   #onResponse({ events, created, canceled, header }: WatchResponse): void {
-    if (canceled) this.#faults.push('watch: canceled');
+    if (canceled) this.#violations.push('watch: canceled');
     if (events.length === 0 && !created) this.progress++;
     for (const { kv } of events) {
       const revision = kv?.modRevision ?? 0n;
-      if (revision <= this.revision) this.#faults.push(`watch: revision ${revision} after ${this.revision}`);
+      if (revision <= this.revision) this.#violations.push(`watch: revision ${revision} after ${this.revision}`);
       this.revision = revision;
     }
-    this.events += events.length;
-    if (events.length === 0 && (header?.revision ?? 0n) < this.revision) this.#faults.push('watch: progress regressed');
+    this.eventCount += events.length;
+    if (events.length === 0 && (header?.revision ?? 0n) < this.revision)
+      this.#violations.push('watch: progress regressed');
   }
 }
 
@@ -249,31 +250,33 @@ export async function benchKubernetes(
   progress(`${OBJECTS} objects and ${NODES} node leases are stored`);
 
   const stop = new AbortController();
-  const from = (await server.revision()) + 1n;
-  const watches = Array.from({ length: WATCHES }, () => new Watch('pods', server.faults));
+  const startRevision = (await server.fetchRevision()) + 1n;
+  const watches = Array.from({ length: WATCHES }, () => new Watch('pods', server.violations));
   // Most resources rarely change, so their watches get only progress notifications.
-  const idleWatches = Array.from({ length: IDLE_WATCHES }, () => new Watch('configmaps', server.faults));
+  const idleWatches = Array.from({ length: IDLE_WATCHES }, () => new Watch('configmaps', server.violations));
   const clients = await Promise.all(
     cluster.members.map(({ host, clientPort }) => GrpcClient.connect(host, clientPort, 10_000)),
   );
   const watchTasks = [...watches, ...idleWatches].map((watch, i) =>
-    watch.run(clients[i % MEMBERS] as GrpcClient, from, stop.signal),
+    watch.run(clients[i % MEMBERS] as GrpcClient, startRevision, stop.signal),
   );
   const residentBytesBefore = cluster.residentBytes();
   const writesBefore = await server.countWrites();
-  await drive(server, minutes, progress);
+  await runWorkload(server, minutes, progress);
   // Count changes by object versions, which also include writes whose response was lost.
   const podChanges = (await server.countWrites()) - writesBefore;
 
   // Give the watches time to catch up, because the machine may be busy.
-  const endMs = performance.now() + GRACE_MS;
-  while (watches.some(({ events }) => events < podChanges) && performance.now() < endMs) await sleep(100);
-  const incompleteWatches = watches.filter(({ events }) => events !== podChanges);
+  const endMs = performance.now() + CATCH_UP_TIMEOUT_MS;
+  while (watches.some(({ eventCount }) => eventCount < podChanges) && performance.now() < endMs) await sleep(100);
+  const incompleteWatches = watches.filter(({ eventCount }) => eventCount !== podChanges);
   if (incompleteWatches.length > 0)
-    server.faults.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
-  const faultyIdleWatches = idleWatches.filter((watch) => watch.progress === 0 || watch.events > 0);
+    server.violations.push(`${incompleteWatches.length} watches did not report exactly ${podChanges} changes`);
+  const faultyIdleWatches = idleWatches.filter((watch) => watch.progress === 0 || watch.eventCount > 0);
   if (faultyIdleWatches.length > 0)
-    server.faults.push(`${faultyIdleWatches.length} idle watches either got events or got no progress notification`);
+    server.violations.push(
+      `${faultyIdleWatches.length} idle watches either got events or got no progress notification`,
+    );
   const residentBytesAfter = cluster.residentBytes();
   stop.abort();
   await Promise.all(watchTasks);
@@ -284,11 +287,11 @@ export async function benchKubernetes(
     minutes,
     calls: Object.fromEntries([...server.durations].map(([kind, list]) => [kind, summarize(list)])),
     watches: WATCHES + IDLE_WATCHES,
-    events: watches.reduce((sum, { events }) => sum + events, 0),
+    events: watches.reduce((sum, { eventCount }) => sum + eventCount, 0),
     progressNotifications: idleWatches.reduce((sum, each) => sum + each.progress, 0),
     residentBytesBefore,
     residentBytesAfter,
-    faults: server.faults,
+    faults: server.violations,
     failures: server.failures,
   };
 }
@@ -297,7 +300,7 @@ export async function benchKubernetes(
  * Issues one second's worth of requests per iteration. If the members are slow, an iteration takes longer than a
  * second.
  */
-async function drive(server: ApiServer, minutes: number, progress: (line: string) => void): Promise<void> {
+async function runWorkload(server: ApiServer, minutes: number, progress: (line: string) => void): Promise<void> {
   const startMs = performance.now();
   const endMs = startMs + minutes * 60_000;
   const lease = await server.grantLease();
@@ -305,7 +308,7 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
     0,
     0,
     startMs + COMPACT_EVERY_MS,
-    await server.revision(),
+    await server.fetchRevision(),
   ];
   let listing: Promise<unknown> = Promise.resolve();
   while (performance.now() < endMs) {
@@ -326,10 +329,10 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
     if (performance.now() > nextCompactionMs) {
       // Compact up to the revision that was current five minutes ago.
       await server.compact(compactTo);
-      compactTo = await server.revision();
+      compactTo = await server.fetchRevision();
       nextCompactionMs += COMPACT_EVERY_MS;
       progress(
-        `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.faults.length} faults, ${server.failures.length} failed calls`,
+        `${((performance.now() - startMs) / 60_000).toFixed(0)} min, ${server.violations.length} faults, ${server.failures.length} failed calls`,
       );
     }
     elapsedSeconds++;
@@ -338,8 +341,8 @@ async function drive(server: ApiServer, minutes: number, progress: (line: string
   await listing;
 }
 
-async function runConcurrently(count: number, act: (i: number) => Promise<unknown>): Promise<void> {
-  await Promise.all(Array.from({ length: count }, (_, i) => act(i)));
+async function runConcurrently(count: number, task: (i: number) => Promise<unknown>): Promise<void> {
+  await Promise.all(Array.from({ length: count }, (_, i) => task(i)));
 }
 
 function summarize(durations: readonly number[]): KubernetesReport['calls'][string] {
@@ -354,12 +357,13 @@ export function formatKubernetes(report: KubernetesReport): string {
     ([kind, { count, p50Ms, p99Ms, maxMs }]) =>
       `${kind.padEnd(12)} ${String(count).padStart(8)} calls  p50 ${p50Ms} ms  p99 ${p99Ms} ms  max ${maxMs} ms`,
   );
-  const megabytes = (list: readonly number[]): string => list.map((each) => (each / 1_048_576).toFixed(0)).join(', ');
+  const formatMebibytes = (list: readonly number[]): string =>
+    list.map((each) => (each / 1_048_576).toFixed(0)).join(', ');
   return [
     `${report.minutes} minutes as a Kubernetes API server`,
     ...rows,
     `${report.watches} watches: ${report.events} events, ${report.progressNotifications} progress notifications`,
-    `memory of the members in MiB: ${megabytes(report.residentBytesBefore)}, then ${megabytes(report.residentBytesAfter)}`,
+    `memory of the members in MiB: ${formatMebibytes(report.residentBytesBefore)}, then ${formatMebibytes(report.residentBytesAfter)}`,
     `${report.failures.length} calls failed${report.failures.length === 0 ? '' : `, first: ${report.failures[0]}`}`,
     report.faults.length === 0
       ? 'no wrong answers'

@@ -17,13 +17,13 @@ type Row = readonly [r: number, w: number, readMs: number, writeMs: number, visi
 
 interface Store {
   readonly name: string;
-  readonly w: Latency;
+  readonly writeLatency: Latency;
   /** The other three message delays in the WARS model: acknowledgement, read request and read response. */
-  readonly ars: Latency;
+  readonly otherLatency: Latency;
   /** 99.9th percentiles. */
   readonly rows: readonly Row[];
   /** With R = W = 1, the probability in percent that a read sees a write `afterMs` after its acknowledgement. */
-  readonly seen: readonly (readonly [afterMs: number, percent: number])[];
+  readonly visibility: readonly (readonly [afterMs: number, percent: number])[];
 }
 
 /** Times are in milliseconds, as in the paper, and rates per millisecond. */
@@ -46,8 +46,8 @@ const LINKEDIN_SSD = mixture(0.9122, pareto(0.235, 10), exponential(1.66));
 const STORES: readonly Store[] = [
   {
     name: 'LinkedIn, SSD',
-    w: LINKEDIN_SSD,
-    ars: LINKEDIN_SSD,
+    writeLatency: LINKEDIN_SSD,
+    otherLatency: LINKEDIN_SSD,
     rows: [
       [1, 1, 0.66, 0.66, 1.85],
       [1, 2, 0.66, 1.63, 1.79],
@@ -56,15 +56,15 @@ const STORES: readonly Store[] = [
       [3, 1, 4.14, 0.65, 0],
       [1, 3, 0.65, 4.09, 0],
     ],
-    seen: [
+    visibility: [
       [0, 97.4],
       [10, 100],
     ],
   },
   {
     name: 'LinkedIn, disk',
-    w: mixture(0.38, pareto(1.05, 1.51), exponential(0.183)),
-    ars: LINKEDIN_SSD,
+    writeLatency: mixture(0.38, pareto(1.05, 1.51), exponential(0.183)),
+    otherLatency: LINKEDIN_SSD,
     rows: [
       [1, 1, 0.66, 10.99, 45.5],
       [1, 2, 0.65, 20.97, 43.3],
@@ -73,15 +73,15 @@ const STORES: readonly Store[] = [
       [3, 1, 4.12, 10.89, 0],
       [1, 3, 0.65, 112.65, 0],
     ],
-    seen: [
+    visibility: [
       [0, 43.9],
       [10, 92.5],
     ],
   },
   {
     name: 'Yammer',
-    w: mixture(0.939, pareto(3, 3.35), exponential(0.0028)),
-    ars: mixture(0.982, pareto(1.5, 3.8), exponential(0.0217)),
+    writeLatency: mixture(0.939, pareto(3, 3.35), exponential(0.0028)),
+    otherLatency: mixture(0.982, pareto(1.5, 3.8), exponential(0.0217)),
     rows: [
       [1, 1, 5.58, 10.83, 1_364],
       [1, 2, 5.61, 427.12, 1_352],
@@ -90,7 +90,7 @@ const STORES: readonly Store[] = [
       [3, 1, 219.27, 10.79, 0],
       [1, 3, 5.63, 1_870.86, 0],
     ],
-    seen: [
+    visibility: [
       [0, 89.3],
       [10, 93.9],
     ],
@@ -142,8 +142,8 @@ export function benchPbs(progress: (line: string) => void, quick: boolean): PbsR
   return { trials, stores, figures: figures.length, within: figures.filter(({ within }) => within).length };
 }
 
-function measure({ name, w, ars, rows, seen }: Store, trials: number): PbsStore {
-  const replica: WarsReplica = { w: [w], a: [ars], r: [ars], s: [ars] };
+function measure({ name, writeLatency, otherLatency, rows, visibility }: Store, trials: number): PbsStore {
+  const replica: WarsReplica = { w: [writeLatency], a: [otherLatency], r: [otherLatency], s: [otherLatency] };
   const wars = new WarsTrials({ replicas: Array.from({ length: REPLICAS }, () => replica), trials, seed: 1 });
   return {
     name,
@@ -154,7 +154,7 @@ function measure({ name, w, ars, rows, seen }: Store, trials: number): PbsStore 
       write: compareTail(writeMs, wars.writeUs(write, 0.999) / 1_000),
       visible: compareTail(visibleMs, wars.visibleUs(r, write, 0.999) / 1_000),
     })),
-    seen: seen.map(([afterMs, published]) => {
+    seen: visibility.map(([afterMs, published]) => {
       const ours = 100 * wars.visibleWithin(1, 1, afterMs * 1_000);
       return { afterMs, published, ours, within: Math.abs(ours - published) <= PERCENTAGE_POINT_TOLERANCE };
     }),
@@ -181,10 +181,12 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
       lines.push(`    seen ${afterMs} ms after, R=W=1: ${published} %, ${ours.toFixed(1)} %, ${difference}${verdict}`);
     }
   }
-  const sizes = { n: REPLICAS, r: 1, w: 1 };
-  const versions = [1, 2, 3, 5, 10].map((k) => `${k}: ${(100 * withinVersions(sizes, k)).toFixed(1)} %`).join(', ');
+  const quorumSizes = { n: REPLICAS, r: 1, w: 1 };
+  const versions = [1, 2, 3, 5, 10]
+    .map((k) => `${k}: ${(100 * withinVersions(quorumSizes, k)).toFixed(1)} %`)
+    .join(', ');
   lines.push(
-    `  closed form, R=W=1: misses the last write ${(100 * missProbability(sizes)).toFixed(1)} %; within versions ${versions}`,
+    `  closed form, R=W=1: misses the last write ${(100 * missProbability(quorumSizes)).toFixed(1)} %; within versions ${versions}`,
   );
   lines.push(
     `  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${PERCENTAGE_POINT_TOLERANCE} point (probabilities)`,

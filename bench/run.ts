@@ -19,7 +19,7 @@ import { benchExplore, formatExplore } from './explore.ts';
 import { benchExpress, formatExpress } from './express/express.ts';
 import { benchElections, formatElections } from './figure-16.ts';
 import { benchKubernetes, formatKubernetes } from './kubernetes.ts';
-import { benchAgainst, formatAgainstTable } from './kv/against.ts';
+import { benchAgainstCheckout, formatCheckoutComparison } from './kv/against.ts';
 import { benchCpuAgainst, formatCpuAgainstTable } from './kv/cpu-against.ts';
 import { benchCpuRatio, formatCpuRatioTable } from './kv/cpu-ratio.ts';
 import { benchFailover, formatFailover, formatFailoverTable } from './kv/failover.ts';
@@ -54,12 +54,18 @@ interface Benchmark {
 }
 
 const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
-  ['kv', { isDefault: true, run: withTable(benchKv, formatKv, formatKvTable) }],
-  ['against', { isDefault: false, run: withTable(benchAgainst, formatAgainstTable, formatAgainstTable) }],
-  ['cpu-against', { isDefault: false, run: withTable(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) }],
-  ['cpu-ratio', { isDefault: false, run: withTable(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
-  ['embedded', { isDefault: true, run: withTable(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
-  ['sqlite', { isDefault: false, run: withTable(benchSqlite, formatSqlite, formatSqliteTable) }],
+  ['kv', { isDefault: true, run: createRunner(benchKv, formatKv, formatKvTable) }],
+  [
+    'against',
+    { isDefault: false, run: createRunner(benchAgainstCheckout, formatCheckoutComparison, formatCheckoutComparison) },
+  ],
+  [
+    'cpu-against',
+    { isDefault: false, run: createRunner(benchCpuAgainst, formatCpuAgainstTable, formatCpuAgainstTable) },
+  ],
+  ['cpu-ratio', { isDefault: false, run: createRunner(benchCpuRatio, formatCpuRatioTable, formatCpuRatioTable) }],
+  ['embedded', { isDefault: true, run: createRunner(benchEmbedded, formatEmbedded, formatEmbeddedTable) }],
+  ['sqlite', { isDefault: false, run: createRunner(benchSqlite, formatSqlite, formatSqliteTable) }],
   [
     'consensus',
     {
@@ -77,10 +83,10 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       }),
     },
   ],
-  ['registers', { isDefault: false, run: withTable(benchRegisters, formatRegisters, formatRegistersTable) }],
-  ['rest', { isDefault: false, run: withTable(benchRest, formatRest, formatRestTable) }],
-  ['failover', { isDefault: false, run: withTable(benchFailover, formatFailover, formatFailoverTable) }],
-  ['reconnect', { isDefault: false, run: withTable(benchReconnect, formatReconnect, formatReconnectTable) }],
+  ['registers', { isDefault: false, run: createRunner(benchRegisters, formatRegisters, formatRegistersTable) }],
+  ['rest', { isDefault: false, run: createRunner(benchRest, formatRest, formatRestTable) }],
+  ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailover, formatFailoverTable) }],
+  ['reconnect', { isDefault: false, run: createRunner(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
     'idle',
     {
@@ -96,7 +102,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       },
     },
   ],
-  ['up', { isDefault: false, run: withTable(benchUp, formatUp, formatUpTable) }],
+  ['up', { isDefault: false, run: createRunner(benchUp, formatUp, formatUpTable) }],
   [
     'growth',
     {
@@ -160,9 +166,12 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
       run: async (print, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, print),
     },
   ],
-  ['client', { isDefault: false, run: withTable(benchClient, formatClient, formatClientTable) }],
-  ['queue-soak', { isDefault: false, run: withTable(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
-  ['queue-count', { isDefault: false, run: withTable(benchQueueCount, formatQueueCountTable, formatQueueCountTable) }],
+  ['client', { isDefault: false, run: createRunner(benchClient, formatClient, formatClientTable) }],
+  ['queue-soak', { isDefault: false, run: createRunner(benchQueueSoak, formatQueueSoakTable, formatQueueSoakTable) }],
+  [
+    'queue-count',
+    { isDefault: false, run: createRunner(benchQueueCount, formatQueueCountTable, formatQueueCountTable) },
+  ],
   [
     'lab',
     {
@@ -184,7 +193,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
 /**
  * Creates the runner of a benchmark that prints a Markdown table instead of its usual report when `--markdown` is set.
  */
-function withTable<Report>(
+function createRunner<Report>(
   bench: (print: (line: string) => void, quick: boolean, options: BenchOptions) => Promise<Report>,
   format: (report: Report) => string,
   formatTable: (report: Report) => string,

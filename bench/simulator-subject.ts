@@ -5,7 +5,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type { CampaignReport } from '@polder/core/simulation';
-import type { Seeds } from './checkouts.ts';
+import type { SeedRange } from './checkouts.ts';
 
 /** The work done in one timed slice of the benchmark, and the CPU time that all threads used for it. */
 export interface Slice {
@@ -16,7 +16,7 @@ export interface Slice {
 }
 
 interface Search {
-  run(seeds: Seeds): Pick<CampaignReport, 'events' | 'simulatedUs' | 'violations'>;
+  run(seeds: SeedRange): Pick<CampaignReport, 'events' | 'simulatedUs' | 'violations'>;
 }
 
 const [, , checkout = '', row] = process.argv;
@@ -67,7 +67,7 @@ function createIdleSearch(): Search {
 
 const search: Search = SEARCHES[row as Row]();
 
-process.on('message', (seeds: Seeds) => {
+process.on('message', (seeds: SeedRange) => {
   const cpuAtStart = process.cpuUsage();
   const { events, simulatedUs, violations } = search.run(seeds);
   const { user, system } = process.cpuUsage(cpuAtStart);

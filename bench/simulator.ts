@@ -30,16 +30,16 @@ interface Measurement {
 }
 
 export async function benchSimulator({ quick, against, rows }: BenchOptions): Promise<readonly Measurement[]> {
-  const subject = resolve(import.meta.dirname, 'simulator-subject.ts');
+  const modulePath = resolve(import.meta.dirname, 'simulator-subject.ts');
   // Warm up first: V8 needs a few seconds to optimize the simulator, which is negligible in a real search.
-  const sliceCounts = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
+  const sliceCounts = quick ? { warmUpRounds: 2, measuredRounds: 4 } : { warmUpRounds: 15, measuredRounds: 15 };
   const report: Measurement[] = [];
   for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
     const slices = await runAlternating<Slice>({
-      subject,
+      modulePath,
       args: [row],
-      against,
-      seeds: ROWS[row].seeds,
+      otherCheckout: against,
+      seedsPerRound: ROWS[row].seeds,
       ...sliceCounts,
     });
     const [current = [], baseline = []] = slices;

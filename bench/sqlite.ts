@@ -9,8 +9,8 @@ import { DatabaseSync } from 'node:sqlite';
 import type { ReplicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { measureSlice } from './embedded.ts';
+import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-cluster.ts';
 import { type EmbeddedMember, SCHEMA } from './embedded-member.ts';
-import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-trio.ts';
 import { describeMachine, median } from './kv/kv.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
 import type { BenchOptions } from './options.ts';
@@ -119,11 +119,11 @@ async function readsPerSecond(
 ): Promise<number> {
   const endMs = performance.now() + durationMs;
   let count = 0;
-  const read = async (): Promise<void> => {
+  const runReader = async (): Promise<void> => {
     for (; performance.now() < endMs; count++)
       await db.read((sql) => sql.prepare(READ_QUERY).get(count % 10_000), readOptions);
   };
-  await Promise.all(Array.from({ length: 64 }, read));
+  await Promise.all(Array.from({ length: 64 }, runReader));
   return (count * 1_000) / durationMs;
 }
 
@@ -148,8 +148,8 @@ class LocalSqlite {
   }
 
   readsPerSecond(durationMs: number): number {
-    const get = this.#database.prepare(READ_QUERY);
-    return this.#measureRate(durationMs, (count) => get.get(count % 10_000));
+    const select = this.#database.prepare(READ_QUERY);
+    return this.#measureRate(durationMs, (count) => select.get(count % 10_000));
   }
 
   #measureRate(durationMs: number, work: (count: number) => void): number {

@@ -153,8 +153,8 @@ async function killMember({ child }: ProcessMember): Promise<void> {
   await exit;
 }
 
-function sumFileSizes({ directory }: ProcessMember, name: RegExp): number {
+function sumFileSizes({ directory }: ProcessMember, namePattern: RegExp): number {
   return readdirSync(directory)
-    .filter((file) => name.test(file))
+    .filter((file) => namePattern.test(file))
     .reduce((sum, file) => sum + statSync(join(directory, file)).size, 0);
 }

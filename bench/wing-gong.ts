@@ -10,14 +10,14 @@ interface ListNode {
   previous: ListNode | null;
   next: ListNode | null;
   /** For an invocation, the node of its response. */
-  match: ListNode | null;
+  response: ListNode | null;
 }
 
 /** Returns the next state, or undefined if the operation is impossible in the given state. */
 export type Step = (state: unknown, f: string, value: unknown) => unknown;
 
 /** Returns whether the history is linearizable, or null if the search exceeds the step limit. */
-export function wingGong(
+export function checkWithWingGong(
   history: readonly HistoryEvent[],
   maxSteps: number,
   step: Step = registerStep,
@@ -34,12 +34,12 @@ export function wingGong(
     );
   }
   events.sort((a, b) => (a.timestamp < b.timestamp ? -1 : a.timestamp > b.timestamp ? 1 : a.operation - b.operation));
-  const head: ListNode = { operation: -1, isResponse: false, previous: null, next: null, match: null };
+  const head: ListNode = { operation: -1, isResponse: false, previous: null, next: null, response: null };
   const invocations: ListNode[] = [];
   let last = head;
   for (const { operation, isResponse } of events) {
-    const node: ListNode = { operation, isResponse, previous: last, next: null, match: null };
-    if (isResponse) (invocations[operation] as ListNode).match = node;
+    const node: ListNode = { operation, isResponse, previous: last, next: null, response: null };
+    if (isResponse) (invocations[operation] as ListNode).response = node;
     else invocations[operation] = node;
     last.next = node;
     last = node;
@@ -47,7 +47,7 @@ export function wingGong(
   let unlinearizedCount = operations.filter(({ outcome }) => outcome === 'ok').length;
   let state = initial;
   let linearizedBits = 0n;
-  const seen = new Set<string>();
+  const visitedStates = new Set<string>();
   const stack: { node: ListNode; state: unknown }[] = [];
   let node = head.next;
   for (let steps = 0; unlinearizedCount > 0; steps++) {
@@ -55,29 +55,29 @@ export function wingGong(
     if (node !== null && !node.isResponse) {
       const operation = operations[node.operation];
       if (operation === undefined) return null;
-      const next = step(state, operation.f, operation.value);
+      const nextState = step(state, operation.f, operation.value);
       const nextBits = linearizedBits | (1n << BigInt(node.operation));
-      const cacheKey = `${JSON.stringify(next)} ${nextBits.toString(36)}`;
-      if (next === undefined || seen.has(cacheKey)) {
+      const cacheKey = `${JSON.stringify(nextState)} ${nextBits.toString(36)}`;
+      if (nextState === undefined || visitedStates.has(cacheKey)) {
         node = node.next;
         continue;
       }
-      seen.add(cacheKey);
+      visitedStates.add(cacheKey);
       stack.push({ node, state });
-      state = next;
+      state = nextState;
       linearizedBits = nextBits;
       if (operation.outcome === 'ok') unlinearizedCount--;
       unlink(node);
       node = head.next;
       continue;
     }
-    const backtrack = stack.pop();
-    if (backtrack === undefined) return false;
-    relink(backtrack.node);
-    if (operations[backtrack.node.operation]?.outcome === 'ok') unlinearizedCount++;
-    linearizedBits &= ~(1n << BigInt(backtrack.node.operation));
-    state = backtrack.state;
-    node = backtrack.node.next;
+    const frame = stack.pop();
+    if (frame === undefined) return false;
+    relink(frame.node);
+    if (operations[frame.node.operation]?.outcome === 'ok') unlinearizedCount++;
+    linearizedBits &= ~(1n << BigInt(frame.node.operation));
+    state = frame.state;
+    node = frame.node.next;
   }
   return true;
 }
@@ -90,14 +90,14 @@ function registerStep(state: unknown, f: string, value: unknown): unknown {
 }
 
 function unlink(node: ListNode): void {
-  for (const each of [node, node.match as ListNode]) {
+  for (const each of [node, node.response as ListNode]) {
     if (each.previous !== null) each.previous.next = each.next;
     if (each.next !== null) each.next.previous = each.previous;
   }
 }
 
 function relink(node: ListNode): void {
-  for (const each of [node.match as ListNode, node]) {
+  for (const each of [node.response as ListNode, node]) {
     if (each.previous !== null) each.previous.next = each;
     if (each.next !== null) each.next.previous = each;
   }

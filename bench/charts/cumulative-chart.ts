@@ -11,13 +11,13 @@ export interface Line {
 }
 
 /** A published figure to compare with. */
-export interface Anchor {
+export interface ReferencePoint {
   readonly ms: number;
   /** Fraction of the trials, from 0 to 1. */
   readonly fraction: number;
   readonly text: string;
   /** Index of the line whose colour the marker uses. */
-  readonly line: number;
+  readonly lineIndex: number;
   /** Position of the label. */
   readonly side: 'left' | 'above' | 'below' | 'right, lower';
 }
@@ -25,7 +25,7 @@ export interface Anchor {
 export interface Panel {
   readonly title: string;
   readonly lines: readonly Line[];
-  readonly anchors: readonly Anchor[];
+  readonly referencePoints: readonly ReferencePoint[];
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -50,7 +50,7 @@ const PANEL_PX = 346;
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 
 /** CSS class of a reference point's label, and the label's offset from the centre of the marker. */
-const LABEL_OFFSETS: { readonly [side in Anchor['side']]: readonly [string, number, number] } = {
+const LABEL_OFFSETS: { readonly [side in ReferencePoint['side']]: readonly [string, number, number] } = {
   left: ['n e', -12, 4],
   above: ['n m', 0, -11],
   below: ['n m', 0, 37],
@@ -78,7 +78,7 @@ ${panelMarkup.join('\n')}
 `;
 }
 
-function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number): string {
+function drawPanel({ title, lines, referencePoints, fromMs, toMs }: Panel, topPx: number): string {
   const scale: LogScale = { fromMs, toMs, fromPx: PLOT.leftPx, toPx: PLOT.rightPx };
   const plotTopPx = topPx + 54;
   const bottomPx = plotTopPx + PLOT.heightPx;
@@ -97,15 +97,17 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
   for (const [i, line] of lines.entries()) {
     parts.push(drawLine(line, scale, yPx, pickColour(i, lines.length)));
   }
-  parts.push(...anchors.map((anchor) => drawAnchor(anchor, scale, yPx, pickColour(anchor.line, lines.length))));
+  parts.push(
+    ...referencePoints.map((point) => drawReferencePoint(point, scale, yPx, pickColour(point.lineIndex, lines.length))),
+  );
   parts.push(
     ...lines.map((line, i) => drawLegendEntry(line, toMs, plotTopPx + 8 + i * 38, pickColour(i, lines.length))),
   );
   return parts.join('\n');
 }
 
-function drawAnchor(
-  { ms, fraction, text, side }: Anchor,
+function drawReferencePoint(
+  { ms, fraction, text, side }: ReferencePoint,
   scale: LogScale,
   yPx: (part: number) => number,
   colour: string,

@@ -1,5 +1,5 @@
 /** Measures gets and puts of several clients in alternating rounds. */
-import { type LoadSummary, type Measure, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
+import { type LoadSummary, type MeasureSlice, measureAlternating, summarize, warmUpByCount } from '../kv/kv.ts';
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './commands.ts';
 import { SubjectProcess } from './subject.ts';
 
@@ -18,11 +18,11 @@ export interface CallsRow {
 export async function benchCalls(
   endpoint: string,
   progress: (line: string) => void,
-  quick: boolean,
+  isQuick: boolean,
 ): Promise<CallsRow[]> {
-  const plan = quick ? QUICK_PLAN : FULL_PLAN;
+  const plan = isQuick ? QUICK_PLAN : FULL_PLAN;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
-  const createMeasures = (operation: Operation, callers: number): Measure[] =>
+  const createMeasures = (operation: Operation, callers: number): MeasureSlice[] =>
     subjects.map((subject) => (durationMs) => subject.send('load', { operation, callers, durationMs }));
   progress('client: warming up');
   // Puts come first, so that the gets find their keys.

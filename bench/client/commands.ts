@@ -14,14 +14,14 @@ export interface Commands {
    * Generates load: each of `callers` concurrent callers sends its next request as soon as the previous one completes.
    */
   readonly load: {
-    readonly given: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
-    readonly answer: Slice;
+    readonly request: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
+    readonly response: Slice;
   };
   /** Watches the keys `PREFIX0`, `PREFIX1` and so on. Responds once every key has had an event. */
-  readonly watch: { readonly given: { readonly prefix: string; readonly keys: number }; readonly answer: true };
+  readonly watch: { readonly request: { readonly prefix: string; readonly keys: number }; readonly response: true };
   /** Responds when this process holds the lock. */
-  readonly lock: { readonly given: string; readonly answer: true };
-  readonly release: { readonly given: null; readonly answer: true };
+  readonly lock: { readonly request: string; readonly response: true };
+  readonly release: { readonly request: null; readonly response: true };
 }
 
 export type QueueSubject = 'polder' | 'bullmq';
@@ -30,7 +30,7 @@ export type QueueSubject = 'polder' | 'bullmq';
 export interface JobBatch {
   readonly queue: string;
   readonly jobs: number;
-  readonly atOnce: number;
+  readonly concurrency: number;
 }
 
 export interface Timing {
@@ -63,32 +63,32 @@ export interface Usage {
 
 export interface QueueCommands {
   /** Adds jobs with concurrent callers, each of which adds one job at a time. */
-  readonly add: { readonly given: JobBatch; readonly answer: Timing };
+  readonly add: { readonly request: JobBatch; readonly response: Timing };
   /** Adds jobs with the library's fastest bulk method. */
-  readonly fill: { readonly given: JobBatch; readonly answer: Timing };
+  readonly fill: { readonly request: JobBatch; readonly response: Timing };
   /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
-  readonly work: { readonly given: JobBatch; readonly answer: Timing };
+  readonly work: { readonly request: JobBatch; readonly response: Timing };
   /** Adds the backlog, and connects its workers without starting them. */
-  readonly prepare: { readonly given: Backlog; readonly answer: true };
+  readonly prepare: { readonly request: Backlog; readonly response: true };
   /** Runs the prepared workers until the store has recorded the completion of all jobs. */
   readonly drain: {
-    readonly given: null;
-    readonly answer: Timing & { readonly done: number; readonly bytesRead: number };
+    readonly request: null;
+    readonly response: Timing & { readonly done: number; readonly bytesRead: number };
   };
-  readonly disconnect: { readonly given: null; readonly answer: true };
+  readonly disconnect: { readonly request: null; readonly response: true };
   /** Returns the size of the stored data including its history, or null if the server keeps no history. */
-  readonly storedBytes: { readonly given: null; readonly answer: number | null };
+  readonly storedBytes: { readonly request: null; readonly response: number | null };
   /** Polder only. Starts N queues with one worker each, and responds once every worker has completed a job. */
-  readonly startQueues: { readonly given: number; readonly answer: Timing };
+  readonly startQueues: { readonly request: number; readonly response: Timing };
   /** Polder only. Starts workers, and a producer that adds N jobs per second. */
-  readonly startFlow: { readonly given: number; readonly answer: true };
+  readonly startFlow: { readonly request: number; readonly response: true };
   /** Responds after the given number of milliseconds. */
-  readonly idle: { readonly given: number; readonly answer: Timing };
-  readonly usage: { readonly given: null; readonly answer: Usage };
+  readonly idle: { readonly request: number; readonly response: Timing };
+  readonly usage: { readonly request: null; readonly response: Usage };
 }
 
-export type RequestOf<Command> = Command extends { readonly given: infer Value } ? Value : never;
-export type ResponseOf<Command> = Command extends { readonly answer: infer Value } ? Value : never;
+export type RequestOf<Command> = Command extends { readonly request: infer Value } ? Value : never;
+export type ResponseOf<Command> = Command extends { readonly response: infer Value } ? Value : never;
 
 /** Executes the benchmark's commands in a client process. The process exits when the benchmark does. */
 export function serveCommands<CommandMap>(

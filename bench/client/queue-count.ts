@@ -35,18 +35,18 @@ export async function benchQueueCount(
     const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
     const before = await client.send('usage', null);
     const cpuBeforeMs = cluster.cpuMs();
-    const start = await client.send('startQueues', queues);
+    const startTiming = await client.send('startQueues', queues);
     const cpuAfterStartMs = cluster.cpuMs();
     const after = await client.send('usage', null);
-    const idle = await client.send('idle', IDLE_MS);
+    const idleTiming = await client.send('idle', IDLE_MS);
     rows.push({
       queues,
-      startSeconds: start.seconds,
-      clientCpuMs: start.cpuMs,
+      startSeconds: startTiming.seconds,
+      clientCpuMs: startTiming.cpuMs,
       memberCpuMs: cpuAfterStartMs - cpuBeforeMs,
       residentBytes: after.residentBytes - before.residentBytes,
       retainedBytes: after.retainedBytes - before.retainedBytes,
-      idleClientShare: idle.cpuMs / IDLE_MS,
+      idleClientShare: idleTiming.cpuMs / IDLE_MS,
       idleMemberShare: (cluster.cpuMs() - cpuAfterStartMs) / IDLE_MS,
     });
     await client.stop();

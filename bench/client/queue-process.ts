@@ -30,7 +30,7 @@ interface Library {
   add(queue: string): Promise<unknown>;
   addMany(queue: string, count: number): Promise<unknown>;
   /** Runs a worker until the store has recorded all completions. Resolves with a function that stops the worker. */
-  work(jobs: JobBatch): Promise<() => Promise<unknown>>;
+  work(batch: JobBatch): Promise<() => Promise<unknown>>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;
   storedBytes(): Promise<number | null>;
@@ -48,13 +48,13 @@ async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promis
     async drain() {
       const stopControllers = stores.map(() => new AbortController());
       const stopAll = (): void => {
-        for (const stop of stopControllers) stop.abort();
+        for (const controller of stopControllers) controller.abort();
       };
       const timer = setTimeout(stopAll, limitMs);
-      let done = 0;
+      let completedJobs = 0;
       const handleJob = async (): Promise<void> => {
         await runJob(backlog);
-        if (++done === jobs) stopAll();
+        if (++completedJobs === jobs) stopAll();
       };
       await Promise.all(
         stores.map((store, index) =>
@@ -62,7 +62,7 @@ async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promis
         ),
       );
       clearTimeout(timer);
-      return done;
+      return completedJobs;
     },
     close: () => Promise.all(stores.map((store) => store.close())),
   };
@@ -79,11 +79,11 @@ async function connectBullmqWorkers(connection: { host: string; port: number }, 
   return {
     drain: () =>
       new Promise((resolve, reject) => {
-        let done = 0;
-        setTimeout(() => resolve(done), backlog.limitMs);
+        let completedJobs = 0;
+        setTimeout(() => resolve(completedJobs), backlog.limitMs);
         for (const worker of workers) {
           worker.on('error', reject).on('completed', () => {
-            if (++done === backlog.jobs) resolve(done);
+            if (++completedJobs === backlog.jobs) resolve(completedJobs);
           });
           worker.run().catch(reject);
         }
@@ -98,14 +98,14 @@ async function openPolder(endpoints: string): Promise<Library> {
   return {
     add,
     addMany: (queue, count) => Promise.all(Array.from({ length: count }, () => add(queue))),
-    work: async ({ queue, jobs, atOnce }) => {
-      const stop = new AbortController();
-      let done = 0;
+    work: async ({ queue, jobs, concurrency }) => {
+      const controller = new AbortController();
+      let completedJobs = 0;
       const handleJob = async (): Promise<void> => {
-        if (++done === jobs) stop.abort();
+        if (++completedJobs === jobs) controller.abort();
       };
       // Completions are only known to be stored when `work` resolves, so the time includes the shutdown.
-      await store.queue(queue).work(handleJob, { concurrency: atOnce, signal: stop.signal });
+      await store.queue(queue).work(handleJob, { concurrency, signal: controller.signal });
       return async () => undefined;
     },
     addBacklog: ({ queue, jobs, groups }) => {
@@ -135,13 +135,13 @@ async function openBullmq(endpoint: string): Promise<Library> {
     add: (queue) => getQueue(queue).add('job', VALUE),
     addMany: (queue, count) =>
       getQueue(queue).addBulk(Array.from({ length: count }, () => ({ name: 'job', data: VALUE }))),
-    work: ({ queue, jobs, atOnce }) =>
+    work: ({ queue, jobs, concurrency }) =>
       new Promise((resolve, reject) => {
-        const worker = new Worker(queue, async () => undefined, { connection, concurrency: atOnce });
-        let done = 0;
+        const worker = new Worker(queue, async () => undefined, { connection, concurrency });
+        let completedJobs = 0;
         worker.on('error', reject);
         worker.on('completed', () => {
-          if (++done === jobs) resolve(() => worker.close());
+          if (++completedJobs === jobs) resolve(() => worker.close());
         });
       }),
     addBacklog: async ({ queue, jobs }) => {
@@ -172,23 +172,23 @@ subscribe('net.client.socket', (message) => sockets?.push((message as { socket: 
 let pool: WorkerPool;
 
 serveCommands<QueueCommands>({
-  add: async ({ queue, jobs, atOnce }) => {
+  add: async ({ queue, jobs, concurrency }) => {
     let remaining = jobs;
     const runCaller = async (): Promise<void> => {
       while (remaining-- > 0) await library.add(queue);
     };
-    const [timing] = await measure(() => Promise.all(Array.from({ length: atOnce }, runCaller)));
+    const [timing] = await measure(() => Promise.all(Array.from({ length: concurrency }, runCaller)));
     return timing;
   },
-  fill: async ({ queue, jobs, atOnce }) => {
+  fill: async ({ queue, jobs, concurrency }) => {
     const [timing] = await measure(async () => {
-      for (let remaining = jobs; remaining > 0; remaining -= atOnce)
-        await library.addMany(queue, Math.min(remaining, atOnce));
+      for (let remaining = jobs; remaining > 0; remaining -= concurrency)
+        await library.addMany(queue, Math.min(remaining, concurrency));
     });
     return timing;
   },
-  work: async (jobs) => {
-    const [timing, stop] = await measure(() => library.work(jobs));
+  work: async (batch) => {
+    const [timing, stop] = await measure(() => library.work(batch));
     await stop();
     return timing;
   },

@@ -75,21 +75,21 @@ async function benchOneWorker(
   quick: boolean,
 ): Promise<Pick<QueuesReport, 'rows' | 'backlog'>> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const measureRow = async (queue: string, atOnce: number, waiting: number, rounds: number): Promise<QueueRow> => {
-    const jobs = { queue, atOnce, jobs: (JOBS_BY_CONCURRENCY.get(atOnce) ?? 0) * plan.jobCountScale };
-    return { atOnce, waiting, measured: await measureAlternating(contenders, jobs, rounds) };
+  const measureRow = async (queue: string, concurrency: number, waiting: number, rounds: number): Promise<QueueRow> => {
+    const batch = { queue, concurrency, jobs: (JOBS_BY_CONCURRENCY.get(concurrency) ?? 0) * plan.jobCountScale };
+    return { atOnce: concurrency, waiting, measured: await measureAlternating(contenders, batch, rounds) };
   };
   progress('client: queue, warming up');
   await measureRow('warm', MAX_CONCURRENCY, 0, 1);
   const rows: QueueRow[] = [];
-  for (const atOnce of JOBS_BY_CONCURRENCY.keys()) {
-    progress(`client: queue, concurrency: ${atOnce}`);
-    rows.push(await measureRow(`at-once-${atOnce}`, atOnce, 0, plan.rounds));
+  for (const concurrency of JOBS_BY_CONCURRENCY.keys()) {
+    progress(`client: queue, concurrency: ${concurrency}`);
+    rows.push(await measureRow(`at-once-${concurrency}`, concurrency, 0, plan.rounds));
   }
   const backlog: BacklogRow[] = [];
   for (const contender of contenders) {
     progress(`client: queue, ${contender.subject} adds ${plan.backlog} jobs`);
-    backlog.push(await fillBacklog(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILL_CONCURRENCY }));
+    backlog.push(await fillBacklog(contender, { queue: 'long', jobs: plan.backlog, concurrency: FILL_CONCURRENCY }));
   }
   rows.push(await measureRow('long', MAX_CONCURRENCY, plan.backlog, plan.rounds));
   return { rows, backlog };
@@ -98,12 +98,12 @@ async function benchOneWorker(
 /** Returns the medians of each contender. */
 async function measureAlternating(
   contenders: readonly QueueUnderTest[],
-  jobs: JobBatch,
+  batch: JobBatch,
   rounds: number,
 ): Promise<QueueFigures[]> {
   const results = contenders.map((): QueueFigures[] => []);
   for (let round = 0; round < rounds; round++) {
-    for (const [index, contender] of contenders.entries()) results[index]?.push(await measureRound(contender, jobs));
+    for (const [index, contender] of contenders.entries()) results[index]?.push(await measureRound(contender, batch));
   }
   return results.map((figures) => ({
     addedPerSecond: median(figures.map(({ addedPerSecond }) => addedPerSecond)),
@@ -112,21 +112,21 @@ async function measureAlternating(
   }));
 }
 
-async function measureRound({ client, servers }: QueueUnderTest, jobs: JobBatch): Promise<QueueFigures> {
+async function measureRound({ client, servers }: QueueUnderTest, batch: JobBatch): Promise<QueueFigures> {
   const beforeMs = servers.cpuMs();
-  const added = await client.send('add', jobs);
-  const done = await client.send('work', jobs);
-  const cpuMs = servers.cpuMs() - beforeMs + added.cpuMs + done.cpuMs;
+  const addTiming = await client.send('add', batch);
+  const workTiming = await client.send('work', batch);
+  const cpuMs = servers.cpuMs() - beforeMs + addTiming.cpuMs + workTiming.cpuMs;
   return {
-    addedPerSecond: jobs.jobs / added.seconds,
-    donePerSecond: jobs.jobs / done.seconds,
-    cpuUs: (cpuMs * 1_000) / jobs.jobs,
+    addedPerSecond: batch.jobs / addTiming.seconds,
+    donePerSecond: batch.jobs / workTiming.seconds,
+    cpuUs: (cpuMs * 1_000) / batch.jobs,
   };
 }
 
-async function fillBacklog({ subject, client, servers }: QueueUnderTest, jobs: JobBatch): Promise<BacklogRow> {
-  const { seconds } = await client.send('fill', jobs);
+async function fillBacklog({ subject, client, servers }: QueueUnderTest, batch: JobBatch): Promise<BacklogRow> {
+  const { seconds } = await client.send('fill', batch);
   const resident = servers.residentBytes();
   const diskMb = servers.diskBytes() / resident.length / 1e6;
-  return { subject, jobs: jobs.jobs, seconds, residentMb: Math.max(...resident) / 1e6, diskMb };
+  return { subject, jobs: batch.jobs, seconds, residentMb: Math.max(...resident) / 1e6, diskMb };
 }

@@ -55,13 +55,13 @@ async function measureWatches(subject: Subject, endpoint: string, keys: number):
 }
 
 async function measureUntilDone(
-  done: Promise<unknown>,
+  completion: Promise<unknown>,
   endMs: number,
   start: () => Promise<void>,
 ): Promise<number | null> {
   const startMs = performance.now();
   await start();
-  const isDone = await Promise.race([done, sleep(Math.max(0, endMs - performance.now()), false, { ref: false })]);
+  const isDone = await Promise.race([completion, sleep(Math.max(0, endMs - performance.now()), false, { ref: false })]);
   return isDone === false ? null : performance.now() - startMs;
 }
 
@@ -78,10 +78,10 @@ async function putAll(endpoint: string, prefix: string, keys: number): Promise<v
 }
 
 /** Returns false if the server does not report the expected number of watches in time. */
-async function waitForWatchCount(endpoint: string, keys: number, endMs: number): Promise<boolean> {
+async function waitForWatchCount(endpoint: string, expectedCount: number, endMs: number): Promise<boolean> {
   while (performance.now() < endMs) {
     const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
-    if (Number(/^etcd_debugging_mvcc_watcher_total (\S+)/m.exec(metrics)?.[1]) === keys) return true;
+    if (Number(/^etcd_debugging_mvcc_watcher_total (\S+)/m.exec(metrics)?.[1]) === expectedCount) return true;
     await sleep(POLL_MS);
   }
   return false;

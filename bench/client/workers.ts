@@ -46,22 +46,22 @@ export type WorkersRow = WorkerSetup & {
   readonly ratios: readonly number[];
 };
 
-export interface Selection {
-  readonly shapes: readonly SetupName[];
+export interface SetupSelection {
+  readonly setupNames: readonly SetupName[];
   readonly jobMs: readonly number[];
 }
 
 /** Throws if `--shape` or `--job-ms` has an unknown value. */
-export function selectWorkerSetups({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): Selection {
+export function selectWorkerSetups({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): SetupSelection {
   return {
-    shapes: selectNames(Object.keys(WORKER_SETUPS) as SetupName[], shapes, '--shape'),
+    setupNames: selectNames(Object.keys(WORKER_SETUPS) as SetupName[], shapes, '--shape'),
     jobMs: selectNames(JOB_MS, jobMs, '--job-ms').map(Number),
   };
 }
 
 export async function benchWorkers(
   contenders: readonly QueueUnderTest[],
-  selection: Selection,
+  selection: SetupSelection,
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<WorkersRow[]> {
@@ -74,7 +74,7 @@ export async function benchWorkers(
     return figures;
   };
   const rows: WorkersRow[] = [];
-  for (const name of selection.shapes) {
+  for (const name of selection.setupNames) {
     const setup = WORKER_SETUPS[name];
     progress(`client: queue, shape ${name}`);
     // The first round only warms V8 up.

@@ -12,9 +12,15 @@ export interface ExpressReport {
   readonly ratios: readonly number[];
 }
 
-export async function benchExpress(quick: boolean, against: string | null): Promise<ExpressReport> {
-  const subject = resolve(import.meta.dirname, 'subject.ts');
-  const rounds = await runAlternating<Round>({ subject, against, seeds: SEEDS, warmUps: 1, counted: quick ? 3 : 10 });
+export async function benchExpress(quick: boolean, otherCheckout: string | null): Promise<ExpressReport> {
+  const modulePath = resolve(import.meta.dirname, 'subject.ts');
+  const rounds = await runAlternating<Round>({
+    modulePath,
+    otherCheckout,
+    seedsPerRound: SEEDS,
+    warmUpRounds: 1,
+    measuredRounds: quick ? 3 : 10,
+  });
   const [current = [], other = []] = rounds;
   const ratios = other.map((round, i) => computeSpeed(current[i] as Round) / computeSpeed(round));
   return { totals: rounds.map(sumRounds), ratios: ratios.sort((a, b) => a - b) };
@@ -32,10 +38,10 @@ function computeSpeed({ simulatedUs, cpuUs }: Round): number {
 export function formatExpress({ totals: [current, other], ratios }: ExpressReport): string {
   const describe = (round: Round): string =>
     `${computeSpeed(round).toFixed(2)} virtual seconds and ${Math.round((1e6 * round.operations) / round.cpuUs)} operations per second of CPU time`;
-  const first = `an Express service runs at ${describe(current as Round)}`;
-  if (current === undefined || other === undefined) return first;
+  const firstLine = `an Express service runs at ${describe(current as Round)}`;
+  if (current === undefined || other === undefined) return firstLine;
   const [ratio, minRatio, maxRatio] = [computeSpeed(current) / computeSpeed(other), ratios[0], ratios.at(-1)].map(
     (it) => it?.toFixed(2),
   );
-  return `${first}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
+  return `${firstLine}\nthat is ${ratio} times the other checkout's ${describe(other)}; ${minRatio} to ${maxRatio} in ${ratios.length} pairs`;
 }

@@ -15,10 +15,10 @@ app.put('/notes/:key', async ({ params: { key }, body }, response) => {
   } else {
     const headers = { 'content-type': 'application/json' };
     const request = { method: 'PUT', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(500) };
-    const stored = await fetch(`http://member-1/notes/${key}`, request)
+    const storedNote = await fetch(`http://member-1/notes/${key}`, request)
       .then((primaryResponse) => primaryResponse.json())
       .catch(() => null);
-    if (stored === null) return void response.status(503).json(null);
+    if (storedNote === null) return void response.status(503).json(null);
   }
   notes.set(key, body);
   response.json(body);

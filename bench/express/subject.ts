@@ -37,14 +37,14 @@ const readsWereWrittenCheck = check('Written', (history) => {
     sentence: isValid ? '' : 'a read returned a note that was never written',
   };
 });
-const notes = scenario({ replicas })
+const notesScenario = scenario({ replicas })
   .workload(workload)
   .faults(swarm(partition(), network.any(), crash(), disk.slow()))
   .check(readsWereWrittenCheck);
 
 async function runRound(seeds: { readonly from: number; readonly seeds: number }): Promise<Round> {
   const before = process.cpuUsage();
-  const { simulatedUs, operations, violations } = await run(notes, seeds);
+  const { simulatedUs, operations, violations } = await run(notesScenario, seeds);
   const { user, system } = process.cpuUsage(before);
   if (violations.length > 0) throw new Error(`seed ${violations[0]?.seed}: ${violations[0]?.sentence}`);
   return { simulatedUs, operations: operations.ok, cpuUs: user + system };

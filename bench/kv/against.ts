@@ -6,20 +6,20 @@ import { measureWatchedPuts, prepareWatchedPuts } from '../size/size.ts';
 import { type Cost, StoreUnderTest } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
 import { type LoadSummary, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
-import { Load, type Slice } from './load.ts';
+import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
 const ROWS = ['small', '4k', '16k', '64k', 'waits'] as const;
-const LARGE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
+const LARGE_VALUE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = [1, 16, 64, 256];
-const LARGE_CALLERS = 64;
-const LARGE_ROUNDS = 3;
+const LARGE_VALUE_CALLERS = 64;
+const LARGE_VALUE_ROUNDS = 3;
 /**
  * Two clusters running the same code differ by up to 20%, because V8 optimizes each process differently. So the
  * measurement is repeated on `clusterCount` fresh clusters.
  */
-const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
-const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
+const FULL_PLAN = { clusterCount: 3, rounds: 6, sliceMs: 700 } as const;
+const QUICK_PLAN = { clusterCount: 1, rounds: 3, sliceMs: 700 } as const;
 /** Warm-up rounds alternate too, because V8 shrinks the heap of a process that stays idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
@@ -30,13 +30,13 @@ const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
 /** A large quota, because the history of large values is not compacted during a run. */
-const QUOTA = ['--quota-bytes', String(16 * 1024 ** 3)];
+const QUOTA_FLAGS = ['--quota-bytes', String(16 * 1024 ** 3)];
 
-type Plan = typeof FULL | typeof QUICK;
+type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 /** One value per checkout: this checkout first, then the other. */
 type Pair<Value> = readonly [Value, Value];
 
-export interface AgainstReport {
+export interface CheckoutComparison {
   readonly loads: readonly { readonly title: string; readonly pair: Pair<LoadSummary> }[];
   /** Median times over all rounds. */
   readonly times: readonly { readonly title: string; readonly ms: Pair<number> }[];
@@ -44,15 +44,15 @@ export interface AgainstReport {
   readonly load: number;
 }
 
-export async function benchAgainst(
+export async function benchAgainstCheckout(
   progress: (line: string) => void,
   quick: boolean,
   { against, rows }: BenchOptions,
-): Promise<AgainstReport> {
+): Promise<CheckoutComparison> {
   if (against === null) throw new Error('Specify the other checkout with --against CHECKOUT.');
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const checkouts = [undefined, against] as const;
-  const [loads, times]: [AgainstReport['loads'][number][], AgainstReport['times'][number][]] = [[], []];
+  const [loads, times]: [CheckoutComparison['loads'][number][], CheckoutComparison['times'][number][]] = [[], []];
   for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`measuring ${row}`);
     if (row === 'waits') times.push(...(await measureLatencies(checkouts, plan)));
@@ -67,15 +67,15 @@ type Slices = ReadonlyMap<string, Pair<Slice[]>>;
 
 async function measureOnFreshClusters(
   checkouts: Checkouts,
-  row: 'small' | keyof typeof LARGE_BYTES,
+  row: 'small' | keyof typeof LARGE_VALUE_BYTES,
   plan: Plan,
-): Promise<AgainstReport['loads']> {
+): Promise<CheckoutComparison['loads']> {
   const runs: Slices[] = [];
-  while (runs.length < plan.starts) {
+  while (runs.length < plan.clusterCount) {
     runs.push(
       await (row === 'small'
         ? measureSmallValues(checkouts, plan)
-        : measureLargeValues(checkouts, LARGE_BYTES[row], plan)),
+        : measureLargeValues(checkouts, LARGE_VALUE_BYTES[row], plan)),
     );
   }
   const summarizeSide = (title: string, side: 0 | 1): LoadSummary =>
@@ -90,7 +90,7 @@ function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
   return withLoads(checkouts, { keys: 10_000, valueBytes: 256 }, async (loads) => {
     const rows = new Map<string, Pair<Slice[]>>();
     for (const operation of ['put', 'read'] as const) {
-      await measure(loads, operation, LARGE_CALLERS, WARM_UP);
+      await measure(loads, operation, LARGE_VALUE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
         // An extra warm-up: single-request batches take a code path that V8 has not optimized yet.
         if (callers === 1) await measure(loads, operation, callers, plan);
@@ -106,31 +106,34 @@ function measureLargeValues(checkouts: Checkouts, valueBytes: number, plan: Plan
   return withLoads(checkouts, { keys: 1_000, valueBytes }, async (loads) => {
     for (const load of loads) {
       // Warm up with small values, because too few large puts complete per second to trigger V8's optimizer.
-      const smallValueLoad = await Load.start({
+      const smallValueLoad = await LoadGenerator.start({
         cluster: load.cluster,
         createRequests: createKvRequests,
         keys: 1_000,
         valueBytes: 256,
       });
-      await warmUpByCount((ms) => smallValueLoad.run('put', LARGE_CALLERS, ms));
+      await warmUpByCount((ms) => smallValueLoad.run('put', LARGE_VALUE_CALLERS, ms));
       smallValueLoad.close();
     }
-    await measure(loads, 'put', LARGE_CALLERS, WARM_UP);
-    const pair = await measure(loads, 'put', LARGE_CALLERS, { rounds: LARGE_ROUNDS, sliceMs: 3 * plan.sliceMs });
-    return new Map([[`put, ${valueBytes / 1_024} KiB, ${LARGE_CALLERS} in flight`, pair]]);
+    await measure(loads, 'put', LARGE_VALUE_CALLERS, WARM_UP);
+    const pair = await measure(loads, 'put', LARGE_VALUE_CALLERS, {
+      rounds: LARGE_VALUE_ROUNDS,
+      sliceMs: 3 * plan.sliceMs,
+    });
+    return new Map([[`put, ${valueBytes / 1_024} KiB, ${LARGE_VALUE_CALLERS} in flight`, pair]]);
   });
 }
 
 async function withLoads<Result>(
   checkouts: Checkouts,
   dataset: { readonly keys: number; readonly valueBytes: number },
-  use: (loads: readonly Load<Operation>[]) => Promise<Result>,
+  use: (loads: readonly LoadGenerator<Operation>[]) => Promise<Result>,
 ): Promise<Result> {
-  const loads: Load<Operation>[] = [];
+  const loads: LoadGenerator<Operation>[] = [];
   for (const checkout of checkouts) {
-    const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, flagsOf: () => QUOTA });
-    const load = await Load.start({ cluster, createRequests: createKvRequests, ...dataset });
-    await load.fill('put');
+    const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, flagsOf: () => QUOTA_FLAGS });
+    const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, ...dataset });
+    await load.preloadKeys('put');
     loads.push(load);
   }
   const result = await use(loads);
@@ -142,7 +145,7 @@ async function withLoads<Result>(
 }
 
 async function measure(
-  loads: readonly Load<Operation>[],
+  loads: readonly LoadGenerator<Operation>[],
   operation: Operation,
   callers: number,
   plan: { readonly rounds: number; readonly sliceMs: number },
@@ -153,7 +156,7 @@ async function measure(
 }
 
 /** Measures on a single member how long a put takes while other puts and watches are active, and after a restart. */
-async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<AgainstReport['times']> {
+async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise<CheckoutComparison['times']> {
   const subjects: StoreUnderTest[] = [];
   for (const checkout of checkouts) subjects.push(await StoreUnderTest.start('polder', checkout));
   for (const subject of subjects) await prepareWatchedPuts(subject, WATCHES);
@@ -178,13 +181,13 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
   return times;
 }
 
-export function formatAgainstTable({ loads, times, load }: AgainstReport): string {
-  const ratio = ([current, other]: Pair<LoadSummary>, figure: keyof LoadSummary): string =>
+export function formatCheckoutComparison({ loads, times, load }: CheckoutComparison): string {
+  const formatRatio = ([current, other]: Pair<LoadSummary>, figure: keyof LoadSummary): string =>
     (current[figure] / other[figure]).toFixed(2);
   const loadRows = loads.map(({ title, pair }) => [
     title,
     ...pair.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
-    ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((figure) => ratio(pair, figure)),
+    ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((figure) => formatRatio(pair, figure)),
   ]);
   const timeRows = times.map(({ title, ms }) => [title, ...ms.map(formatCompact), (ms[0] / ms[1]).toFixed(2)]);
   return [

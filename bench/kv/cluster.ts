@@ -33,20 +33,20 @@ export interface ClusterOptions extends PolderProgramOptions {
   readonly name: StoreName;
   readonly members: number;
   /** Sends a probe put, and returns whether the member acknowledged it. Default: a put over gRPC. */
-  readonly put?: typeof put;
+  readonly probe?: typeof sendProbePut;
 }
 
 const PROGRAMS = { polder: polderProgram, etcd: () => etcdProgram(), antietcd: antietcdProgram };
 
 export class Cluster extends ProcessCluster {
   readonly name: StoreName;
-  readonly #put: typeof put;
+  readonly #probe: typeof sendProbePut;
   readonly #cleanupHandle = { stop: () => this.stop() };
 
   private constructor(options: ClusterOptions, addresses: Awaited<ReturnType<typeof loopbackMembers>>) {
     super(PROGRAMS[options.name](options), addresses);
     this.name = options.name;
-    this.#put = options.put ?? put;
+    this.#probe = options.probe ?? sendProbePut;
   }
 
   /** Returns once every member has acknowledged a put. */
@@ -68,7 +68,7 @@ export class Cluster extends ProcessCluster {
   async waitUntilServing(member: ProcessMember): Promise<void> {
     const isServing = (): Promise<boolean> => {
       if (!isAlive(member)) throw new Error(`${member.name} of ${this.name} has exited. Last output:\n${this.output}`);
-      return this.#put(member, PUT_TIMEOUT_MS);
+      return this.#probe(member, PUT_TIMEOUT_MS);
     };
     await waitFor(`${member.name} of ${this.name} to acknowledge a put`, isServing, { pollMs: POLL_MS });
   }
@@ -105,9 +105,9 @@ function antietcdProgram({ flagsOf }: ClusterOptions): ServerProgram {
     name: 'antietcd',
     command: ({ name, host, clientPort, directory }, cluster) => {
       const members = cluster.members.map((each) => `${each.name}=${each.clientUrl}`);
-      const local = ['--ip', host, '--port', String(clientPort), '--data', directory];
+      const localFlags = ['--ip', host, '--port', String(clientPort), '--data', directory];
       const flags = ['--node_id', name, '--cluster_key', 'bench', '--cluster', members.join(',')];
-      return [process.execPath, ANTIETCD, ...local, ...flags, ...(flagsOf?.(name, cluster.directory) ?? [])];
+      return [process.execPath, ANTIETCD, ...localFlags, ...flags, ...(flagsOf?.(name, cluster.directory) ?? [])];
     },
   };
 }
@@ -117,7 +117,10 @@ export function listPids({ members }: ProcessCluster): number[] {
 }
 
 /** Sends one put over a new connection. Returns false if it is not acknowledged in time. */
-export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, timeoutMs: number): Promise<boolean> {
+export async function sendProbePut(
+  member: Pick<ProcessMember, 'host' | 'clientPort'>,
+  timeoutMs: number,
+): Promise<boolean> {
   let connection: Http2Connection;
   try {
     connection = await Http2Connection.connect(member.host, member.clientPort, () => undefined);

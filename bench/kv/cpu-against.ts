@@ -18,7 +18,7 @@ const RUN_TIMEOUT_MS = 300_000;
 
 type CpuUs = Readonly<Record<(typeof OPERATIONS)[number], number>>;
 
-export interface CpuAgainstReport {
+export interface CpuComparison {
   /**
    * Several pairs of processes are measured, because V8 optimizes each process differently. `here` is the result of
    * this checkout, and `there` that of the other checkout.
@@ -31,9 +31,9 @@ export async function benchCpuAgainst(
   progress: (line: string) => void,
   quick: boolean,
   { against }: BenchOptions,
-): Promise<CpuAgainstReport> {
+): Promise<CpuComparison> {
   if (against === null) throw new Error('Specify the other checkout with --against CHECKOUT.');
-  const pairs: CpuAgainstReport['pairs'][number][] = [];
+  const pairs: CpuComparison['pairs'][number][] = [];
   while (pairs.length < (quick ? 5 : 15)) {
     const [here, there] = await Promise.all([measure(THIS_CHECKOUT), measure(against)]);
     pairs.push({ here, there });
@@ -49,7 +49,7 @@ async function measure(checkout: string): Promise<CpuUs> {
   return JSON.parse(stdout) as CpuUs;
 }
 
-export function formatCpuAgainstTable({ pairs, load }: CpuAgainstReport): string {
+export function formatCpuAgainstTable({ pairs, load }: CpuComparison): string {
   const rows = OPERATIONS.map((operation) => {
     const us = (['here', 'there'] as const).map((side) => median(pairs.map((pair) => pair[side][operation])));
     const ratios = pairs.map(({ here, there }) => here[operation] / there[operation]);

@@ -8,7 +8,7 @@ import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { Cluster } from './cluster.ts';
 import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';
-import { Load } from './load.ts';
+import { LoadGenerator } from './load.ts';
 import { createKvRequests } from './requests.ts';
 
 const ROWS = ['16k', '64k', 'kubernetes'] as const;
@@ -47,33 +47,35 @@ export async function benchCpuRatio(
 ): Promise<CpuRatioReport> {
   const etcd = etcdVersion();
   if (etcd === null) throw new Error('etcd is not on PATH. Install it (Debian: etcd-server).');
-  const measured: CpuRatioReport['rows'][number][] = [];
+  const resultRows: CpuRatioReport['rows'][number][] = [];
   for (const row of selectNames(ROWS, rows, '--row')) {
     if (row === 'kubernetes' && !hasKubeApiServer()) {
       progress('skipping kubernetes: kube-apiserver is not on PATH (conda-forge: kubernetes-server)');
       continue;
     }
     progress(`measuring ${row}`);
-    measured.push(await compare(row === 'kubernetes' ? KUBERNETES : createPutPlan(VALUE_BYTES[row], quick), against));
+    resultRows.push(
+      await compare(row === 'kubernetes' ? KUBERNETES_PLAN : createPutPlan(VALUE_BYTES[row], quick), against),
+    );
   }
-  return { etcd, rows: measured, load: loadavg()[0] ?? 0 };
+  return { etcd, rows: resultRows, load: loadavg()[0] ?? 0 };
 }
 
 /** This plan has no warm-up, so the members' only earlier load is kube-apiserver's startup. */
-const KUBERNETES: Plan = {
+const KUBERNETES_PLAN: Plan = {
   title: `create ${formatInteger(OBJECTS)} objects through kube-apiserver`,
   warmUpRounds: 0,
   rounds: OBJECT_ROUNDS,
   start: async (cluster) => {
     const server = await KubeApiServer.start(cluster);
     const count = OBJECTS / OBJECT_ROUNDS;
-    return { runRound: () => server.create(count).then(() => count), stop: () => server.stop() };
+    return { runRound: () => server.createObjects(count).then(() => count), stop: () => server.stop() };
   },
 };
 
 function createPutPlan(valueBytes: number, quick: boolean): Plan {
   const start = async (cluster: Cluster): Promise<Workload> => {
-    const load = await Load.start({ cluster, createRequests: createKvRequests, keys: 1_000, valueBytes });
+    const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: 1_000, valueBytes });
     const runRound = async (): Promise<number> => {
       let puts = 0;
       while (puts * valueBytes < ROUND_BYTES) puts += (await load.run('put', CALLERS, SLICE_MS)).latenciesMs.length;

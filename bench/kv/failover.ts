@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
 import { createKeyFlags } from '../consensus.ts';
-import { Cluster, put, type StoreName } from './cluster.ts';
+import { Cluster, type StoreName, sendProbePut } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
 
 const PROTOCOLS = [
@@ -29,7 +29,7 @@ const OUTAGE_MAX_MS = 60_000;
 
 type FailureMode = keyof typeof SIGNALS;
 
-export interface Failover {
+export interface FailoverResult {
   readonly store: StoreName;
   /** Polder's protocol, or etcd with its version. */
   readonly title: string;
@@ -40,7 +40,7 @@ export interface Failover {
 }
 
 /** The clusters alternate, so that load on the machine affects all of them. */
-export async function benchFailover(progress: (line: string) => void, quick: boolean): Promise<Failover[]> {
+export async function benchFailover(progress: (line: string) => void, quick: boolean): Promise<FailoverResult[]> {
   const clusters = await startClusters();
   const rows = (Object.keys(SIGNALS) as FailureMode[]).flatMap((loss) =>
     [...clusters].map(([title, cluster]) => ({ title, cluster, loss, outagesMs: [] as number[] })),
@@ -76,13 +76,13 @@ async function startClusters(): Promise<Map<string, Cluster>> {
   return clusters;
 }
 
-async function measureFailover(cluster: Cluster, loss: FailureMode): Promise<number> {
+async function measureFailover(cluster: Cluster, failureMode: FailureMode): Promise<number> {
   const leader = await cluster.leader();
   const { child } = leader;
   if (child === null) throw new Error(`${leader.name} has no process`);
   const survivors = cluster.members.filter((member) => member !== leader);
   const exited = once(child, 'exit');
-  child.kill(SIGNALS[loss]);
+  child.kill(SIGNALS[failureMode]);
   const startMs = performance.now();
   // The earliest acknowledgement ends the outage, because a client can use any member.
   const outagesMs = await Promise.all(survivors.map((member) => measureOutageMs(member, startMs)));
@@ -100,12 +100,12 @@ async function measureFailover(cluster: Cluster, loss: FailureMode): Promise<num
 /** Earlier attempts stay open, because on a busy machine each write may take longer than the time between attempts. */
 async function measureOutageMs(member: ProcessMember, startMs: number): Promise<number> {
   const timesMs: number[] = [];
-  const done = new AbortController();
-  const acknowledged = once(done.signal, 'abort');
+  const ackController = new AbortController();
+  const acknowledged = once(ackController.signal, 'abort');
   const attempt = async (): Promise<void> => {
-    if (!(await put(member, RESPONSE_TIMEOUT_MS))) return sleep(RETRY_MS);
+    if (!(await sendProbePut(member, RESPONSE_TIMEOUT_MS))) return sleep(RETRY_MS);
     timesMs.push(performance.now() - startMs);
-    done.abort();
+    ackController.abort();
   };
   while (isAlive(member) && performance.now() - startMs < OUTAGE_MAX_MS) {
     await Promise.race([attempt(), sleep(ATTEMPT_INTERVAL_MS), acknowledged]);
@@ -114,7 +114,7 @@ async function measureOutageMs(member: ProcessMember, startMs: number): Promise<
   throw new Error(`${member.name} exited, or acknowledged no write for a minute`);
 }
 
-export function formatFailover(reports: readonly Failover[]): string {
+export function formatFailover(reports: readonly FailoverResult[]): string {
   const lines = [
     'time from leader failure to the next acknowledged write, ms, default settings',
     'killed: SIGKILL; vanished: SIGSTOP, so that its connections stay open',
@@ -130,6 +130,6 @@ export function formatFailover(reports: readonly Failover[]): string {
 }
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
-export function formatFailoverTable(reports: readonly Failover[]): string {
+export function formatFailoverTable(reports: readonly FailoverResult[]): string {
   return formatTimesTable(reports.map(({ title, loss, outagesMs }) => [`${title}, ${loss}`, outagesMs]));
 }

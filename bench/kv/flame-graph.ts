@@ -74,9 +74,9 @@ function newFrame(name: string): Frame {
 function getOrAddChild(frame: Frame, name: string): Frame {
   const existing = frame.children.get(name);
   if (existing !== undefined) return existing;
-  const created = newFrame(name);
-  frame.children.set(name, created);
-  return created;
+  const child = newFrame(name);
+  frame.children.set(name, child);
+  return child;
 }
 
 function computeTotals(frame: Frame): number {

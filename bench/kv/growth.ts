@@ -6,15 +6,15 @@ import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
-import { Load } from './load.ts';
+import { LoadGenerator } from './load.ts';
 import { drawPanels, type Panel } from './log-chart.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
-const FILE = 'bench-profiles/growth.svg';
+const CHART_FILE = 'bench-profiles/growth.svg';
 const CALLERS = 64;
-const BASE = { members: 3, valueBytes: 256, keys: 1_000 } as const;
-const FULL = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
-const QUICK = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
+const BASE_CONFIG = { members: 3, valueBytes: 256, keys: 1_000 } as const;
+const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
+const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
 /** Time budget for the whole run. Data points that have not started by then are skipped. */
 const BUDGET_MS = 9 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
@@ -32,7 +32,7 @@ const AXES = [
   { name: 'keys', title: 'keys', values: [1_000, 10_000, 100_000, 1_000_000] },
 ] as const;
 
-type Plan = typeof FULL | typeof QUICK;
+type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 type Axis = (typeof AXES)[number]['name'];
 type PointConfig = Readonly<Record<Axis, number>>;
 
@@ -67,7 +67,7 @@ export async function benchGrowth(
   quick: boolean,
   { axes }: GrowthOptions,
 ): Promise<GrowthReport> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const selectedAxes = selectNames(
     AXES.map(({ name }) => name),
     axes,
@@ -84,12 +84,17 @@ export async function benchGrowth(
       `${i + 1} of ${plannedPoints.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
     // The base configuration lies on every axis, and is measured only once.
-    const basePoint = value === BASE[axis] ? points.find((point) => point.value === BASE[point.axis]) : undefined;
-    points.push({ ...(basePoint ?? (await measurePoint({ ...BASE, [axis]: value }, plan, elapsedMs))), axis, value });
+    const basePoint =
+      value === BASE_CONFIG[axis] ? points.find((point) => point.value === BASE_CONFIG[point.axis]) : undefined;
+    points.push({
+      ...(basePoint ?? (await measurePoint({ ...BASE_CONFIG, [axis]: value }, plan, elapsedMs))),
+      axis,
+      value,
+    });
   }
-  mkdirSync(dirname(FILE), { recursive: true });
-  writeFileSync(FILE, drawPanels(buildPanels(points), 2));
-  return { file: FILE, seconds: (performance.now() - startMs) / 1_000, points };
+  mkdirSync(dirname(CHART_FILE), { recursive: true });
+  writeFileSync(CHART_FILE, drawPanels(buildPanels(points), 2));
+  return { file: CHART_FILE, seconds: (performance.now() - startMs) / 1_000, points };
 }
 
 /** Measures one data point. If that fails, the point is marked as skipped and the run continues. */
@@ -103,13 +108,13 @@ async function measurePoint(
   const requiredBytes = MIN_FREE_BYTES + config.keys * config.valueBytes * config.members * DISK_AMPLIFICATION;
   if (bavail * bsize < requiredBytes)
     return { measured: [], missing: `free disk space is below ${(requiredBytes / 1e9).toFixed(0)} GB` };
-  const loads: Load<Operation>[] = [];
+  const loads: LoadGenerator<Operation>[] = [];
   try {
     for (const name of installedStores()) {
       const cluster = await Cluster.start({ name, members: config.members });
-      if (config.valueBytes > BASE.valueBytes) await warmUp(cluster, plan);
+      if (config.valueBytes > BASE_CONFIG.valueBytes) await warmUp(cluster, plan);
       loads.push(
-        await Load.start({
+        await LoadGenerator.start({
           cluster,
           createRequests: createKvRequests,
           keys: config.keys,
@@ -130,18 +135,18 @@ async function measurePoint(
 
 /** Warms up the JIT compiler with small values, because too few large puts complete per second. */
 async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
-  const load = await Load.start({
+  const load = await LoadGenerator.start({
     cluster,
     createRequests: createKvRequests,
-    keys: BASE.keys,
-    valueBytes: BASE.valueBytes,
+    keys: BASE_CONFIG.keys,
+    valueBytes: BASE_CONFIG.valueBytes,
   });
   await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
   load.close();
 }
 
-async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<StorePoint[]> {
-  for (const load of loads) await load.fill('put');
+async function measure(loads: readonly LoadGenerator<Operation>[], plan: Plan): Promise<StorePoint[]> {
+  for (const load of loads) await load.preloadKeys('put');
   const measures = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
   for (const measureSlice of measures) await warmUpByCount(measureSlice, plan.warmUpRequests);
   const slices = await measureAlternating(measures, plan);
@@ -155,18 +160,18 @@ async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<S
 function buildPanels(points: readonly Point[]): Panel[] {
   return AXES.filter(({ name }) => points.some(({ axis }) => axis === name)).flatMap(({ name, title }) => {
     const axisPoints = points.filter(({ axis }) => axis === name);
-    const lines = (figure: (put: LoadSummary) => number): Panel['lines'] =>
+    const buildLines = (selectMetric: (put: LoadSummary) => number): Panel['lines'] =>
       (['polder', 'etcd'] as const).map((store) => ({
         name: store,
         color: COLORS[store],
         points: axisPoints.flatMap(({ value, measured }) => {
           const storePoint = measured.find((each) => each.store === store);
-          return storePoint === undefined ? [] : [{ x: value, y: figure(storePoint.put) }];
+          return storePoint === undefined ? [] : [{ x: value, y: selectMetric(storePoint.put) }];
         }),
       }));
     return [
-      { title: 'puts per second', xLabel: title, lines: lines((put) => put.opsPerSecond) },
-      { title: 'µs of server CPU per put', xLabel: title, lines: lines((put) => put.serverCpuUs) },
+      { title: 'puts per second', xLabel: title, lines: buildLines((put) => put.opsPerSecond) },
+      { title: 'µs of server CPU per put', xLabel: title, lines: buildLines((put) => put.serverCpuUs) },
     ];
   });
 }

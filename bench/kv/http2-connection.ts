@@ -27,17 +27,17 @@ const ACK = 1;
 const END_HEADERS = 4;
 
 interface Call {
-  readonly done: ResponseCallback;
-  bytes: number;
+  readonly onResponse: ResponseCallback;
+  responseBytes: number;
   /** The stream's remaining send window. */
-  window: number;
+  sendWindow: number;
 }
 
 /** The part of a message that is blocked by flow control. */
 interface BlockedMessage {
   readonly stream: number;
   readonly call: Call;
-  readonly rest: Uint8Array;
+  readonly unsentBytes: Uint8Array;
 }
 
 export class Http2Connection implements Connection {
@@ -49,17 +49,17 @@ export class Http2Connection implements Connection {
   /** HPACK's dynamic table: the insertion index of each field. */
   readonly #dynamicTable = new Map<string, number>();
   readonly #headerBlockCache = new Map<string, Buffer>();
-  #window = DEFAULT_WINDOW_BYTES;
-  #streamWindow = DEFAULT_WINDOW_BYTES;
+  #connectionWindow = DEFAULT_WINDOW_BYTES;
+  #initialStreamWindow = DEFAULT_WINDOW_BYTES;
   /** Ordered by stream id. */
-  #unsent: BlockedMessage[] = [];
+  #blockedMessages: BlockedMessage[] = [];
   #bytesSinceWindowUpdate = 0;
   #partialFrame: Buffer = Buffer.alloc(0);
-  #out: Buffer = Buffer.allocUnsafe(64 * 1024);
-  #outLength = 0;
-  #receiving = false;
+  #writeBuffer: Buffer = Buffer.allocUnsafe(64 * 1024);
+  #bufferedBytes = 0;
+  #isReceiving = false;
   #isFlushScheduled = false;
-  #closed = false;
+  #isClosed = false;
 
   private constructor(socket: Socket, authority: string, onClosed: (error: Error) => void) {
     this.#socket = socket;
@@ -91,24 +91,24 @@ export class Http2Connection implements Connection {
   }
 
   /** The message is copied before this returns. */
-  call(path: string, message: Uint8Array, done: ResponseCallback): void {
-    if (this.#closed) return done(null);
+  call(path: string, message: Uint8Array, onResponse: ResponseCallback): void {
+    if (this.#isClosed) return onResponse(null);
     const stream = this.#nextStream;
     this.#nextStream += 2;
-    const call = { done, bytes: 0, window: this.#streamWindow };
+    const call = { onResponse, responseBytes: 0, sendWindow: this.#initialStreamWindow };
     this.#calls.set(stream, call);
     this.#writeFrame(HEADERS, END_HEADERS, stream, this.#encodeHeaders(path));
     const length = GRPC_HEADER_BYTES + message.length;
-    if (length <= MAX_FRAME_BYTES && length <= Math.min(this.#window, call.window)) {
+    if (length <= MAX_FRAME_BYTES && length <= Math.min(this.#connectionWindow, call.sendWindow)) {
       this.#writeFrameHeader(length, DATA, END_STREAM, stream);
       this.#writeGrpcHeader(message.length);
       this.#append(message);
-      this.#window -= length;
+      this.#connectionWindow -= length;
     } else {
       const framed = Buffer.alloc(length);
       framed.writeUInt32BE(message.length, 1);
       framed.set(message, GRPC_HEADER_BYTES);
-      this.#unsent.push({ stream, call, rest: framed });
+      this.#blockedMessages.push({ stream, call, unsentBytes: framed });
       this.#sendPending();
     }
     this.#flushLater();
@@ -120,32 +120,37 @@ export class Http2Connection implements Connection {
 
   #writeGrpcHeader(length: number): void {
     this.#reserve(GRPC_HEADER_BYTES);
-    this.#out[this.#outLength] = 0;
-    this.#out.writeUInt32BE(length, this.#outLength + 1);
-    this.#outLength += GRPC_HEADER_BYTES;
+    this.#writeBuffer[this.#bufferedBytes] = 0;
+    this.#writeBuffer.writeUInt32BE(length, this.#bufferedBytes + 1);
+    this.#bufferedBytes += GRPC_HEADER_BYTES;
   }
 
   /** Sends as much of each message as the stream's and the connection's window allow. */
   #sendPending(): void {
-    const unsent = this.#unsent;
-    this.#unsent = [];
-    for (const { stream, call, rest } of unsent) {
+    const blockedMessages = this.#blockedMessages;
+    this.#blockedMessages = [];
+    for (const { stream, call, unsentBytes } of blockedMessages) {
       let offset = 0;
-      while (offset < rest.length) {
-        const chunkBytes = Math.min(rest.length - offset, MAX_FRAME_BYTES, this.#window, call.window);
+      while (offset < unsentBytes.length) {
+        const chunkBytes = Math.min(
+          unsentBytes.length - offset,
+          MAX_FRAME_BYTES,
+          this.#connectionWindow,
+          call.sendWindow,
+        );
         if (chunkBytes <= 0) break;
         this.#writeFrame(
           DATA,
-          offset + chunkBytes === rest.length ? END_STREAM : 0,
+          offset + chunkBytes === unsentBytes.length ? END_STREAM : 0,
           stream,
-          rest.subarray(offset, offset + chunkBytes),
+          unsentBytes.subarray(offset, offset + chunkBytes),
         );
-        this.#window -= chunkBytes;
-        call.window -= chunkBytes;
+        this.#connectionWindow -= chunkBytes;
+        call.sendWindow -= chunkBytes;
         offset += chunkBytes;
       }
-      if (offset < rest.length && this.#calls.has(stream))
-        this.#unsent.push({ stream, call, rest: rest.subarray(offset) });
+      if (offset < unsentBytes.length && this.#calls.has(stream))
+        this.#blockedMessages.push({ stream, call, unsentBytes: unsentBytes.subarray(offset) });
     }
   }
 
@@ -192,25 +197,25 @@ export class Http2Connection implements Connection {
 
   #writeFrameHeader(length: number, type: number, flags: number, stream: number): void {
     this.#reserve(FRAME_HEADER_BYTES);
-    const offset = this.#outLength;
-    this.#out.writeUIntBE(length, offset, 3);
-    this.#out[offset + 3] = type;
-    this.#out[offset + 4] = flags;
-    this.#out.writeUInt32BE(stream, offset + 5);
-    this.#outLength += FRAME_HEADER_BYTES;
+    const offset = this.#bufferedBytes;
+    this.#writeBuffer.writeUIntBE(length, offset, 3);
+    this.#writeBuffer[offset + 3] = type;
+    this.#writeBuffer[offset + 4] = flags;
+    this.#writeBuffer.writeUInt32BE(stream, offset + 5);
+    this.#bufferedBytes += FRAME_HEADER_BYTES;
   }
 
   #append(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
-    this.#out.set(bytes, this.#outLength);
-    this.#outLength += bytes.length;
+    this.#writeBuffer.set(bytes, this.#bufferedBytes);
+    this.#bufferedBytes += bytes.length;
   }
 
   #reserve(extraBytes: number): void {
-    if (this.#outLength + extraBytes <= this.#out.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(this.#out.length * 2, this.#outLength + extraBytes));
-    this.#out.copy(larger, 0, 0, this.#outLength);
-    this.#out = larger;
+    if (this.#bufferedBytes + extraBytes <= this.#writeBuffer.length) return;
+    const larger = Buffer.allocUnsafe(Math.max(this.#writeBuffer.length * 2, this.#bufferedBytes + extraBytes));
+    this.#writeBuffer.copy(larger, 0, 0, this.#bufferedBytes);
+    this.#writeBuffer = larger;
   }
 
   /**
@@ -218,7 +223,7 @@ export class Http2Connection implements Connection {
    * tick.
    */
   #flushLater(): void {
-    if (this.#receiving || this.#isFlushScheduled) return;
+    if (this.#isReceiving || this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     process.nextTick(() => {
       this.#isFlushScheduled = false;
@@ -227,18 +232,18 @@ export class Http2Connection implements Connection {
   }
 
   #flush(): void {
-    if (this.#outLength === 0 || this.#closed) return;
+    if (this.#bufferedBytes === 0 || this.#isClosed) return;
     // The socket may retain this buffer, so later frames go into a new one.
-    const frames = this.#out.subarray(0, this.#outLength);
-    this.#out = Buffer.allocUnsafe(Math.max(4 * 1024, this.#outLength));
-    this.#outLength = 0;
+    const frames = this.#writeBuffer.subarray(0, this.#bufferedBytes);
+    this.#writeBuffer = Buffer.allocUnsafe(Math.max(4 * 1024, this.#bufferedBytes));
+    this.#bufferedBytes = 0;
     this.#socket.write(frames);
   }
 
   // ── reading ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #onData(chunk: Buffer): void {
-    this.#receiving = true;
+    this.#isReceiving = true;
     const bytes = this.#partialFrame.length === 0 ? chunk : Buffer.concat([this.#partialFrame, chunk]);
     let offset = 0;
     while (bytes.length - offset >= FRAME_HEADER_BYTES) {
@@ -257,7 +262,7 @@ export class Http2Connection implements Connection {
       offset = end;
     }
     this.#partialFrame = offset === bytes.length ? Buffer.alloc(0) : bytes.subarray(offset);
-    this.#receiving = false;
+    this.#isReceiving = false;
     this.#flush();
   }
 
@@ -265,8 +270,8 @@ export class Http2Connection implements Connection {
     switch (type) {
       case DATA: {
         const call = this.#calls.get(stream);
-        if (call !== undefined) call.bytes += length;
-        this.#onReceived(length);
+        if (call !== undefined) call.responseBytes += length;
+        this.#replenishReceiveWindow(length);
         if ((flags & END_STREAM) !== 0) this.#finish(stream);
         return;
       }
@@ -291,7 +296,7 @@ export class Http2Connection implements Connection {
     }
   }
 
-  #onReceived(length: number): void {
+  #replenishReceiveWindow(length: number): void {
     this.#bytesSinceWindowUpdate += length;
     if (this.#bytesSinceWindowUpdate < WINDOW_BYTES / 2) return;
     const window = Buffer.alloc(4);
@@ -304,8 +309,8 @@ export class Http2Connection implements Connection {
     for (let offset = start; offset < start + length; offset += SETTING_BYTES) {
       if (bytes.readUInt16BE(offset) !== INITIAL_WINDOW_SETTING) continue;
       const window = bytes.readUInt32BE(offset + 2);
-      for (const call of this.#calls.values()) call.window += window - this.#streamWindow;
-      this.#streamWindow = window;
+      for (const call of this.#calls.values()) call.sendWindow += window - this.#initialStreamWindow;
+      this.#initialStreamWindow = window;
     }
     this.#writeFrame(SETTINGS, ACK, 0, new Uint8Array(0));
     this.#sendPending();
@@ -313,8 +318,8 @@ export class Http2Connection implements Connection {
 
   #onWindowUpdate(stream: number, bytes: number): void {
     const call = this.#calls.get(stream);
-    if (stream === 0) this.#window += bytes;
-    else if (call !== undefined) call.window += bytes;
+    if (stream === 0) this.#connectionWindow += bytes;
+    else if (call !== undefined) call.sendWindow += bytes;
     this.#sendPending();
   }
 
@@ -323,14 +328,14 @@ export class Http2Connection implements Connection {
     const call = this.#calls.get(stream);
     if (call === undefined) return;
     this.#calls.delete(stream);
-    call.done(call.bytes < GRPC_HEADER_BYTES ? null : call.bytes - GRPC_HEADER_BYTES);
+    call.onResponse(call.responseBytes < GRPC_HEADER_BYTES ? null : call.responseBytes - GRPC_HEADER_BYTES);
   }
 
   #close(error: Error): void {
-    if (this.#closed) return;
-    this.#closed = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#socket.destroy();
-    for (const { done } of this.#calls.values()) done(null);
+    for (const { onResponse } of this.#calls.values()) onResponse(null);
     this.#calls.clear();
     this.#onClosed(error);
   }

@@ -78,11 +78,11 @@ class IdleSampler {
   #initialCpuMs: readonly number[] = [];
   #initialElectionCounts: readonly number[] = [];
   #elections = 0;
-  #residentBytes: readonly number[];
+  #peakResidentBytes: readonly number[];
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
-    this.#residentBytes = cluster.members.map(() => 0);
+    this.#peakResidentBytes = cluster.members.map(() => 0);
   }
 
   async start(): Promise<void> {
@@ -93,7 +93,7 @@ class IdleSampler {
 
   async sample(): Promise<void> {
     const bytes = this.cluster.residentBytes();
-    this.#residentBytes = this.#residentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
+    this.#peakResidentBytes = this.#peakResidentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
     const counts = await readElectionCounts(this.cluster);
     this.#elections = Math.max(...counts.map((count, i) => count - (this.#initialElectionCounts[i] ?? 0)));
   }
@@ -103,7 +103,7 @@ class IdleSampler {
     const coreShares = this.cluster.cpuMsByMember().map((cpuMs, i) => (cpuMs - (this.#initialCpuMs[i] ?? 0)) / idleMs);
     const { name: store } = this.cluster;
     const load = loadavg()[0] ?? 0;
-    return { store, idleMs, load, coreShares, residentBytes: this.#residentBytes, elections: this.#elections };
+    return { store, idleMs, load, coreShares, residentBytes: this.#peakResidentBytes, elections: this.#elections };
   }
 }
 

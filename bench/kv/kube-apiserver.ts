@@ -63,9 +63,9 @@ export class KubeApiServer {
   }
 
   /** Creates `count` ConfigMaps. Throws if any request is rejected. */
-  async create(count: number): Promise<void> {
+  async createObjects(count: number): Promise<void> {
     const end = this.#createdCount + count;
-    const caller = async (): Promise<void> => {
+    const runCaller = async (): Promise<void> => {
       while (this.#createdCount < end) {
         const object = {
           metadata: { name: `object-${this.#createdCount++}` },
@@ -75,7 +75,7 @@ export class KubeApiServer {
         if (status !== 201) throw new Error(`kube-apiserver rejected a create request with status ${status}`);
       }
     };
-    await Promise.all(Array.from({ length: CALLERS }, caller));
+    await Promise.all(Array.from({ length: CALLERS }, runCaller));
   }
 
   async stop(): Promise<void> {

@@ -4,15 +4,15 @@ import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { Cluster, installedStores } from './cluster.ts';
-import { Load, type Slice } from './load.ts';
+import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
 const KEYS = 10_000;
 const OPERATIONS = ['put', 'read', 'serializable'] as const;
-const FULL = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
-const QUICK = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
+const FULL_PLAN = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
 /** Warms up the JIT compiler. Cold code is several times slower. */
 const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
@@ -52,11 +52,13 @@ export interface KvReport {
 }
 
 export async function benchKv(progress: (line: string) => void, quick: boolean): Promise<KvReport> {
-  const plan = quick ? QUICK : FULL;
-  const loads: Load<Operation>[] = [];
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
+  const loads: LoadGenerator<Operation>[] = [];
   for (const name of installedStores()) {
     const cluster = await Cluster.start({ name, members: MEMBERS });
-    loads.push(await Load.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }));
+    loads.push(
+      await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
+    );
   }
   await warmUp(loads);
   const rows: Row[] = [];
@@ -85,29 +87,29 @@ export function describeMachine(): Pick<KvReport, 'load' | 'memoryFileSystem' | 
 }
 
 /** Writes the keys for the reads, and warms up the JIT compiler. */
-async function warmUp(loads: readonly Load<Operation>[]): Promise<void> {
-  for (const load of loads) await load.fill('put');
+async function warmUp(loads: readonly LoadGenerator<Operation>[]): Promise<void> {
+  for (const load of loads) await load.preloadKeys('put');
   for (const operation of OPERATIONS) {
     for (const load of loads) await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs));
   }
 }
 
 /** Warms up by request count. A fixed duration would give the slower store less warm-up. */
-export async function warmUpByCount(measure: Measure, requests: number = WARM_UP.requests): Promise<void> {
+export async function warmUpByCount(measure: MeasureSlice, requests: number = WARM_UP.requests): Promise<void> {
   for (let done = 0, slices = 0; done < requests && slices < WARM_UP.maxSlices; slices++) {
     done += (await measure(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }
 
 /** Runs the load for about the given duration, and returns the measurements. */
-export type Measure = (durationMs: number) => Promise<Slice>;
+export type MeasureSlice = (durationMs: number) => Promise<Slice>;
 
 /**
  * Measures in alternating rounds, in both orders, so that other load affects all subjects equally. Returns the slices
  * by subject.
  */
 export async function measureAlternating(
-  measures: readonly Measure[],
+  measures: readonly MeasureSlice[],
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Slice[][]> {
   const slices = measures.map((): Slice[] => []);
@@ -168,7 +170,7 @@ export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' |
   return report.memoryFileSystem ? [baselineNote, tmpfsWarning] : [baselineNote];
 }
 
-const NAMES: Readonly<Record<Operation, string>> = {
+const OPERATION_LABELS: Readonly<Record<Operation, string>> = {
   put: 'put',
   read: 'linearizable read',
   serializable: 'serializable read',
@@ -190,34 +192,34 @@ export function formatTimesTable(stores: readonly (readonly [string, readonly nu
 export function formatKvTable({ rows }: KvReport): string {
   const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
   const lines = rows.map(({ operation, callers, polder, etcd }) => {
-    const ratio = (figure: (measured: LoadSummary) => number): string =>
-      etcd === null ? '' : (figure(polder) / figure(etcd)).toFixed(2);
+    const ratioToEtcd = (metric: (summary: LoadSummary) => number): string =>
+      etcd === null ? '' : (metric(polder) / metric(etcd)).toFixed(2);
     return [
-      NAMES[operation],
+      OPERATION_LABELS[operation],
       String(callers),
       formatInteger(polder.opsPerSecond),
       etcd === null ? '' : formatInteger(etcd.opsPerSecond),
-      ratio(({ opsPerSecond }) => opsPerSecond),
-      ratio(({ p99Ms }) => p99Ms),
+      ratioToEtcd(({ opsPerSecond }) => opsPerSecond),
+      ratioToEtcd(({ p99Ms }) => p99Ms),
       formatInteger(polder.serverCpuUs),
       etcd === null ? '' : formatInteger(etcd.serverCpuUs),
-      ratio(({ serverCpuUs }) => serverCpuUs),
+      ratioToEtcd(({ serverCpuUs }) => serverCpuUs),
     ];
   });
   return markdownTable(['operation', 'callers', ...columns], lines);
 }
 
-function formatLine({ operation, callers }: Row, store: string, measured: LoadSummary): string {
+function formatLine({ operation, callers }: Row, store: string, summary: LoadSummary): string {
   return [
     operation.padEnd(12),
     String(callers).padStart(7),
     store.padEnd(6),
-    measured.opsPerSecond.toFixed(0).padStart(11),
-    measured.p50Ms.toFixed(2).padStart(8),
-    measured.p99Ms.toFixed(2).padStart(8),
-    measured.serverCpuUs.toFixed(1).padStart(17),
-    measured.loaderCpuUs.toFixed(1).padStart(9),
-    `${(measured.loaderShare * 100).toFixed(0)} %`.padStart(12),
+    summary.opsPerSecond.toFixed(0).padStart(11),
+    summary.p50Ms.toFixed(2).padStart(8),
+    summary.p99Ms.toFixed(2).padStart(8),
+    summary.serverCpuUs.toFixed(1).padStart(17),
+    summary.loaderCpuUs.toFixed(1).padStart(9),
+    `${(summary.loaderShare * 100).toFixed(0)} %`.padStart(12),
   ].join('  ');
 }
 

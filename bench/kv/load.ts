@@ -7,13 +7,13 @@ import type { ProcessMember } from '@polder/test-support/process-cluster';
 import type { Cluster } from './cluster.ts';
 import type { Connection } from './connection.ts';
 import { Http2Connection } from './http2-connection.ts';
-import type { Requests } from './template.ts';
+import type { RequestTemplate } from './template.ts';
 
 const CONNECTIONS = 16;
-const LATENCIES_MAX = 4_000_000;
-const FILLING_CALLERS = 256;
+const MAX_LATENCY_SAMPLES = 4_000_000;
+const PRELOAD_CALLERS = 256;
 /** Maximum bytes in flight while keys are preloaded, so that no request takes seconds. */
-const FILLING_BYTES = 4 * 1024 * 1024;
+const PRELOAD_BYTES = 4 * 1024 * 1024;
 
 /** The measurements of one time slice of load. "Loader" is the load generator. */
 export interface Slice {
@@ -24,7 +24,7 @@ export interface Slice {
   readonly loaderCpuMs: number;
 }
 
-export type RequestFactory<Operation extends string> = (operation: Operation, value: Uint8Array) => Requests;
+export type RequestFactory<Operation extends string> = (operation: Operation, value: Uint8Array) => RequestTemplate;
 
 export interface LoadOptions<Operation extends string> {
   readonly cluster: Cluster;
@@ -38,7 +38,7 @@ export interface LoadOptions<Operation extends string> {
   readonly connections?: number;
 }
 
-export class Load<Operation extends string> {
+export class LoadGenerator<Operation extends string> {
   readonly cluster: Cluster;
   readonly #createRequests: RequestFactory<Operation>;
   readonly #keys: number;
@@ -55,7 +55,7 @@ export class Load<Operation extends string> {
     this.#connections = connections;
   }
 
-  static async start<Operation extends string>(options: LoadOptions<Operation>): Promise<Load<Operation>> {
+  static async start<Operation extends string>(options: LoadOptions<Operation>): Promise<LoadGenerator<Operation>> {
     const { members } = options.cluster;
     const { connect = connectGrpc } = options;
     const connections: Connection[] = [];
@@ -64,30 +64,30 @@ export class Load<Operation extends string> {
       if (member === undefined) throw new Error('the cluster has no members');
       connections.push(await connect(member));
     }
-    return new Load(options, connections);
+    return new LoadGenerator(options, connections);
   }
 
   /** Writes every key once, so that reads find them. */
-  async fill(write: Operation): Promise<void> {
-    const { path, buildRequest } = this.#createRequests(write, this.#value);
+  async preloadKeys(writeOperation: Operation): Promise<void> {
+    const { path, buildRequest } = this.#createRequests(writeOperation, this.#value);
     let next = 0;
-    const callers = Math.min(FILLING_CALLERS, Math.ceil(FILLING_BYTES / this.#value.length));
+    const callers = Math.min(PRELOAD_CALLERS, Math.ceil(PRELOAD_BYTES / this.#value.length));
     await this.#runCallers(callers, (connection, finish) => {
-      const step = (): void => {
+      const writeNextKey = (): void => {
         if (next >= this.#keys) return finish(null);
         connection.call(path, buildRequest(next++), (bytes) => {
-          if (bytes === null) finish(new Error(`${this.cluster.name} rejected a ${write}`));
-          else step();
+          if (bytes === null) finish(new Error(`${this.cluster.name} rejected a ${writeOperation}`));
+          else writeNextKey();
         });
       };
-      step();
+      writeNextKey();
     });
   }
 
   /** Measures one time slice. A failed request ends the benchmark, so that errors never count as throughput. */
   async run(operation: Operation, callers: number, durationMs: number): Promise<Slice> {
     const { path, minResponseBytes, buildRequest } = this.#createRequests(operation, this.#value);
-    const latenciesMs = new Float64Array(LATENCIES_MAX);
+    const latenciesMs = new Float64Array(MAX_LATENCY_SAMPLES);
     let count = 0;
     const serverBefore = this.cluster.cpuMs();
     const loaderBefore = process.cpuUsage();

@@ -21,47 +21,49 @@ const GREY = '#808080';
 export function drawPanels(panels: readonly Panel[], columns: number): string {
   const panelSvgs = panels.map((panel, i) => {
     const [x, y] = [(i % columns) * WIDTH, Math.floor(i / columns) * HEIGHT];
-    return `<g transform="translate(${x} ${y})">${draw(panel)}</g>`;
+    return `<g transform="translate(${x} ${y})">${drawPanel(panel)}</g>`;
   });
   const [width, height] = [WIDTH * columns, HEIGHT * Math.ceil(panels.length / columns)];
   const openingTag = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}"`;
   return `${openingTag} font-family="system-ui, sans-serif" font-size="11">\n${panelSvgs.join('\n')}\n</svg>\n`;
 }
 
-function draw({ title, xLabel, lines }: Panel): string {
+function drawPanel({ title, xLabel, lines }: Panel): string {
   const points = lines.flatMap((line) => line.points);
   const xs = [...new Set(points.map(({ x }) => x))].sort((a, b) => a - b);
   const [logMin, logMax] = [Math.log(xs[0] ?? 1), Math.log(xs.at(-1) ?? 10)];
   const yMax = roundUp(Math.max(1, ...points.map(({ y }) => y)));
-  const x = (value: number): number =>
+  const scaleX = (value: number): number =>
     LEFT + ((Math.log(value) - logMin) / (logMax - logMin || 1)) * (WIDTH - LEFT - RIGHT);
-  const y = (value: number): number => HEIGHT - BOTTOM - (value / yMax) * (HEIGHT - TOP - BOTTOM);
+  const scaleY = (value: number): number => HEIGHT - BOTTOM - (value / yMax) * (HEIGHT - TOP - BOTTOM);
   const parts = [
-    text(LEFT, 14, title, 'font-weight="600"'),
-    text(WIDTH - RIGHT, HEIGHT - 6, xLabel, 'text-anchor="end"'),
+    drawText(LEFT, 14, title, 'font-weight="600"'),
+    drawText(WIDTH - RIGHT, HEIGHT - 6, xLabel, 'text-anchor="end"'),
   ];
   for (const fraction of [0, 0.5, 1]) {
-    const gridY = y(yMax * fraction);
+    const gridY = scaleY(yMax * fraction);
     parts.push(
-      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${round(gridY)}" y2="${round(gridY)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
-      text(LEFT - 6, gridY + 4, (yMax * fraction).toLocaleString('en'), 'text-anchor="end"'),
+      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${formatPx(gridY)}" y2="${formatPx(gridY)}" stroke="${GREY}" stroke-opacity="0.35"/>`,
+      drawText(LEFT - 6, gridY + 4, (yMax * fraction).toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const value of xs) {
-    parts.push(text(x(value), HEIGHT - BOTTOM + 14, value.toLocaleString('en'), 'text-anchor="middle"'));
+    parts.push(drawText(scaleX(value), HEIGHT - BOTTOM + 14, value.toLocaleString('en'), 'text-anchor="middle"'));
   }
   for (const [i, line] of lines.entries()) {
     const path = line.points.map(
-      (point, index) => `${index === 0 ? 'M' : 'L'}${round(x(point.x))} ${round(y(point.y))}`,
+      (point, index) => `${index === 0 ? 'M' : 'L'}${formatPx(scaleX(point.x))} ${formatPx(scaleY(point.y))}`,
     );
     parts.push(`<path d="${path.join('')}" fill="none" stroke="${line.color}" stroke-width="1.8"/>`);
     for (const point of line.points) {
-      parts.push(`<circle cx="${round(x(point.x))}" cy="${round(y(point.y))}" r="2.5" fill="${line.color}"/>`);
+      parts.push(
+        `<circle cx="${formatPx(scaleX(point.x))}" cy="${formatPx(scaleY(point.y))}" r="2.5" fill="${line.color}"/>`,
+      );
     }
     const legendX = LEFT + i * 80;
     parts.push(
       `<line x1="${legendX}" x2="${legendX + 14}" y1="25" y2="25" stroke="${line.color}" stroke-width="2.5"/>`,
-      text(legendX + 18, 29, line.name, 'font-size="10"'),
+      drawText(legendX + 18, 29, line.name, 'font-size="10"'),
     );
   }
   return parts.join('\n');
@@ -73,10 +75,10 @@ function roundUp(value: number): number {
   return power * ([1, 2, 5, 10].find((factor) => factor * power >= value) ?? 10);
 }
 
-function text(x: number, y: number, content: string, attributes: string): string {
-  return `<text x="${round(x)}" y="${round(y)}" fill="${GREY}" ${attributes}>${content}</text>`;
+function drawText(x: number, y: number, content: string, attributes: string): string {
+  return `<text x="${formatPx(x)}" y="${formatPx(y)}" fill="${GREY}" ${attributes}>${content}</text>`;
 }
 
-function round(value: number): string {
+function formatPx(value: number): string {
   return value.toFixed(1);
 }

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { measureSlice } from '../embedded.ts';
-import { startEmbeddedCluster } from '../embedded-trio.ts';
+import { startEmbeddedCluster } from '../embedded-cluster.ts';
 import { selectNames } from '../options.ts';
 import { createPolderRequests, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
 import { drawFlameGraphWithin, type Frame, readProfiles, selfTimes } from './flame-graph.ts';
-import { Load } from './load.ts';
+import { LoadGenerator } from './load.ts';
 import { startRecording } from './recording.ts';
 import type { Operation } from './requests.ts';
 import { measurePolderStart } from './up.ts';
@@ -26,8 +26,8 @@ const ROWS = [
   'up',
 ] as const;
 const MEMBERS = 3;
-const FULL = { warmUpMs: 5_000, measureMs: 8_000, idleMs: 60_000 } as const;
-const QUICK = { warmUpMs: 1_000, measureMs: 1_000, idleMs: 5_000 } as const;
+const FULL_PLAN = { warmUpMs: 5_000, measureMs: 8_000, idleMs: 60_000 } as const;
+const QUICK_PLAN = { warmUpMs: 1_000, measureMs: 1_000, idleMs: 5_000 } as const;
 const EMBEDDED_CALLERS = 256;
 const SIGNAL_TIMEOUT_MS = 20_000;
 const SETTLE_MS = 2_000;
@@ -37,7 +37,7 @@ const FOLDER = 'bench-profiles';
 const FILE_BYTES_MAX = 200_000;
 
 type Row = (typeof ROWS)[number];
-type Plan = typeof FULL | typeof QUICK;
+type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
 
 interface ProfileReport {
   readonly row: Row;
@@ -56,7 +56,7 @@ export async function benchProfiles(
   quick: boolean,
   { rows, out }: ProfileOptions,
 ): Promise<ProfileReport[]> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const reports: ProfileReport[] = [];
   for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`profiling ${row}`);
@@ -67,12 +67,12 @@ export async function benchProfiles(
 
 async function profile(row: Row, plan: Plan, folder: string): Promise<ProfileReport> {
   const directory = temporaryDirectory();
-  const title = await record(row, plan, directory);
-  return write(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
+  const title = await recordProfiles(row, plan, directory);
+  return writeFlameGraph(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
 }
 
 /** Writes profiles into `directory`, and returns their title. */
-function record(row: Row, plan: Plan, directory: string): Promise<string> {
+function recordProfiles(row: Row, plan: Plan, directory: string): Promise<string> {
   switch (row) {
     case 'puts-256':
       return profileLoad('put', 256, plan, directory);
@@ -100,8 +100,13 @@ async function profileLoad(
   directory: string,
 ): Promise<string> {
   const cluster = await startProfiledCluster(directory);
-  const load = await Load.start({ cluster, createRequests: createPolderRequests, keys: 10_000, valueBytes: 256 });
-  await load.fill('put');
+  const load = await LoadGenerator.start({
+    cluster,
+    createRequests: createPolderRequests,
+    keys: 10_000,
+    valueBytes: 256,
+  });
+  await load.preloadKeys('put');
   await load.run(operation, callers, plan.warmUpMs);
   await recordMembers(cluster, directory, () => load.run(operation, callers, plan.measureMs));
   load.close();
@@ -162,7 +167,7 @@ async function profileUp(directory: string): Promise<string> {
   return `polder up and its ${MEMBERS} members, from startup through the first write to exit`;
 }
 
-function write(row: Row, folder: string, title: string, root: Frame): ProfileReport {
+function writeFlameGraph(row: Row, folder: string, title: string, root: Frame): ProfileReport {
   mkdirSync(folder, { recursive: true });
   const file = join(folder, `${row}.svg`);
   writeFileSync(file, drawFlameGraphWithin(FILE_BYTES_MAX, root, title));

@@ -1,11 +1,11 @@
 /** Encodes protobuf fields. */
 
-export function bytesField(number: number, bytes: Uint8Array): Uint8Array {
-  return Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(bytes.length)]), bytes]);
+export function bytesField(fieldNumber: number, bytes: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from([(fieldNumber << 3) | 2, ...varint(bytes.length)]), bytes]);
 }
 
-export function varintField(number: number, value: number): Uint8Array {
-  return Buffer.from([number << 3, ...varint(value)]);
+export function varintField(fieldNumber: number, value: number): Uint8Array {
+  return Buffer.from([fieldNumber << 3, ...varint(value)]);
 }
 
 function varint(value: number): number[] {

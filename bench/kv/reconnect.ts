@@ -15,7 +15,7 @@ import { type ComparedStore, installedStores } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
 import { track, untrack } from './running.ts';
 
-const MEMBERS = [1, 2, 3];
+const MEMBER_IDS = [1, 2, 3];
 /**
  * One short and one long partition. They recover differently, because TCP retransmits with exponential backoff and
  * members replace silent connections after 5 s.
@@ -74,7 +74,7 @@ function connectMembers(): void {
   execFileSync('mount', ['-t', 'tmpfs', 'none', '/run/netns']);
   ip('link', 'add', 'switch', 'type', 'bridge');
   ip('link', 'set', 'switch', 'up');
-  for (const id of MEMBERS) {
+  for (const id of MEMBER_IDS) {
     const ipInNamespace = (...args: readonly string[]): void => ip('-n', `m${id}`, ...args);
     ip('netns', 'add', `m${id}`);
     ip('link', 'add', `peer${id}`, 'type', 'veth', 'peer', 'name', 'peers', 'netns', `m${id}`);
@@ -98,16 +98,19 @@ function detachFromBridge(id: number): void {
 }
 
 function buildCommand(store: ComparedStore, id: number, root: string): string[] {
-  const [peer, client] = [(each: number) => `10.9.0.${each}:2380`, (each: number) => `10.8.${each}.2:2379`];
+  const [peerAddress, clientAddress] = [
+    (each: number) => `10.9.0.${each}:2380`,
+    (each: number) => `10.8.${each}.2:2379`,
+  ];
   if (store === 'polder') {
-    const list = MEMBERS.map((each) => `m${each}=${each}@${peer(each)}/${client(each)}`).join();
+    const list = MEMBER_IDS.map((each) => `m${each}=${each}@${peerAddress(each)}/${clientAddress(each)}`).join();
     const flags = ['--name', `m${id}`, '--members', list, '--data', join(root, `m${id}`), '--log-level', 'fatal'];
     return [process.execPath, POLDER, 'serve', ...flags];
   }
-  const [peerUrl, clientUrl] = [`http://${peer(id)}`, `http://${client(id)}`];
-  const list = MEMBERS.map((each) => `m${each}=http://${peer(each)}`).join();
-  const urls = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
-  const clients = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl];
+  const [peerUrl, clientUrl] = [`http://${peerAddress(id)}`, `http://${clientAddress(id)}`];
+  const list = MEMBER_IDS.map((each) => `m${each}=http://${peerAddress(each)}`).join();
+  const peerFlags = ['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl];
+  const clientFlags = ['--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl];
   return [
     'etcd',
     '--name',
@@ -116,8 +119,8 @@ function buildCommand(store: ComparedStore, id: number, root: string): string[] 
     join(root, `m${id}`),
     '--initial-cluster',
     list,
-    ...urls,
-    ...clients,
+    ...peerFlags,
+    ...clientFlags,
   ];
 }
 
@@ -164,24 +167,24 @@ async function measureOutageMs(id: number): Promise<number> {
 async function main(store: ComparedStore, rounds: number): Promise<void> {
   const root = temporaryDirectory();
   connectMembers();
-  const children = MEMBERS.map((id) => {
+  const children = MEMBER_IDS.map((id) => {
     const [command, args] = withParentDeathSignal('ip', ['netns', 'exec', `m${id}`, ...buildCommand(store, id, root)]);
     return spawn(command, args, { stdio: 'ignore' });
   });
   try {
-    await Promise.all(MEMBERS.map(putUntilAcknowledged));
+    await Promise.all(MEMBER_IDS.map(putUntilAcknowledged));
     const reports: ReconnectReport[] = [];
     for (const cutS of PARTITION_SECONDS) {
       const outagesMs: number[] = [];
       for (let round = 0; round < rounds; round++) {
         // Rotates over the members, because any of them may lead.
-        const id = MEMBERS[round % MEMBERS.length] as number;
+        const id = MEMBER_IDS[round % MEMBER_IDS.length] as number;
         detachFromBridge(id);
         // Varies the duration by a fraction of a second, because both stores act at fixed intervals.
         await sleep(cutS * 1_000 + (round / rounds) * 1_000);
         attachToBridge(id);
         outagesMs.push(await measureOutageMs(id));
-        await Promise.all(MEMBERS.map(putUntilAcknowledged));
+        await Promise.all(MEMBER_IDS.map(putUntilAcknowledged));
       }
       reports.push({ store, cutS, outagesMs });
     }

@@ -1,12 +1,12 @@
 /** Pre-encoded requests for etcd's gRPC API. */
 import { bytesField, varintField } from './protobuf.ts';
-import { createTemplate, placeholderKey, type Requests } from './template.ts';
+import { createTemplate, placeholderKey, type RequestTemplate } from './template.ts';
 
 export type Operation = 'put' | 'read' | 'serializable';
 
 const KEY = placeholderKey('bench/');
 
-export function createKvRequests(operation: Operation, value: Uint8Array): Requests {
+export function createKvRequests(operation: Operation, value: Uint8Array): RequestTemplate {
   const buildRequest = createTemplate(
     Buffer.concat([bytesField(1, Buffer.from(KEY)), encodeOtherFields(operation, value)]),
     KEY,

@@ -10,22 +10,22 @@ interface Stoppable {
   kill?(): void;
 }
 
-const running = new Set<Stoppable>();
+const trackedResources = new Set<Stoppable>();
 
 export function track(resource: Stoppable): void {
-  running.add(resource);
+  trackedResources.add(resource);
 }
 
 export function untrack(resource: Stoppable): void {
-  running.delete(resource);
+  trackedResources.delete(resource);
 }
 
 export async function stopAll(): Promise<void> {
-  await Promise.all([...running].map((each) => each.stop()));
+  await Promise.all([...trackedResources].map((each) => each.stop()));
 }
 
 export function killAll(): void {
-  for (const each of running) {
+  for (const each of trackedResources) {
     try {
       each.kill?.();
     } catch (error) {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
-import { Cluster, installedStores, put, type StoreName } from './cluster.ts';
+import { Cluster, installedStores, type StoreName, sendProbePut } from './cluster.ts';
 import { formatTimesTable, median } from './kv.ts';
 import { findFreePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';
@@ -29,7 +29,7 @@ export interface StartupReport {
   readonly firstWritesMs: readonly number[];
 }
 
-type Endpoint = Parameters<typeof put>[0];
+type Endpoint = Parameters<typeof sendProbePut>[0];
 
 /** Measures the stores in alternating rounds. */
 export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<StartupReport[]> {
@@ -100,7 +100,7 @@ async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> 
   let isWritten = false;
   const attempts = endpoints.map(async (endpoint) => {
     while (!isWritten && performance.now() < endMs) {
-      if (await put(endpoint, ATTEMPT_TIMEOUT_MS)) isWritten = true;
+      if (await sendProbePut(endpoint, ATTEMPT_TIMEOUT_MS)) isWritten = true;
       else await sleep(RETRY_MS);
     }
   });

@@ -17,17 +17,17 @@ export async function measureHeapBytes(page: Page): Promise<number> {
   // Chromium responds after it has reported all existing workers.
   await session.send('Target.setAutoAttach', { autoAttach: true, waitForDebuggerOnStart: false, flatten: false });
   await session.send('HeapProfiler.collectGarbage');
-  let bytes = sum(await session.send('Runtime.getHeapUsage'));
+  let bytes = totalBytes(await session.send('Runtime.getHeapUsage'));
   for (const worker of workers) {
     await sendToWorker(session, worker, 'HeapProfiler.collectGarbage');
-    bytes += sum((await sendToWorker(session, worker, 'Runtime.getHeapUsage')) as HeapUsage);
+    bytes += totalBytes((await sendToWorker(session, worker, 'Runtime.getHeapUsage')) as HeapUsage);
   }
   if (workers.length === 0) throw new Error('The page has no engine worker.');
   await session.detach();
   return bytes;
 }
 
-function sum({ usedSize, embedderHeapUsedSize, backingStorageSize }: HeapUsage): number {
+function totalBytes({ usedSize, embedderHeapUsedSize, backingStorageSize }: HeapUsage): number {
   return usedSize + embedderHeapUsedSize + backingStorageSize;
 }
 

@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { rolldown } from 'rolldown';
 import { measureHeapBytes } from './heap.ts';
-import { ServedLab } from './served.ts';
+import { ServedLab } from './served-lab.ts';
 
 export interface LabFigure {
   /** The name of the metric. */

@@ -29,9 +29,9 @@ const FRAME_S = 1 / 60;
 async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
   if (stage === null) throw new Error('The page has no .stage element.');
-  const box = document.createElement('div');
-  box.className = 'stage';
-  stage.replaceChildren(box);
+  const container = document.createElement('div');
+  container.className = 'stage';
+  stage.replaceChildren(container);
   const recording = buildRecording(members, flights, isCut);
   const times: number[] = [];
   let atUs = FLIGHT_US;
@@ -40,15 +40,15 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
     const startMs = performance.now();
     const playbackSpeed = playbackSpeedAt(recording, atUs);
     const scene = sceneAt(recording, atUs, playbackSpeed);
-    render(<Ring scene={scene} />, box);
-    box.getBoundingClientRect();
+    render(<Ring scene={scene} />, container);
+    container.getBoundingClientRect();
     if (frame >= WARM_UP_FRAMES) times.push(performance.now() - startMs);
     atUs += playbackSpeed * FRAME_S;
     if (scene.flights.length < flights * 0.95) throw new Error(`Only ${scene.flights.length} messages are in flight.`);
   }
-  const drawnCount = box.querySelectorAll('.replica').length;
+  const drawnCount = container.querySelectorAll('.replica').length;
   if (drawnCount !== members) throw new Error(`The picture shows ${drawnCount} replicas instead of ${members}.`);
-  render(null, box);
+  render(null, container);
   return times;
 }
 
@@ -56,7 +56,7 @@ async function timesOf({ members, flights, frames, isCut }: FrameOptions): Promi
  * Builds a recording of a few hundred frames in which a leader replicates an entry, with `inFlight` messages in flight
  * at all times.
  */
-function buildRecording(size: number, inFlight: number, isCut: boolean): Recording {
+function buildRecording(size: number, inFlight: number, isPartitioned: boolean): Recording {
   const recording = new Recording(size);
   const endUs = 20 * FLIGHT_US;
   const ids = Array.from({ length: size }, (_, i) => i + 1);
@@ -104,7 +104,7 @@ function buildRecording(size: number, inFlight: number, isCut: boolean): Recordi
     timers,
     flights,
     redirected: [],
-    cuts: isCut ? [{ atUs: 0, links: cutBetween(ids.slice(size / 2), size) }] : [],
+    cuts: isPartitioned ? [{ atUs: 0, links: cutBetween(ids.slice(size / 2), size) }] : [],
     moments: [],
     faults: [],
     history: [],

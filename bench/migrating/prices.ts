@@ -15,16 +15,16 @@ export type ServiceMode = 'well' | 'hiccup' | 'slow' | 'down';
 
 export interface PriceService {
   readonly url: string;
-  requests: number;
+  requestCount: number;
   /** Sets the mode for subsequent requests. */
-  set(mode: ServiceMode): void;
+  setMode(mode: ServiceMode): void;
   stop(): void;
 }
 
 export async function startPriceService(): Promise<PriceService> {
   let mode: ServiceMode = 'well';
   const server: Server = createServer((request, response) => {
-    service.requests++;
+    service.requestCount++;
     const currentMode = mode;
     if (currentMode === 'hiccup') mode = 'well';
     if (currentMode === 'slow') return;
@@ -36,8 +36,8 @@ export async function startPriceService(): Promise<PriceService> {
   });
   const service: PriceService = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    requests: 0,
-    set: (next) => {
+    requestCount: 0,
+    setMode: (next) => {
       mode = next;
     },
     stop: () => {

@@ -27,13 +27,13 @@ async function runScenario(createClient: (url: string) => PriceClient): Promise<
   for (const [mode, calls] of PHASES) {
     // Wait long enough for an open breaker to become half-open.
     await sleep(400);
-    service.set(mode);
+    service.setMode(mode);
     const phaseOutcomes: CallOutcome[] = [];
     for (let call = 0; call < calls; call++) phaseOutcomes.push(await client.price('ACME'));
     outcomes.push(phaseOutcomes);
   }
   service.stop();
-  return { outcomes, requests: service.requests };
+  return { outcomes, requests: service.requestCount };
 }
 
 let hasMismatch = false;

@@ -7,7 +7,7 @@ const QUANTILES = [0.5, 0.9, 0.99] as const;
 /** Samples in milliseconds. */
 export interface Measurements {
   /** Latencies of strong requests, keyed by operation and member, as in `read m1`. */
-  readonly strong: Map<string, number[]>;
+  readonly strongLatencies: Map<string, number[]>;
   /** Times from the acknowledgement of a write until it was visible, by writer and reader. */
   readonly visibilityDelays: Map<string, number[]>;
 }
@@ -47,14 +47,14 @@ export interface AgreementReport {
 }
 
 export function compare(calibration: Calibration, measurements: Measurements, plan: PlanReport): AgreementReport {
-  const clientMs = quantile(calibration.client, 0.5);
-  const rows = [...measurements.strong].map(([name, samples]) => buildRow(plan, name, samples));
+  const clientMs = quantile(calibration.clientOverheadMs, 0.5);
+  const rows = [...measurements.strongLatencies].map(([name, samples]) => buildRow(plan, name, samples));
   const sightings = [...measurements.visibilityDelays].map(([name, samples]) =>
     buildVisibilityDelay(plan, name, samples),
   );
   const maxError = (index: number): number => Math.max(...rows.map((row) => Math.abs(relativeError(row, index))));
   return {
-    links: [...calibration.links].map(([between, samples]) => ({
+    links: [...calibration.linkLatenciesMs].map(([between, samples]) => ({
       between,
       roundTripMs: quantile(samples, 0.5) - clientMs,
     })),
@@ -92,8 +92,13 @@ function buildVisibilityDelay(
       each.written === 'eventual' && each.read === 'eventual' && each.writer === writer && each.reader === reader,
   );
   const step = planned?.seen.findIndex((share) => (share ?? 0) >= 0.5) ?? -1;
-  const atMs = (index: number): number => (probedUs[index] ?? Number.POSITIVE_INFINITY) / 1_000;
-  return { writer, reader, measuredMs: quantile(samples, 0.5), plannedMs: [step > 0 ? atMs(step - 1) : 0, atMs(step)] };
+  const probeTimeMs = (index: number): number => (probedUs[index] ?? Number.POSITIVE_INFINITY) / 1_000;
+  return {
+    writer,
+    reader,
+    measuredMs: quantile(samples, 0.5),
+    plannedMs: [step > 0 ? probeTimeMs(step - 1) : 0, probeTimeMs(step)],
+  };
 }
 
 function distanceFromInterval({ measuredMs, plannedMs: [from, to] }: VisibilityDelay): number {
@@ -105,7 +110,7 @@ function relativeError({ planned, measured }: Row, index: number): number {
 }
 
 export function formatAgreement(report: AgreementReport): string {
-  const ms = (value: number): string => value.toFixed(1).padStart(7);
+  const formatMs = (value: number): string => value.toFixed(1).padStart(7);
   const links = report.links.map(({ between, roundTripMs }) => `${between} ${roundTripMs.toFixed(1)}`).join(', ');
   const [minDiskMs, maxDiskMs] = report.diskMs;
   const lines = [
@@ -116,7 +121,7 @@ export function formatAgreement(report: AgreementReport): string {
   for (const row of report.rows) {
     const cells = QUANTILES.map((_, i) => {
       const error = i < 2 ? `${(100 * relativeError(row, i)).toFixed(1)} %`.padStart(8) : '';
-      return `${ms(row.planned[i] ?? 0)} ${ms(row.measured[i] ?? 0)}${error}`;
+      return `${formatMs(row.planned[i] ?? 0)} ${formatMs(row.measured[i] ?? 0)}${error}`;
     });
     lines.push(`  ${row.what.padEnd(22)} ${cells.join('    ')}`);
   }
@@ -129,7 +134,7 @@ export function formatAgreement(report: AgreementReport): string {
   }
   const errors = [report.medianError, report.p90Error, report.sightingError];
   const [median, p90, visibilityError] = errors.map((error) => `${(100 * error).toFixed(1)} %`);
-  const within = `${report.sightingsWithin} of ${report.sightings.length} visibility delays as predicted, the others at most ${visibilityError} off`;
-  lines.push(`  max error at p50 ${median}, at p90 ${p90}; ${within}`);
+  const visibilitySummary = `${report.sightingsWithin} of ${report.sightings.length} visibility delays as predicted, the others at most ${visibilityError} off`;
+  lines.push(`  max error at p50 ${median}, at p90 ${p90}; ${visibilitySummary}`);
   return lines.join('\n');
 }

@@ -19,27 +19,32 @@ const DELAYS: readonly (readonly [from: string, to: string, delayMs: number])[] 
   ['m2', 'm3', 45],
 ];
 /** Each round includes both calibration and measurement, so that changes in background load affect both. */
-const FULL = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
-const QUICK = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
+const FULL_PLAN = { rounds: 8, samples: 25, requests: 25, sightings: 8 };
+const QUICK_PLAN = { rounds: 3, samples: 15, requests: 15, sightings: 5 };
 /** Number of requests before the measurements, because a new process is slower. */
-const WARM_UP = 40;
+const WARM_UP_REQUESTS = 40;
 /** Number of keys. Requests cycle through them, so that no strong read overlaps a write to the same key. */
 const KEYS = 20;
 
-type Sizes = typeof FULL;
+type SampleCounts = typeof FULL_PLAN;
 type Members = readonly ProcessMember[];
 
 export async function benchAgreement(progress: (line: string) => void, quick: boolean): Promise<AgreementReport> {
-  const sizes = quick ? QUICK : FULL;
+  const sizes = quick ? QUICK_PLAN : FULL_PLAN;
   progress('starting three members');
   const cluster = await startBreakablePolder();
   const { members } = cluster;
-  const calibration: Calibration = { links: new Map(), client: [], weakWrites: [], eventualWrites: [] };
-  const measurements: Measurements = { strong: new Map(), visibilityDelays: new Map() };
+  const calibration: Calibration = {
+    linkLatenciesMs: new Map(),
+    clientOverheadMs: [],
+    weakWriteMs: [],
+    eventualWriteMs: [],
+  };
+  const measurements: Measurements = { strongLatencies: new Map(), visibilityDelays: new Map() };
   try {
     for (const member of members) await waitUntilJoined(member);
     for (const [from, peer, delayMs] of DELAYS) await setLinks(findMember(members, from), 'delay', { peer, delayMs });
-    for (const member of members) await sampleLatencies(member, 'write', 'eventual', WARM_UP, []);
+    for (const member of members) await sampleLatencies(member, 'write', 'eventual', WARM_UP_REQUESTS, []);
     for (let round = 1; round <= sizes.rounds; round++) {
       progress(`calibrating and measuring: round ${round} of ${sizes.rounds}`);
       await calibrate(members, calibration, sizes);
@@ -58,17 +63,23 @@ export async function benchAgreement(progress: (line: string) => void, quick: bo
  * Measures the components of a request's latency. A weak request costs only the client overhead. An eventual write adds
  * a disk write, and a strong read with only one reachable peer adds the round trip to that peer.
  */
-async function calibrate(members: Members, calibration: Calibration, { samples }: Sizes): Promise<void> {
+async function calibrate(members: Members, calibration: Calibration, { samples }: SampleCounts): Promise<void> {
   for (const member of members) {
-    await sampleLatencies(member, 'read', 'weak', samples, calibration.client);
-    await sampleLatencies(member, 'write', 'weak', samples, calibration.weakWrites);
-    await sampleLatencies(member, 'write', 'eventual', samples, calibration.eventualWrites);
+    await sampleLatencies(member, 'read', 'weak', samples, calibration.clientOverheadMs);
+    await sampleLatencies(member, 'write', 'weak', samples, calibration.weakWriteMs);
+    await sampleLatencies(member, 'write', 'eventual', samples, calibration.eventualWriteMs);
   }
   for (const [from, to] of DELAYS) {
     const member = findMember(members, from);
     const others = members.map(({ name }) => name).filter((name) => name !== from && name !== to);
     for (const peer of others) await setLinks(member, 'block', { peer });
-    await sampleLatencies(member, 'read', 'strong', samples, getOrCreateList(calibration.links, linkName(from, to)));
+    await sampleLatencies(
+      member,
+      'read',
+      'strong',
+      samples,
+      getOrCreateList(calibration.linkLatenciesMs, linkName(from, to)),
+    );
     for (const peer of others) await setLinks(member, 'delay', { peer, delayMs: configuredDelayMs(from, peer) });
   }
 }
@@ -93,7 +104,7 @@ function configuredDelayMs(from: string, to: string): number {
   return DELAYS.find(([a, b]) => a === from && b === to)?.[2] ?? 0;
 }
 
-async function measure(members: Members, measurements: Measurements, sizes: Sizes): Promise<void> {
+async function measure(members: Members, measurements: Measurements, sizes: SampleCounts): Promise<void> {
   for (const member of members) {
     for (const operation of ['read', 'write'] as const) {
       await sampleLatencies(
@@ -101,7 +112,7 @@ async function measure(members: Members, measurements: Measurements, sizes: Size
         operation,
         'strong',
         sizes.requests,
-        getOrCreateList(measurements.strong, `${operation} ${member.name}`),
+        getOrCreateList(measurements.strongLatencies, `${operation} ${member.name}`),
       );
     }
   }

@@ -8,10 +8,10 @@ const PROBES = 600;
 const LEVEL_WEIGHTS = { weak: 0, eventual: 1, causal: 0, strong: 1 };
 
 export function buildPlan(calibration: Calibration, names: readonly string[]): PlanReport {
-  const clientMs = quantile(calibration.client, 0.5);
+  const clientMs = quantile(calibration.clientOverheadMs, 0.5);
   const between = names.map((from) =>
     names.map((to) => {
-      const roundTrips = calibration.links.get(linkName(from, to)) ?? [];
+      const roundTrips = calibration.linkLatenciesMs.get(linkName(from, to)) ?? [];
       return toOneWayLatency(roundTrips.map((ms) => Math.max(0, ms - clientMs)));
     }),
   );
@@ -20,7 +20,7 @@ export function buildPlan(calibration: Calibration, names: readonly string[]): P
     seed: 1,
     regions: names.map((name) => ({ name, members: 1, load: 1, sessions: 1 })),
     between,
-    client: toOneWayLatency(calibration.client),
+    client: toOneWayLatency(calibration.clientOverheadMs),
     disk: { minLatencyUs: Math.round(minDiskMs * 500), maxLatencyUs: Math.round(maxDiskMs * 500) },
     timing: REGISTER_TIMING,
     requests: REQUESTS,

@@ -3,16 +3,16 @@
 /** Samples in milliseconds. */
 export interface Calibration {
   /** Latencies of strong reads at one end of a link while only the other end is reachable, keyed by `linkName`. */
-  readonly links: Map<string, number[]>;
-  readonly client: number[];
-  readonly weakWrites: number[];
-  readonly eventualWrites: number[];
+  readonly linkLatenciesMs: Map<string, number[]>;
+  readonly clientOverheadMs: number[];
+  readonly weakWriteMs: number[];
+  readonly eventualWriteMs: number[];
 }
 
 /** Returns how much longer an eventual write takes than a weak one, at the 10th and 90th percentile, in milliseconds. */
-export function estimateDiskMs({ weakWrites, eventualWrites }: Calibration): [number, number] {
+export function estimateDiskMs({ weakWriteMs, eventualWriteMs }: Calibration): [number, number] {
   const differenceAt = (fraction: number): number =>
-    Math.max(0.01, quantile(eventualWrites, fraction) - quantile(weakWrites, fraction));
+    Math.max(0.01, quantile(eventualWriteMs, fraction) - quantile(weakWriteMs, fraction));
   const [low, high] = [differenceAt(0.1), differenceAt(0.9)];
   return low <= high ? [low, high] : [high, low];
 }

@@ -8,12 +8,12 @@ import {
   formatNotes,
   type KvReport,
   type LoadSummary,
-  type Measure,
+  type MeasureSlice,
   measureAlternating,
   summarize,
   warmUpByCount,
 } from '../kv/kv.ts';
-import { Load } from '../kv/load.ts';
+import { LoadGenerator } from '../kv/load.ts';
 import { createKvRequests } from '../kv/requests.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
@@ -21,8 +21,8 @@ import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type Regist
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
 const KEYS = 10_000;
-const FULL = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_500, warmUpRequests: 20_000 } as const;
-const QUICK = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 2_000 } as const;
+const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_500, warmUpRequests: 20_000 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 2_000 } as const;
 const WARM_UP_CALLERS = 64;
 
 export interface RegisterRow {
@@ -41,18 +41,18 @@ export interface RegistersReport
 
 interface Loads {
   /** The load on Polder, for both the registers and the key-value store. */
-  readonly polder: Load<RegisterOperation | 'put'>;
+  readonly polder: LoadGenerator<RegisterOperation | 'put'>;
   /** The load on etcd, or null if etcd is not installed. */
-  readonly etcd: Load<'put'> | null;
+  readonly etcd: LoadGenerator<'put'> | null;
 }
 
 interface Subject {
   readonly operation: RegisterRow['operation'];
-  readonly createMeasure: (callers: number) => Measure;
+  readonly createMeasure: (callers: number) => MeasureSlice;
 }
 
 export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
-  const plan = quick ? QUICK : FULL;
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const loads = await start();
   const subjects = createSubjects(loads);
   progress('filling and warming up');
@@ -80,7 +80,7 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
 async function start(): Promise<Loads> {
   const dataset = { keys: KEYS, valueBytes: VALUE_BYTES };
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
-  const polder = await Load.start<RegisterOperation | 'put'>({
+  const polder = await LoadGenerator.start<RegisterOperation | 'put'>({
     ...dataset,
     cluster,
     createRequests: createPolderRequests,
@@ -89,30 +89,30 @@ async function start(): Promise<Loads> {
   const etcdCluster = await Cluster.start({ name: 'etcd', members: MEMBERS });
   return {
     polder,
-    etcd: await Load.start<'put'>({ ...dataset, cluster: etcdCluster, createRequests: createKvRequests }),
+    etcd: await LoadGenerator.start<'put'>({ ...dataset, cluster: etcdCluster, createRequests: createKvRequests }),
   };
 }
 
 function createSubjects({ polder, etcd }: Loads): Subject[] {
-  const subject = <OperationName extends string>(
+  const createSubject = <OperationName extends string>(
     operation: RegisterRow['operation'],
-    load: Load<OperationName>,
+    load: LoadGenerator<OperationName>,
     operationName: OperationName,
   ): Subject => ({
     operation,
     createMeasure: (callers) => (durationMs) => load.run(operationName, callers, durationMs),
   });
   return [
-    ...REGISTER_OPERATIONS.map((operation) => subject(operation, polder, operation)),
-    subject('KV put', polder, 'put'),
-    ...(etcd === null ? [] : [subject('etcd put', etcd, 'put')]),
+    ...REGISTER_OPERATIONS.map((operation) => createSubject(operation, polder, operation)),
+    createSubject('KV put', polder, 'put'),
+    ...(etcd === null ? [] : [createSubject('etcd put', etcd, 'put')]),
   ];
 }
 
 /** Writes the keys for the reads, and warms up the JIT compiler. */
 async function warmUp({ polder, etcd }: Loads, subjects: readonly Subject[], requests: number): Promise<void> {
-  for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.fill(write);
-  await etcd?.fill('put');
+  for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.preloadKeys(write);
+  await etcd?.preloadKeys('put');
   for (const { createMeasure } of subjects) await warmUpByCount(createMeasure(WARM_UP_CALLERS), requests);
 }
 
@@ -139,16 +139,16 @@ class ReadRepairCounter {
     return this.#total;
   }
 
-  wrap(measure: Measure): Measure {
+  wrap(measure: MeasureSlice): MeasureSlice {
     return async (durationMs) => {
-      const before = await this.#count();
+      const before = await this.#fetchCount();
       const slice = await measure(durationMs);
-      this.#total += (await this.#count()) - before;
+      this.#total += (await this.#fetchCount()) - before;
       return slice;
     };
   }
 
-  async #count(): Promise<number> {
+  async #fetchCount(): Promise<number> {
     let count = 0;
     for (const { host, clientPort } of this.#cluster.members) {
       const response = await fetch(`http://${host}:${clientPort}/polder/registers/status`);
@@ -166,9 +166,9 @@ export function formatRegisters(report: RegistersReport): string {
     'operation       callers  requests/s    p50 ms    p99 ms  server µs/request  loader CPU %   vs KV put    vs etcd  RTTs per read',
   ];
   for (const row of rows) {
-    const rate = (operation: RegisterRow['operation']): number | undefined =>
+    const findRate = (operation: RegisterRow['operation']): number | undefined =>
       rows.find((each) => each.operation === operation && each.callers === row.callers)?.measured.opsPerSecond;
-    lines.push(formatRow(row, rate('KV put'), rate('etcd put')));
+    lines.push(formatRow(row, findRate('KV put'), findRate('etcd put')));
   }
   return [...lines, ...formatNotes(report)].join('\n');
 }
@@ -178,18 +178,22 @@ export function formatRegistersTable({ rows, load }: RegistersReport): string {
   const [first, ...others] = [...new Set(rows.map(({ callers }) => String(callers)))];
   const header = ['operation', ...['/s', 'p99 ms', 'CPU µs'].flatMap((metric) => [`${metric}: ${first}`, ...others])];
   const lines = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
-    const measured = rows.filter((row) => row.operation === operation).map((row) => row.measured);
+    const summaries = rows.filter((row) => row.operation === operation).map((row) => row.measured);
     return [
       operation,
-      ...measured.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
-      ...measured.map(({ p99Ms }) => p99Ms.toFixed(2)),
-      ...measured.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
+      ...summaries.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
+      ...summaries.map(({ p99Ms }) => p99Ms.toFixed(2)),
+      ...summaries.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
     ];
   });
   return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }
 
-function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow, kv?: number, etcd?: number): string {
+function formatRow(
+  { operation, callers, measured, roundsPerRead }: RegisterRow,
+  kvRate?: number,
+  etcdRate?: number,
+): string {
   const formatRatio = (baselineRate: number | undefined): string =>
     baselineRate === undefined ? '' : `x${(measured.opsPerSecond / baselineRate).toFixed(2)}`;
   return [
@@ -200,8 +204,8 @@ function formatRow({ operation, callers, measured, roundsPerRead }: RegisterRow,
     measured.p99Ms.toFixed(2).padStart(8),
     measured.serverCpuUs.toFixed(1).padStart(17),
     `${(measured.loaderShare * 100).toFixed(0)} %`.padStart(12),
-    formatRatio(kv).padStart(10),
-    formatRatio(etcd).padStart(9),
+    formatRatio(kvRate).padStart(10),
+    formatRatio(etcdRate).padStart(9),
     (roundsPerRead?.toFixed(3) ?? '').padStart(13),
   ]
     .join('  ')

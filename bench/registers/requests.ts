@@ -1,7 +1,7 @@
 /** Encodes requests for the registers' gRPC service. */
 import { bytesField, varintField } from '../kv/protobuf.ts';
 import { createKvRequests, type Operation } from '../kv/requests.ts';
-import { createTemplate, placeholderKey, type Requests } from '../kv/template.ts';
+import { createTemplate, placeholderKey, type RequestTemplate } from '../kv/template.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const SERVICE = '/polder.registers.v1.Registers';
@@ -15,7 +15,7 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
 );
 
 /** Each level has its own keys, because a weak write would force read repair on the next strong read. */
-function createRegisterRequests(operation: RegisterOperation, value: Uint8Array): Requests {
+function createRegisterRequests(operation: RegisterOperation, value: Uint8Array): RequestTemplate {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
   const key = placeholderKey(`bench-${level}/`);
   // The service's enum starts at 1; 0 is unspecified.
@@ -34,7 +34,7 @@ function createRegisterRequests(operation: RegisterOperation, value: Uint8Array)
 }
 
 /** Returns the requests for a register operation or a key-value operation. Both use the same connections. */
-export function createPolderRequests(operation: RegisterOperation | Operation, value: Uint8Array): Requests {
+export function createPolderRequests(operation: RegisterOperation | Operation, value: Uint8Array): RequestTemplate {
   return isRegisterOperation(operation) ? createRegisterRequests(operation, value) : createKvRequests(operation, value);
 }
 

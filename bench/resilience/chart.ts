@@ -41,26 +41,31 @@ export function drawCharts(charts: readonly Chart[], columns: number): string {
 }
 
 function drawPanel(chart: Chart): string {
-  const x = (value: number): number => LEFT + (value / chart.maxX) * (WIDTH - LEFT - RIGHT);
-  const y = (value: number): number =>
+  const scaleX = (value: number): number => LEFT + (value / chart.maxX) * (WIDTH - LEFT - RIGHT);
+  const scaleY = (value: number): number =>
     HEIGHT - BOTTOM - (Math.min(value, chart.maxY) / chart.maxY) * (HEIGHT - TOP - BOTTOM);
   const parts = [drawText(LEFT, 14, chart.title, 'font-weight="600"')];
   const { from, to, label } = chart.band;
   const height = HEIGHT - TOP - BOTTOM;
   parts.push(
-    `<rect x="${formatCoordinate(x(from))}" y="${TOP}" width="${formatCoordinate(x(to) - x(from))}" height="${height}" fill="${GREY}" opacity="0.18"/>`,
-    drawText(x((from + to) / 2), TOP + 10, label, 'text-anchor="middle" font-size="9"'),
+    `<rect x="${formatCoordinate(scaleX(from))}" y="${TOP}" width="${formatCoordinate(scaleX(to) - scaleX(from))}" height="${height}" fill="${GREY}" opacity="0.18"/>`,
+    drawText(scaleX((from + to) / 2), TOP + 10, label, 'text-anchor="middle" font-size="9"'),
   );
   for (const fraction of [0, 0.5, 1]) {
     const value = chart.maxY * fraction;
     parts.push(
-      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${formatCoordinate(y(value))}" y2="${formatCoordinate(y(value))}" stroke="${GREY}" stroke-opacity="0.35"/>`,
-      drawText(LEFT - 5, y(value) + 4, value.toLocaleString('en'), 'text-anchor="end"'),
+      `<line x1="${LEFT}" x2="${WIDTH - RIGHT}" y1="${formatCoordinate(scaleY(value))}" y2="${formatCoordinate(scaleY(value))}" stroke="${GREY}" stroke-opacity="0.35"/>`,
+      drawText(LEFT - 5, scaleY(value) + 4, value.toLocaleString('en'), 'text-anchor="end"'),
     );
   }
   for (const fraction of [0, 0.25, 0.5, 0.75, 1]) {
     parts.push(
-      drawText(x(chart.maxX * fraction), HEIGHT - BOTTOM + 14, String(chart.maxX * fraction), 'text-anchor="middle"'),
+      drawText(
+        scaleX(chart.maxX * fraction),
+        HEIGHT - BOTTOM + 14,
+        String(chart.maxX * fraction),
+        'text-anchor="middle"',
+      ),
     );
   }
   parts.push(drawText(WIDTH - RIGHT, HEIGHT - 6, chart.xLabel, 'text-anchor="end" font-size="10"'));
@@ -68,7 +73,7 @@ function drawPanel(chart: Chart): string {
   for (const [index, line] of chart.lines.entries()) {
     const path = line.points.map(
       (point, pointIndex) =>
-        `${pointIndex === 0 ? 'M' : 'L'}${formatCoordinate(x(point.x))} ${formatCoordinate(y(point.y))}`,
+        `${pointIndex === 0 ? 'M' : 'L'}${formatCoordinate(scaleX(point.x))} ${formatCoordinate(scaleY(point.y))}`,
     );
     parts.push(`<path d="${path.join('')}" fill="none" stroke="${line.color}" stroke-width="1.8"/>`);
     const legendX = LEFT + index * 80;

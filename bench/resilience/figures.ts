@@ -19,7 +19,7 @@ import { formatOutages, measureOutages } from './outages.ts';
 const CHART_PATH = fileURLToPath(new URL('fleet.svg', import.meta.url));
 const README_PATH = fileURLToPath(new URL('README.md', import.meta.url));
 
-const RETRY: FleetPolicies = {
+const BASE_POLICIES: FleetPolicies = {
   maxRetries: 3,
   jitter: 'full',
   budgetRatio: null,
@@ -49,9 +49,9 @@ function buildFleetChart(
   title: string,
   policies: Partial<FleetPolicies>,
 ): { chart: Chart; samples: readonly FleetSample[] } {
-  const samples = simulateFleet({ ...BROWNOUT, policies: { ...RETRY, ...policies } });
+  const samples = simulateFleet({ ...BROWNOUT, policies: { ...BASE_POLICIES, ...policies } });
   const seconds = samples.map((sample) => sample.atMs / 1_000);
-  const line = (name: string, color: string, metric: 'load' | 'goodput') => ({
+  const buildLine = (name: string, color: string, metric: 'load' | 'goodput') => ({
     name,
     color,
     points: samples.map((sample, index) => ({ x: seconds[index] ?? 0, y: sample[metric] })),
@@ -64,7 +64,7 @@ function buildFleetChart(
     maxX: BROWNOUT.untilMs / 1_000,
     maxY: 3_500,
     band: { from: fromMs / 1_000, to: toMs / 1_000, label: 'brown-out' },
-    lines: [line('load', '#d9822b', 'load'), line('goodput', '#2b7fd9', 'goodput')],
+    lines: [buildLine('load', '#d9822b', 'load'), buildLine('goodput', '#2b7fd9', 'goodput')],
   };
   return { chart, samples };
 }
@@ -79,14 +79,14 @@ function formatFleetTable(fleets: readonly (readonly [string, readonly FleetSamp
   const header = `| load / goodput per second | ${spans.map(([name]) => name).join(' | ')} |`;
   const rows = fleets.map(([name, samples]) => {
     const cells = spans.map(
-      ([, from, to]) => `${mean(samples, 'load', from, to)} / ${mean(samples, 'goodput', from, to)}`,
+      ([, from, to]) => `${formatMean(samples, 'load', from, to)} / ${formatMean(samples, 'goodput', from, to)}`,
     );
     return `| ${name} | ${cells.join(' | ')} |`;
   });
   return [header, `|---|${spans.map(() => '---:|').join('')}`, ...rows].join('\n');
 }
 
-function mean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): string {
+function formatMean(samples: readonly FleetSample[], metric: 'load' | 'goodput', fromMs: number, toMs: number): string {
   const samplesInRange = samples.filter((sample) => sample.atMs >= fromMs && sample.atMs < toMs);
   const sum = samplesInRange.reduce((total, sample) => total + sample[metric], 0);
   return Math.round(sum / samplesInRange.length).toLocaleString('en');

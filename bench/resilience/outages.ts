@@ -8,7 +8,7 @@ import * as cockatiel from 'cockatiel';
 import CircuitBreaker from 'opossum';
 
 /** Creates the policies of one process, and returns a function that makes a call through them. */
-type SetUp = (target: Target, clock: VirtualPlatform) => () => Promise<unknown>;
+type ClientFactory = (target: SimulatedService, clock: VirtualPlatform) => () => Promise<unknown>;
 
 export const SETUPS = {
   'no policy': (target) => () => target.get(),
@@ -33,7 +33,7 @@ export const SETUPS = {
     const policy = new CircuitBreaker(() => target.get(), options);
     return () => policy.fire();
   },
-} satisfies Readonly<Record<string, SetUp>>;
+} satisfies Readonly<Record<string, ClientFactory>>;
 
 /** The loads under which the outage is simulated: `waiting` is closed-loop, and `steady` is open-loop. */
 export const LOAD_MODELS = {
@@ -53,17 +53,17 @@ const SERVICE_MS = 20;
 /** Callers abandon a request after this time. */
 const TIMEOUT_MS = 5_000;
 
-interface TargetResponse {
+interface ServiceResponse {
   /** The request's sequence number. */
   readonly id: number;
   readonly status: number;
 }
 
 /** The simulated service. Like most services, it keeps working on requests that the caller has abandoned. */
-class Target {
-  requests = 0;
+class SimulatedService {
+  requestCount = 0;
   readonly #clock: VirtualPlatform;
-  readonly #queue: ((response: TargetResponse) => void)[] = [];
+  readonly #queue: ((response: ServiceResponse) => void)[] = [];
   #busyWorkers = 0;
 
   constructor(clock: VirtualPlatform) {
@@ -71,7 +71,7 @@ class Target {
   }
 
   /** Throws on an error response, as many clients do. */
-  async get(): Promise<TargetResponse> {
+  async get(): Promise<ServiceResponse> {
     const response = await this.#send();
     if (response.status === 200) return response;
     throw Object.assign(new Error(`HTTP ${response.status}`), response);
@@ -86,7 +86,7 @@ class Target {
     return Object.assign(new Response(null, { status }), { id });
   }
 
-  #send(): Promise<TargetResponse> {
+  #send(): Promise<ServiceResponse> {
     return new Promise((resolve) => {
       this.#queue.push(resolve);
       this.#serveNext();
@@ -97,7 +97,7 @@ class Target {
     const resolve = this.#busyWorkers < WORKERS ? this.#queue.shift() : undefined;
     if (resolve === undefined) return;
     this.#busyWorkers++;
-    const id = ++this.requests;
+    const id = ++this.requestCount;
     const isFailing = this.#isInPhase(FAILING_PHASE);
     const slowdown = this.#isInPhase(SLOW_PHASE) ? 15 : this.#isInPhase(RECOVERING_PHASE) ? 2 : 1;
     this.#clock.schedule(isFailing ? SERVICE_MS : randomExponential(this.#clock, SERVICE_MS * slowdown), () => {
@@ -130,13 +130,13 @@ export async function simulateOutage(
   const clock = new VirtualPlatform(seed);
   const restore = installFakeTime(clock);
   try {
-    const target = new Target(clock);
+    const target = new SimulatedService(clock);
     const receivedIds = new Set<number>();
     const successesPerSecond = new Array<number>(DURATION_SECONDS).fill(0);
     const guardedCall = SETUPS[library](target, clock);
     const call = async (): Promise<void> => {
       const startedMs = clock.now();
-      const { id, status } = (await guardedCall().catch((error: unknown) => error)) as Partial<TargetResponse>;
+      const { id, status } = (await guardedCall().catch((error: unknown) => error)) as Partial<ServiceResponse>;
       if (id !== undefined) receivedIds.add(id);
       const second = Math.floor(clock.now() / 1_000);
       const inTime = clock.now() - startedMs <= TIMEOUT_MS && second < DURATION_SECONDS;
@@ -148,7 +148,7 @@ export async function simulateOutage(
     const answered = successesPerSecond.reduce((sum, count) => sum + count, 0);
     return {
       answered,
-      unheard: target.requests - receivedIds.size,
+      unheard: target.requestCount - receivedIds.size,
       recoveredS: measureRecoverySeconds(successesPerSecond),
     };
   } finally {
@@ -159,12 +159,12 @@ export async function simulateOutage(
 function startLoad(loadModel: keyof typeof LOAD_MODELS, clock: VirtualPlatform, call: () => Promise<void>): void {
   const isOver = (): boolean => clock.now() >= DURATION_SECONDS * 1_000;
   if (loadModel === 'steady') {
-    const next = (): void => {
+    const issueNextCall = (): void => {
       if (isOver()) return;
       void call();
-      clock.schedule(randomExponential(clock, 1_000 / 700), next);
+      clock.schedule(randomExponential(clock, 1_000 / 700), issueNextCall);
     };
-    next();
+    issueNextCall();
     return;
   }
   const runCaller = async (): Promise<void> => {
@@ -202,14 +202,14 @@ export interface MeasuredOutage extends OutageResult {
 }
 
 export async function measureOutages(): Promise<MeasuredOutage[]> {
-  const measured: MeasuredOutage[] = [];
+  const results: MeasuredOutage[] = [];
   for (const outage of Object.keys(LOAD_MODELS) as (keyof typeof LOAD_MODELS)[]) {
     for (const library of Object.keys(SETUPS) as (keyof typeof SETUPS)[]) {
       const runs: OutageResult[] = [];
       for (const seed of SEEDS) runs.push(await simulateOutage(library, outage, seed));
       const recoveries = runs.map(({ recoveredS }) => recoveredS ?? Infinity);
       const slowestRecovery = Math.max(...recoveries);
-      measured.push({
+      results.push({
         outage,
         library,
         answered: mean(runs.map(({ answered }) => answered)),
@@ -218,7 +218,7 @@ export async function measureOutages(): Promise<MeasuredOutage[]> {
       });
     }
   }
-  return measured;
+  return results;
 }
 
 export function formatOutages(outages: readonly MeasuredOutage[]): string {
@@ -245,16 +245,16 @@ function mean(values: readonly number[]): number {
  */
 function installFakeTime(clock: VirtualPlatform): () => void {
   type Callback = (...parameters: unknown[]) => void;
-  const timer = (cancel: () => void) => {
+  const createTimerHandle = (cancel: () => void) => {
     const self = { cancel, ref: () => self, unref: () => self };
     return self;
   };
   const clear = (handle?: { cancel?(): void }): void => handle?.cancel?.();
   const restorers = [
-    replace(globalThis, {
+    overrideProperties(globalThis, {
       setTimeout: (callback: Callback, delayMs = 1, ...parameters: unknown[]) => {
         const alarm = clock.schedule(delayMs, () => callback(...parameters));
-        return timer(() => alarm.cancel());
+        return createTimerHandle(() => alarm.cancel());
       },
       setInterval: (callback: Callback, everyMs = 1, ...parameters: unknown[]) => {
         const fire = (): void => {
@@ -262,25 +262,25 @@ function installFakeTime(clock: VirtualPlatform): () => void {
           callback(...parameters);
         };
         let alarm = clock.schedule(everyMs, fire);
-        return timer(() => alarm.cancel());
+        return createTimerHandle(() => alarm.cancel());
       },
       clearTimeout: clear,
       clearInterval: clear,
     }),
-    replace(Date, { now: () => clock.now() }),
-    replace(Math, { random: () => clock.random() }),
+    overrideProperties(Date, { now: () => clock.now() }),
+    overrideProperties(Math, { random: () => clock.random() }),
   ];
   return () => {
     for (const restoreOriginals of restorers) restoreOriginals();
   };
 }
 
-function replace(target: object, values: Readonly<Record<string, unknown>>): () => void {
-  const before = Object.keys(values).map((name) => [name, Object.getOwnPropertyDescriptor(target, name)] as const);
+function overrideProperties(target: object, values: Readonly<Record<string, unknown>>): () => void {
+  const originals = Object.keys(values).map((name) => [name, Object.getOwnPropertyDescriptor(target, name)] as const);
   for (const [name, value] of Object.entries(values)) {
     Object.defineProperty(target, name, { value, configurable: true, writable: true });
   }
   return () => {
-    for (const [name, descriptor] of before) Object.defineProperty(target, name, descriptor ?? {});
+    for (const [name, descriptor] of originals) Object.defineProperty(target, name, descriptor ?? {});
   };
 }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { formatOutages, type MeasuredOutage, measureOutages } from './outages.ts';
-import { measureBundleSizes, type Size } from './size.ts';
+import { type BundleSize, measureBundleSizes } from './size.ts';
 import { GROUPS } from './subjects.ts';
 
 const PROCESS_COUNT = 7;
@@ -24,7 +24,7 @@ export interface ResilienceReport {
   readonly outages: readonly MeasuredOutage[];
   readonly processes: number;
   readonly measured: readonly Measurement[];
-  readonly sizes: readonly Size[];
+  readonly sizes: readonly BundleSize[];
 }
 
 export async function benchResilience(progress: (line: string) => void): Promise<ResilienceReport> {
@@ -86,8 +86,8 @@ export function formatResilience({ versions, outages, processes, measured, sizes
   return lines.join('\n');
 }
 
-function findPolderResult(measured: readonly Measurement[], group: string): Measurement | undefined {
-  return measured.find((each) => each.group === group && each.subject === 'polder');
+function findPolderResult(measurements: readonly Measurement[], group: string): Measurement | undefined {
+  return measurements.find((each) => each.group === group && each.subject === 'polder');
 }
 
 function readLibraryVersions(): Record<string, string> {

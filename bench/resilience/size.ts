@@ -16,15 +16,15 @@ export const IMPORTS = {
   everything: ['*'],
 } as const;
 
-export interface Size {
+export interface BundleSize {
   /** Describes the imports in the bundle. */
   readonly what: string;
   readonly gzipBytes: number;
 }
 
-export async function measureBundleSizes(): Promise<Size[]> {
+export async function measureBundleSizes(): Promise<BundleSize[]> {
   const directory = temporaryDirectory();
-  const sizes: Size[] = [];
+  const sizes: BundleSize[] = [];
   for (const [what, names] of Object.entries(IMPORTS)) {
     const entry = join(directory, `entry-${sizes.length}.js`);
     const exportClause = names[0] === '*' ? '*' : `{ ${names.join(', ')} }`;

@@ -9,7 +9,7 @@ const MAX_IDLE_MS = 3_000;
 
 interface Request {
   readonly bytes: Buffer;
-  readonly done: ResponseCallback;
+  readonly onResponse: ResponseCallback;
 }
 
 export class Http1Connection implements Connection {
@@ -27,9 +27,9 @@ export class Http1Connection implements Connection {
   }
 
   /** Sends a POST request. `onResponse` gets the length of the response body, or null if the status is not 200. */
-  call(path: string, body: Uint8Array, done: ResponseCallback): void {
+  call(path: string, body: Uint8Array, onResponse: ResponseCallback): void {
     const head = `POST ${path} HTTP/1.1\r\nhost: ${this.#host}:${this.#port}\r\ncontent-type: application/json\r\ncontent-length: ${body.length}`;
-    this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), done });
+    this.#requests.push({ bytes: Buffer.concat([Buffer.from(head + HEAD_END, 'latin1'), body]), onResponse });
     if (this.#requests.length === 1) this.#send();
   }
 
@@ -77,6 +77,6 @@ export class Http1Connection implements Connection {
     this.#lastUsedMs = performance.now();
     // Send the next request first, because `onResponse` may queue another one.
     this.#send();
-    request.done(bytes);
+    request.onResponse(bytes);
   }
 }

@@ -1,12 +1,12 @@
 /** Builds requests for etcd's JSON API. */
-import type { Requests } from '../kv/template.ts';
+import type { RequestTemplate } from '../kv/template.ts';
 
 export type JsonOperation = 'put' | 'read';
 
 let putCount = 0;
 
 /** Each put writes a different value, because antietcd skips a put that does not change the value. */
-export function createJsonRequests(operation: JsonOperation, value: Uint8Array): Requests {
+export function createJsonRequests(operation: JsonOperation, value: Uint8Array): RequestTemplate {
   switch (operation) {
     case 'put': {
       const uniqueValue = Buffer.from(value);

@@ -13,7 +13,7 @@ import {
   summarize,
   warmUpByCount,
 } from '../kv/kv.ts';
-import { Load } from '../kv/load.ts';
+import { LoadGenerator } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
 import { createJsonRequests, type JsonOperation } from './requests.ts';
 
@@ -25,7 +25,7 @@ const CONNECTIONS = 64;
 const WARM_UP_CALLERS = 16;
 const PUTS_PER_TRANSACTION = 100;
 const START_TIMEOUT_MS = 30_000;
-const JSON_TYPE = { 'content-type': 'application/json' };
+const JSON_HEADERS = { 'content-type': 'application/json' };
 /**
  * antietcd rewrites its entire data set on every put, so puts are measured at two key counts. The counts are in
  * ascending order because keys are never deleted.
@@ -66,7 +66,7 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
   const rows: RestRow[] = [];
   for (const { operation, keys } of WORKLOADS) {
     progress(`writing ${keys} keys`);
-    const loads: Load<JsonOperation>[] = [];
+    const loads: LoadGenerator<JsonOperation>[] = [];
     for (const { cluster } of subjects) {
       await preloadKeys(cluster, keys);
       loads.push(await startLoad(cluster, keys));
@@ -92,7 +92,7 @@ async function startSubjects(progress: (line: string) => void): Promise<Subject[
   const subjects: Subject[] = [];
   const startSubject = async (name: string, options: Pick<ClusterOptions, 'name' | 'flagsOf'>): Promise<void> => {
     progress(`starting ${MEMBERS} members of ${name}`);
-    const cluster = await Cluster.spawn({ ...options, members: MEMBERS, put: putJson });
+    const cluster = await Cluster.spawn({ ...options, members: MEMBERS, probe: putJson });
     if (options.name === 'antietcd') await waitForAllFollowers(cluster);
     for (const member of cluster.members) await cluster.waitUntilServing(member);
     subjects.push({ name, cluster });
@@ -113,7 +113,7 @@ async function waitForAllFollowers({ members }: Cluster): Promise<void> {
     try {
       const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, {
         method: 'POST',
-        headers: JSON_TYPE,
+        headers: JSON_HEADERS,
       });
       return ((await response.json()) as { followers?: unknown[] }).followers?.length ?? 0;
     } catch {
@@ -126,8 +126,8 @@ async function waitForAllFollowers({ members }: Cluster): Promise<void> {
   }
 }
 
-function startLoad(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
-  return Load.start({
+function startLoad(cluster: Cluster, keys: number): Promise<LoadGenerator<JsonOperation>> {
+  return LoadGenerator.start({
     cluster,
     createRequests: createJsonRequests,
     keys,
@@ -160,7 +160,7 @@ async function post(
   body: string,
   timeoutMs: number,
 ): Promise<boolean> {
-  const request = { method: 'POST', headers: JSON_TYPE, body, signal: AbortSignal.timeout(timeoutMs) };
+  const request = { method: 'POST', headers: JSON_HEADERS, body, signal: AbortSignal.timeout(timeoutMs) };
   try {
     return (await fetch(`http://${host}:${clientPort}${path}`, request)).ok;
   } catch {

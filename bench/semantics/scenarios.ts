@@ -23,7 +23,7 @@ export interface Scenario {
   check(library: Library): Promise<Verdict>;
 }
 
-const verdict = (holds: boolean, seen: string): Verdict => ({ holds, seen });
+const createVerdict = (holds: boolean, seen: string): Verdict => ({ holds, seen });
 
 async function withGuard<G extends Guard>(guard: G | null, check: (guard: G) => Promise<Verdict>): Promise<Verdict> {
   return guard === null ? null : await check(guard);
@@ -35,12 +35,12 @@ async function makeHalfOpen(guard: BreakerGuard, openForMs: number): Promise<voi
   await sleep(openForMs * 1.3 + 10);
 }
 
-async function countAttempts(guard: Guard, error: () => unknown, waitMs: number): Promise<number> {
+async function countAttempts(guard: Guard, createError: () => unknown, waitMs: number): Promise<number> {
   let attempts = 0;
   trackPromise(
     guard.run(() => {
       attempts++;
-      return Promise.reject(error());
+      return Promise.reject(createError());
     }),
   );
   await sleep(waitMs);
@@ -56,7 +56,7 @@ export const scenarios: readonly Scenario[] = [
         const startMs = performance.now();
         await Promise.all(Array.from({ length: 100 }, () => guard.run(() => sleep(30))));
         const tookMs = performance.now() - startMs;
-        return verdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'sequential'}`);
+        return createVerdict(tookMs < 300, `${tookMs < 300 ? 'parallel' : 'sequential'}`);
       }),
   },
   {
@@ -66,7 +66,7 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.consecutiveBreaker(5, 1_000), async (guard) => {
         for (const work of [failingWork, failingWork, failingWork, failingWork, successfulWork, failingWork])
           await ignoreRejection(guard.run(work));
-        return verdict(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
+        return createVerdict(!guard.isOpen(), guard.isOpen() ? 'open' : 'closed');
       }),
   },
   {
@@ -79,7 +79,7 @@ export const scenarios: readonly Scenario[] = [
           await ignoreRejection(guard.run(failingWork));
           await sleep(1_600);
         }
-        return verdict(!guard.isOpen(), guard.isOpen() ? `open after ${failures}` : 'closed');
+        return createVerdict(!guard.isOpen(), guard.isOpen() ? `open after ${failures}` : 'closed');
       }),
   },
   {
@@ -99,7 +99,7 @@ export const scenarios: readonly Scenario[] = [
         );
         controller.abort();
         await call;
-        return verdict(!guard.isOpen(), guard.isOpen() ? 'counted as a failure' : 'ignored');
+        return createVerdict(!guard.isOpen(), guard.isOpen() ? 'counted as a failure' : 'ignored');
       }),
   },
   {
@@ -108,7 +108,7 @@ export const scenarios: readonly Scenario[] = [
     check: (library) =>
       withGuard(library.breakerCounting503(1_000), async (guard) => {
         await guard.run(async () => ({ status: 503 }));
-        return verdict(guard.isOpen(), guard.isOpen() ? 'counted' : 'not counted');
+        return createVerdict(guard.isOpen(), guard.isOpen() ? 'counted' : 'not counted');
       }),
   },
   {
@@ -128,11 +128,11 @@ export const scenarios: readonly Scenario[] = [
         );
         await sleep(20);
         const rejectedCount = calls.filter((call) => call.state === 'failed').length;
-        const seen =
+        const observation =
           admittedCount === 1 && rejectedCount === 999
             ? 'one passed'
             : `${1_000 - rejectedCount - admittedCount} are kept waiting`;
-        return verdict(admittedCount === 1 && rejectedCount === 999, seen);
+        return createVerdict(admittedCount === 1 && rejectedCount === 999, observation);
       }),
   },
   {
@@ -144,7 +144,10 @@ export const scenarios: readonly Scenario[] = [
         const call = trackPromise(guard.run(successfulWork));
         await sleep(1);
         const { retryAfterMs } = (call.error ?? {}) as { retryAfterMs?: unknown };
-        return verdict(typeof retryAfterMs === 'number', typeof retryAfterMs === 'number' ? 'it does' : 'it does not');
+        return createVerdict(
+          typeof retryAfterMs === 'number',
+          typeof retryAfterMs === 'number' ? 'it does' : 'it does not',
+        );
       }),
   },
   {
@@ -155,10 +158,14 @@ export const scenarios: readonly Scenario[] = [
         await makeHalfOpen(guard, 30);
         trackPromise(guard.run(hangingWork));
         await sleep(200);
-        const next = trackPromise(guard.run(successfulWork));
+        const nextCall = trackPromise(guard.run(successfulWork));
         await sleep(100);
-        const seen = { ok: 'it does', pending: 'all calls wait forever', failed: 'all calls are rejected forever' };
-        return verdict(next.state === 'ok', seen[next.state]);
+        const observations = {
+          ok: 'it does',
+          pending: 'all calls wait forever',
+          failed: 'all calls are rejected forever',
+        };
+        return createVerdict(nextCall.state === 'ok', observations[nextCall.state]);
       }),
   },
   {
@@ -170,7 +177,7 @@ export const scenarios: readonly Scenario[] = [
         await makeHalfOpen(guard, 30);
         await guard.run(successfulWork);
         await lateCall;
-        return verdict(!guard.isOpen(), guard.isOpen() ? 'a late failure opened it again' : 'nothing');
+        return createVerdict(!guard.isOpen(), guard.isOpen() ? 'a late failure opened it again' : 'nothing');
       }),
   },
   {
@@ -185,7 +192,7 @@ export const scenarios: readonly Scenario[] = [
           await sleep(80);
           const call = trackPromise(guard.run(successfulWork));
           await sleep(5);
-          return verdict(call.state === 'ok', call.state === 'ok' ? 'nothing' : 'open for an hour more');
+          return createVerdict(call.state === 'ok', call.state === 'ok' ? 'nothing' : 'open for an hour more');
         } finally {
           Date.now = realDateNow;
         }
@@ -213,7 +220,7 @@ export const scenarios: readonly Scenario[] = [
         }
       }
       const spreadMs = Math.max(...probeTimesMs) - Math.min(...probeTimesMs);
-      return verdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all simultaneous');
+      return createVerdict(spreadMs > 8, spreadMs > 8 ? 'spread' : 'all simultaneous');
     },
   },
   {
@@ -227,7 +234,7 @@ export const scenarios: readonly Scenario[] = [
         controller.abort(new Error('cancelled'));
         await sleep(20);
         const hasAbortReason = call.state === 'failed' && (call.error as Error).message === 'cancelled';
-        return verdict(
+        return createVerdict(
           hasAbortReason,
           call.state === 'pending' ? 'keeps waiting' : hasAbortReason ? 'with the reason' : 'with another error',
         );
@@ -240,7 +247,7 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.retry(3, 1), async (guard) => {
         let calls = 0;
         await ignoreRejection(guard.run(async () => calls++, AbortSignal.abort()));
-        return verdict(calls === 0, calls === 0 ? 'none' : 'it calls');
+        return createVerdict(calls === 0, calls === 0 ? 'none' : 'it calls');
       }),
   },
   {
@@ -253,7 +260,7 @@ export const scenarios: readonly Scenario[] = [
           await countAttempts(guard, () => new ReferenceError('x is not defined'), 60),
         ];
         const maxAttempts = Math.max(...attempts);
-        return verdict(maxAttempts === 1, maxAttempts === 1 ? 'they are not' : `${maxAttempts} attempts`);
+        return createVerdict(maxAttempts === 1, maxAttempts === 1 ? 'they are not' : `${maxAttempts} attempts`);
       }),
   },
   {
@@ -271,7 +278,7 @@ export const scenarios: readonly Scenario[] = [
           return inner.run(successfulWork);
         }),
       );
-      return verdict(attempts === 1, attempts === 1 ? 'it is not' : `${attempts} attempts`);
+      return createVerdict(attempts === 1, attempts === 1 ? 'it is not' : `${attempts} attempts`);
     },
   },
   {
@@ -288,7 +295,7 @@ export const scenarios: readonly Scenario[] = [
       };
       trackPromise(outer.run((signal) => middle.run(() => inner.run(work, signal), signal)));
       await sleep(900);
-      return verdict(attempts <= 8, `${attempts} attempts`);
+      return createVerdict(attempts <= 8, `${attempts} attempts`);
     },
   },
   {
@@ -302,7 +309,7 @@ export const scenarios: readonly Scenario[] = [
           return failingWork();
         };
         await Promise.all(Array.from({ length: 300 }, () => ignoreRejection(guard.run(work))));
-        return verdict(attempts <= 300 * 1.2 + 10, `${(attempts / 300).toFixed(2)} times`);
+        return createVerdict(attempts <= 300 * 1.2 + 10, `${(attempts / 300).toFixed(2)} times`);
       }),
   },
   {
@@ -321,7 +328,7 @@ export const scenarios: readonly Scenario[] = [
         );
         await sleep(200);
         const gapMs = (attemptTimesMs[1] ?? Infinity) - (attemptTimesMs[0] ?? 0);
-        return verdict(gapMs >= 79, gapMs >= 79 ? 'it is' : 'it is not');
+        return createVerdict(gapMs >= 79, gapMs >= 79 ? 'it is' : 'it is not');
       }),
   },
   {
@@ -342,7 +349,7 @@ export const scenarios: readonly Scenario[] = [
         });
         await Promise.all(calls);
         const spreadMs = Math.max(...retryTimesMs) - Math.min(...retryTimesMs);
-        return verdict(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all simultaneous');
+        return createVerdict(spreadMs > 50, spreadMs > 50 ? 'spread' : 'all simultaneous');
       }),
   },
   {
@@ -355,7 +362,7 @@ export const scenarios: readonly Scenario[] = [
         });
         const call = trackPromise(guard.run(successfulWork));
         await sleep(10);
-        return verdict(call.state === 'ok', call.state === 'ok' ? 'it does not' : 'it does');
+        return createVerdict(call.state === 'ok', call.state === 'ok' ? 'it does not' : 'it does');
       }),
   },
   {
@@ -363,18 +370,19 @@ export const scenarios: readonly Scenario[] = [
     rule: 'a queued call that is aborted rejects and frees its slot immediately',
     check: (library) =>
       withGuard(library.bulkhead(1, 1), async (guard) => {
-        const running = trackPromise(guard.run(() => sleep(100)));
+        const runningCall = trackPromise(guard.run(() => sleep(100)));
         const controller = new AbortController();
-        const queued = trackPromise(guard.run(successfulWork, controller.signal));
+        const queuedCall = trackPromise(guard.run(successfulWork, controller.signal));
         await sleep(5);
         controller.abort();
         await sleep(5);
-        const next = trackPromise(guard.run(successfulWork));
+        const nextCall = trackPromise(guard.run(successfulWork));
         await sleep(5);
-        const isFreed = queued.state === 'failed' && next.state === 'pending' && running.state === 'pending';
-        const seen =
-          queued.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its slot stays occupied';
-        return verdict(isFreed, seen);
+        const isFreed =
+          queuedCall.state === 'failed' && nextCall.state === 'pending' && runningCall.state === 'pending';
+        const observation =
+          queuedCall.state === 'pending' ? 'stays in the queue' : isFreed ? 'it does' : 'its slot stays occupied';
+        return createVerdict(isFreed, observation);
       }),
   },
   {
@@ -384,11 +392,11 @@ export const scenarios: readonly Scenario[] = [
       withGuard(library.timeout(40), async (guard) => {
         const slowCall = ignoreRejection(guard.run(hangingWork));
         await sleep(20);
-        let aborted = false;
+        let wasAborted = false;
         const otherCall = ignoreRejection(
           guard.run(async (signal) => {
             const onAbort = (): void => {
-              aborted = true;
+              wasAborted = true;
             };
             signal?.addEventListener('abort', onAbort);
             await sleep(30);
@@ -396,7 +404,7 @@ export const scenarios: readonly Scenario[] = [
           }),
         );
         await Promise.all([slowCall, otherCall]);
-        return verdict(!aborted, aborted ? 'it aborts the others too' : 'that one only');
+        return createVerdict(!wasAborted, wasAborted ? 'it aborts the others too' : 'that one only');
       }),
   },
 ];

@@ -67,7 +67,8 @@ const ROWS: readonly Row[] = [
     name: 'resume',
     title: `resume ${RESUME_PLAN.watches} watches, ${RESUME_PLAN.changes.toLocaleString('en')} changes behind`,
     isRepeatable: false,
-    run: (subject, _, { beforeReplay }) => subject.resume(RESUME_PLAN.watches, beforeReplay + 1, RESUME_PLAN.changes),
+    run: (subject, _, { beforeReplay }) =>
+      subject.resumeWatches(RESUME_PLAN.watches, beforeReplay + 1, RESUME_PLAN.changes),
   },
   { name: 'backup', title: 'backup', isRepeatable: true, run: (subject, keys) => subject.backup(keys) },
   {
@@ -116,14 +117,14 @@ export async function benchSize(progress: Progress, { quick, rows, sizes }: Benc
   for (const watches of plan.watches.filter(isSelected)) await run.measureWithWatches(watches);
   for (const keys of plan.keys.filter(isSelected).toReversed()) await run.measureWithKeys(keys);
   const sortKey = ({ row, size }: RowResult): number => (row === PUTS_ROW ? 0 : size);
-  const measured = run.results.toSorted((a, b) => sortKey(a) - sortKey(b));
-  return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: measured };
+  const sortedRows = run.results.toSorted((a, b) => sortKey(a) - sortKey(b));
+  return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: sortedRows };
 }
 
 class SizeRun {
   readonly results: RowResult[] = [];
   readonly #progress: Progress;
-  readonly #rows: readonly string[];
+  readonly #selectedRows: readonly string[];
   readonly #stores = installedStores();
   readonly #startMs = performance.now();
   /** Why a store could not be filled to the current size. */
@@ -131,7 +132,7 @@ class SizeRun {
 
   constructor(progress: Progress, rows: readonly string[]) {
     this.#progress = progress;
-    this.#rows = rows;
+    this.#selectedRows = rows;
   }
 
   get elapsedMs(): number {
@@ -139,7 +140,7 @@ class SizeRun {
   }
 
   async measureWithKeys(keys: number): Promise<void> {
-    const rows = ROWS.filter(({ name }) => this.#rows.includes(name));
+    const rows = ROWS.filter(({ name }) => this.#selectedRows.includes(name));
     if (rows.length === 0) return;
     await this.#withSubjects(
       `${keys.toLocaleString('en')} keys`,
@@ -158,7 +159,7 @@ class SizeRun {
 
   /** Measures puts while the given number of watches is open on unrelated prefixes. */
   async measureWithWatches(watches: number): Promise<void> {
-    if (!this.#rows.includes(PUTS_ROW)) return;
+    if (!this.#selectedRows.includes(PUTS_ROW)) return;
     const prepare = (subject: StoreUnderTest): Promise<void> => prepareWatchedPuts(subject, watches);
     const title = `${WATCHED_PUTS.puts.toLocaleString('en')} puts, watches of other prefixes`;
     await this.#withSubjects(`${watches.toLocaleString('en')} watches`, prepare, (subjects) =>
@@ -232,9 +233,9 @@ class SizeRun {
 /** Writes all keys, overwrites every tenth, and then makes the writes that resumed watches will replay. */
 async function fill(subject: StoreUnderTest, keys: number): Promise<Revisions> {
   await subject.fill(keys);
-  const afterFill = await subject.revision();
+  const afterFill = await subject.fetchRevision();
   await subject.fill(keys, 10);
-  const beforeReplay = await subject.revision();
+  const beforeReplay = await subject.fetchRevision();
   await subject.fill(RESUME_PLAN.changes);
   // Wait for both stores to flush to disk, which they do at least once a second.
   await sleep(2_000);

@@ -34,8 +34,8 @@ export interface RangeFields {
   readonly countOnly?: boolean;
 }
 
-export function formatKey(number: number): string {
-  return PREFIX + String(number).padStart(8, '0');
+export function formatKey(keyIndex: number): string {
+  return PREFIX + String(keyIndex).padStart(8, '0');
 }
 
 export class StoreUnderTest {
@@ -104,10 +104,10 @@ export class StoreUnderTest {
   }
 
   /** Reads the keys starting at index `from`. The response must contain at least `minKeys` keys. */
-  async range(from: number, expected: number, { limit = 0, revision = 0, countOnly }: RangeFields = {}): Promise<void> {
+  async range(from: number, minKeys: number, { limit = 0, revision = 0, countOnly }: RangeFields = {}): Promise<void> {
     const fields = [...encodeKeyRange(from), varintField(3, limit), varintField(4, revision)];
     if (countOnly === true) fields.push(varintField(9, 1));
-    await this.#call('KV/Range', fields, 1 + expected * VALUE.length);
+    await this.#call('KV/Range', fields, 1 + minKeys * VALUE.length);
   }
 
   async delete(from: number, to: number): Promise<void> {
@@ -124,7 +124,7 @@ export class StoreUnderTest {
   }
 
   /** Returns the store's current revision. */
-  async revision(): Promise<number> {
+  async fetchRevision(): Promise<number> {
     const { host, clientPort } = this.#member;
     const body = JSON.stringify({ key: Buffer.from('none').toString('base64') });
     const response = await fetch(`http://${host}:${clientPort}/v3/kv/range`, { method: 'POST', body });
@@ -140,11 +140,11 @@ export class StoreUnderTest {
    * Opens `count` watches on all keys, starting at a past revision. Resolves when each has received `eventsPerWatch`
    * events.
    */
-  async resume(count: number, startRevision: number, eventsEach: number): Promise<void> {
+  async resumeWatches(count: number, startRevision: number, eventsPerWatch: number): Promise<void> {
     const watches = this.openWatchStream();
     try {
       for (let i = 0; i < count; i++) watches.create({ key: PREFIX, rangeEnd: RANGE_END, startRevision });
-      await watches.waitUntil(() => watches.eventCount >= count * eventsEach);
+      await watches.waitUntil(() => watches.eventCount >= count * eventsPerWatch);
     } finally {
       watches.close();
     }
@@ -168,11 +168,11 @@ export class StoreUnderTest {
     const sampler = setInterval(() => {
       residentBytes = Math.max(residentBytes, this.#residentBytes());
     }, SAMPLE_MS);
-    const [cpuMs, startMs] = [this.#cluster.cpuMs(), performance.now()];
+    const [cpuBeforeMs, startMs] = [this.#cluster.cpuMs(), performance.now()];
     try {
       await operation();
       const ms = performance.now() - startMs;
-      const cost = { ms, cpuMs: this.#cluster.cpuMs() - cpuMs };
+      const cost = { ms, cpuMs: this.#cluster.cpuMs() - cpuBeforeMs };
       isDone = true;
       await probes;
       return { ...cost, residentBytes: Math.max(residentBytes, this.#residentBytes()), putMs };

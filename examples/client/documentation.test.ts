@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { readSamples, runSamples } from './run-samples.test-support.ts';
 
 /** Code that starts a web server at `address`, whose first response is a 503. */
-const SERVER = `
+const SERVER_PRELUDE = `
 import { createServer } from 'node:http';
 let requests = 0;
 const server = createServer((_, response) => response.writeHead(requests++ === 0 ? 503 : 200).end());
@@ -14,7 +14,7 @@ const address = '127.0.0.1:' + (server.address() as { port: number }).port;
 `;
 
 /** Definitions that the samples assume. `signal` aborts after 3 s, because some samples never end. */
-const CLIENT = `
+const CLIENT_PRELUDE = `
 import { ClientError, inProcess, key, put, type RemoteStore } from '@polder/client';
 import { connect } from '@polder/client';
 import { type MemberOptions, startMember } from '@polder/server';
@@ -56,7 +56,7 @@ async function buildClusterExpression(name: string): Promise<string> {
 async function runWithStore(name: string, prelude: string, samples: readonly string[]): Promise<readonly string[]> {
   const calls = samples.map((code) => `await sample(async (store, signal) => {\nvoid store, signal;\n${code}});\n`);
   const endpoints = `const endpoints = ${await buildClusterExpression('first')};`;
-  return runSamples(name, [SERVER, CLIENT, endpoints, prelude, ...calls].join('\n'));
+  return runSamples(name, [SERVER_PRELUDE, CLIENT_PRELUDE, endpoints, prelude, ...calls].join('\n'));
 }
 
 it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
@@ -68,10 +68,10 @@ it('the samples in docs/CLIENT.md compile and behave as documented', async () =>
   );
   expect(samples).toHaveLength(13);
   const prelude = `requests++; const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buildClusterExpression('b')}];`;
-  const printed = await runWithStore('client', prelude, samples);
+  const outputLines = await runWithStore('client', prelude, samples);
   for (const line of ['nothing yet', 'fence true', 'leads', '100', 'changed 200', '200', 'null'])
-    expect(printed).toContain(line);
-  expect(printed).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
+    expect(outputLines).toContain(line);
+  expect(outputLines).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
 });
 
 it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
@@ -85,7 +85,7 @@ const app = express();
 app.listen(${port}, '127.0.0.1');
 const userOf = async ({ headers }: { headers: object }) => ('cookie' in headers ? { isOperator: false } : null);
 const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/admin/queues/', { headers })).status;`;
-  const printed = await runWithStore('queues', prelude, [
+  const outputLines = await runWithStore('queues', prelude, [
     jobs,
     "console.log('order', (await store.get('orders/A-17')).entry?.text);",
     rateLimit,
@@ -101,7 +101,7 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     'page 403 200',
     'polder_queue_waiting_jobs{queue="mail"} 1',
   ])
-    expect(printed).toContain(line);
+    expect(outputLines).toContain(line);
 });
 
 it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
@@ -119,7 +119,7 @@ it('the code fragments in docs/EMBEDDING.md compile and behave as documented', a
   );
   expect(others).toEqual([]);
   const [options, start] = membersSample.split(/(?=const counter)/);
-  const printed = await runSamples(
+  const outputLines = await runSamples(
     'embedding',
     `
 import { type ApplyContext, LocalNetwork, restoreReplicated, startMember, startReplicated, text } from '@polder/server';
@@ -149,13 +149,13 @@ try { ${store} } catch (error) { console.log((error as { code: string }).code); 
 `,
   );
   for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'local 3', 'running', 'Aborted'])
-    expect(printed).toContain(line);
+    expect(outputLines).toContain(line);
 });
 
 it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
   const [registers] = await readSamples('REGISTERS');
   const [seats = '', , backup = ''] = await readSamples('SQLITE');
-  const printed = await runSamples(
+  const outputLines = await runSamples(
     'stores',
     `
 import { startMember, text } from '@polder/server';
@@ -169,19 +169,19 @@ const restored = await replicatedSqlite({ name: 'a', dataDirectory: 'new/a' });
 console.log('restored', await restored.read((sql) => sql.prepare('select customer from seats').get()?.['customer']));
 `,
   );
-  for (const line of ['registers v 1', 'restored ann']) expect(printed).toContain(line);
+  for (const line of ['registers v 1', 'restored ann']) expect(outputLines).toContain(line);
 });
 
 it('the samples in docs/RESILIENCE.md retry after a 503 and poll until a job ends', async () => {
   const [fetchSample = '', pipelineSample = '', pollingSample = ''] = await readSamples('RESILIENCE');
   const blocks = [fetchSample, pipelineSample].map((code) => {
-    const local = code.replace("'https://example.org/users'", "'http://' + address");
-    return `{ requests = 0;\n${local}console.log(response.status, requests); }`;
+    const loopbackSample = code.replace("'https://example.org/users'", "'http://' + address");
+    return `{ requests = 0;\n${loopbackSample}console.log(response.status, requests); }`;
   });
   const query = 'const query = async (_: AbortSignal) => [];';
   const job =
     "const states = ['processing', 'processing', 'done']; const fetch = async (_: string) => new Response(states.shift());";
   const pollingBlock = `{ ${job}\n${pollingSample.replace(/^import .*|https:\/\/example.org/gm, '')}console.log(outcome.ok && outcome.value); }`;
-  const printed = await runSamples('resilience', [SERVER, query, ...blocks, pollingBlock].join('\n'));
-  expect(printed).toEqual(['200 2', '200 2', 'done', '']);
+  const outputLines = await runSamples('resilience', [SERVER_PRELUDE, query, ...blocks, pollingBlock].join('\n'));
+  expect(outputLines).toEqual(['200 2', '200 2', 'done', '']);
 });

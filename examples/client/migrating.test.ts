@@ -7,7 +7,7 @@ import { readSamples, runSamples } from './run-samples.test-support.ts';
 it('the sample for migrating from etcd3 compiles and behaves as documented', async () => {
   const [sample = ''] = await readSamples('MIGRATING');
   const members = await loopbackMembers(1);
-  const printed = await runSamples(
+  const outputLines = await runSamples(
     'migrating',
     `
 import { connect } from '@polder/client';
@@ -25,5 +25,5 @@ console.log('old leader', observer.leader());
 `,
   );
   for (const line of ['index undefined', 'index false', 'before: elected', 'after: elected', 'old leader here'])
-    expect(printed).toContain(line);
+    expect(outputLines).toContain(line);
 });

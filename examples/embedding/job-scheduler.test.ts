@@ -15,14 +15,14 @@ afterEach(async () => {
 /** The external system that jobs write to. It records completed jobs and rejects stale fencing tokens. */
 class Ledger {
   readonly completedJobs: string[] = [];
-  readonly rejected: Claim[] = [];
+  readonly rejectedClaims: Claim[] = [];
   duplicates = 0;
-  readonly #tokens = new Map<string, number>();
+  readonly #highestTokenByJob = new Map<string, number>();
 
   write(claim: Claim): void {
     const { job, token } = claim;
-    if (token < (this.#tokens.get(job) ?? 0)) return void this.rejected.push(claim);
-    this.#tokens.set(job, token);
+    if (token < (this.#highestTokenByJob.get(job) ?? 0)) return void this.rejectedClaims.push(claim);
+    this.#highestTokenByJob.set(job, token);
     if (this.completedJobs.includes(job)) this.duplicates++;
     else this.completedJobs.push(job);
   }
@@ -105,6 +105,6 @@ describe('the job scheduler', () => {
     for (const { name } of cluster) network.heal(name);
     await waitUntilFinished(survivor);
     expect(ledger.completedJobs.toSorted()).toEqual(JOBS.toSorted());
-    expect(ledger.rejected.map(({ job }) => job)).toContain('job 7');
+    expect(ledger.rejectedClaims.map(({ job }) => job)).toContain('job 7');
   });
 });

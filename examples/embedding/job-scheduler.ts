@@ -87,7 +87,7 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
     if (isBusy) return;
     isBusy = true;
     try {
-      for (let term = termToWorkIn(scheduler); term !== null; term = termToWorkIn(scheduler)) {
+      for (let term = findTermWithWork(scheduler); term !== null; term = findTermWithWork(scheduler)) {
         // The session retries a claim whose response is lost. Otherwise the job would be stuck until the next term.
         session ??= await scheduler.session();
         const claim = await session.propose({ type: 'claim', term });
@@ -111,7 +111,7 @@ export function runJobs(scheduler: Scheduler, perform: (claim: Claim) => Promise
  * Returns the current term if this member leads and has claimable jobs, or else null. It reads only local state, so an
  * idle leader writes nothing.
  */
-function termToWorkIn(scheduler: Scheduler): number | null {
+function findTermWithWork(scheduler: Scheduler): number | null {
   const { role, term } = scheduler.status();
   const hasWork = scheduler.readLocal((jobs) => jobs.some((job) => isClaimable(job, term)));
   return role === 'leader' && hasWork ? term : null;

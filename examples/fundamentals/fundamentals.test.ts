@@ -53,9 +53,9 @@ describe.concurrent('npm run fundamentals', () => {
 
   test.each(['paxos', 'pbft'])('the Raft program prints the same output when switched to %s', async (protocol) => {
     const { source, output } = findSample('raft');
-    const changed = source.replace("const consensus = 'raft';", `const consensus = '${protocol}';`);
-    expect(changed).not.toBe(source);
-    const { stdout } = await runNode('--input-type=module-typescript', '--eval', changed);
+    const modifiedSource = source.replace("const consensus = 'raft';", `const consensus = '${protocol}';`);
+    expect(modifiedSource).not.toBe(source);
+    const { stdout } = await runNode('--input-type=module-typescript', '--eval', modifiedSource);
     expect(stdout).toBe(output);
   });
 });

@@ -9,10 +9,10 @@ const PROGRAMS = new Map([
   ['simulator', 'The simulator: random partitions, a crash and a recovery'],
 ]);
 
-const requested = process.argv.slice(2);
-const unknownName = requested.find((name) => !PROGRAMS.has(name));
+const requestedNames = process.argv.slice(2);
+const unknownName = requestedNames.find((name) => !PROGRAMS.has(name));
 if (unknownName === undefined) {
-  for (const name of requested.length > 0 ? requested : PROGRAMS.keys()) {
+  for (const name of requestedNames.length > 0 ? requestedNames : PROGRAMS.keys()) {
     console.log(`# ${PROGRAMS.get(name)} (examples/fundamentals/${name}.ts)`);
     await import(`./${name}.ts`);
     console.log();

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { BUGS, createBugScenario } from './fixed-bugs/bugs.ts';
 
 const MAX_SEEDS = 200;
-const MIN_SEEDS_AFTER = 5;
+const MIN_SEEDS_AFTER_FIX = 5;
 const isInstalled = existsSync(join(import.meta.dirname, 'node_modules'));
 const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8');
 
@@ -39,17 +39,17 @@ const rows = [...page.matchAll(ROW)].map(([, name = '', subject, before, after, 
 
 test('the page lists every bug with the versions that are installed', () => {
   const { dependencies } = JSON.parse(read('package.json'));
-  const installed = Object.keys(BUGS).map((name) => ({
+  const installedVersions = Object.keys(BUGS).map((name) => ({
     name,
     versions: [dependencies[`${name}-before`], dependencies[`${name}-after`]],
   }));
-  expect(rows).toMatchObject(installed);
+  expect(rows).toMatchObject(installedVersions);
 });
 
 test('the score on the page equals the number of bugs that this test detects', () => {
-  const found = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
-  expect(found).toEqual(Object.keys(SYMPTOMS));
-  expect(page).toContain(`**${found.length} of ${rows.length}**`);
+  const detectedBugs = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
+  expect(detectedBugs).toEqual(Object.keys(SYMPTOMS));
+  expect(page).toContain(`**${detectedBugs.length} of ${rows.length}**`);
 });
 
 describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
@@ -57,7 +57,7 @@ describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in e
     const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
     const [firstViolation] = (await run(await createBugScenario(name, 'before'), search)).violations;
     expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(symptom);
-    const seeds = Math.max(firstViolation?.seed ?? 0, MIN_SEEDS_AFTER);
+    const seeds = Math.max(firstViolation?.seed ?? 0, MIN_SEEDS_AFTER_FIX);
     expect((await run(await createBugScenario(name, 'after'), { seeds })).violations).toEqual([]);
   });
 });

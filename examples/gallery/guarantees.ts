@@ -31,19 +31,19 @@ export function checkMutualExclusion([state]: States<LockState>): true | string 
   return state?.overlap ?? true;
 }
 
-export function leadersOf(states: States<Role>): number[] {
+export function findLeaders(states: States<Role>): number[] {
   return states.flatMap((state, index) => (state?.leads ? [index + 1] : []));
 }
 
 export function checkOneLeader(states: States<Role>): string | null {
-  const leaders = leadersOf(states);
+  const leaders = findLeaders(states);
   if (leaders.length === 1) return null;
   return leaders.length === 0 ? 'no member leads' : `members ${leaders.join(' and ')} lead`;
 }
 
 export function checkOneLeaderPerTerm(states: States<Role>): true | string {
   for (const term of new Set(states.map((state) => state?.term))) {
-    const leaders = leadersOf(states).filter((member) => states[member - 1]?.term === term);
+    const leaders = findLeaders(states).filter((member) => states[member - 1]?.term === term);
     if (leaders.length > 1) return `members ${leaders.join(' and ')} lead in term ${term}`;
   }
   return true;
@@ -71,6 +71,8 @@ export function checkConvergence(states: States<Values>): string | null {
 }
 
 export function checkAllMigrated(states: States<Migration>): string | null {
-  const stuck = states.find((state) => state?.isMigrated === false);
-  return stuck ? `the lock table has ${stuck.lockRows} rows, and migrating fails with "${stuck.error}"` : null;
+  const stuckMember = states.find((state) => state?.isMigrated === false);
+  return stuckMember
+    ? `the lock table has ${stuckMember.lockRows} rows, and migrating fails with "${stuckMember.error}"`
+    : null;
 }

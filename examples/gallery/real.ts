@@ -12,8 +12,8 @@ import {
   checkExactlyOnce,
   checkOneLeader,
   checkOneLeaderPerTerm,
+  findLeaders,
   type LockState,
-  leadersOf,
   type Messages,
   type Migration,
   type Role,
@@ -23,7 +23,7 @@ import { DATABASE_URL, sql, startPostgres } from './queues/real-postgres.ts';
 
 const LIMIT_MS = 180_000;
 const folder = mkdtempSync(join(tmpdir(), 'polder-gallery-'));
-const running = new Set<ChildProcess>();
+const runningChildren = new Set<ChildProcess>();
 
 function start(file: string, member: number, env: Record<string, string> = {}): ChildProcess {
   const cwd = join(folder, String(member));
@@ -37,8 +37,8 @@ function start(file: string, member: number, env: Record<string, string> = {}): 
   child.stderr?.resume();
   // Without a listener, Node would buffer a late response and deliver it for the next request.
   child.on('message', () => {});
-  running.add(child);
-  return child.on('exit', () => running.delete(child));
+  runningChildren.add(child);
+  return child.on('exit', () => runningChildren.delete(child));
 }
 
 async function kill(child: ChildProcess): Promise<void> {
@@ -46,14 +46,14 @@ async function kill(child: ChildProcess): Promise<void> {
 }
 
 /** Returns null while the process is starting or stopped. */
-async function stateOf<State>(child: ChildProcess): Promise<State | null> {
+async function fetchState<State>(child: ChildProcess): Promise<State | null> {
   const reply = once(child, 'message', { signal: AbortSignal.timeout(1_000) });
   child.send('state', () => {});
   return reply.then(([{ state }]) => state as State).catch(() => null);
 }
 
-function statesOf<State>(children: readonly ChildProcess[]): Promise<(State | null)[]> {
-  return Promise.all(children.map((child) => stateOf<State>(child)));
+function fetchStates<State>(children: readonly ChildProcess[]): Promise<(State | null)[]> {
+  return Promise.all(children.map((child) => fetchState<State>(child)));
 }
 
 async function pollUntil<Found>(poll: () => Promise<Found | false | null | undefined>): Promise<Found> {
@@ -67,53 +67,53 @@ async function pollUntil<Found>(poll: () => Promise<Found | false | null | undef
 /** Waits for two processes to hold a lock together. Each group of contenders has its own directory and lock. */
 async function findOverlap(file: string, groups: number): Promise<string> {
   const children = Array.from({ length: groups }, (_, index) => start(file, index + 1));
-  return pollUntil(async () => (await statesOf<LockState>(children)).find((state) => state?.overlap)?.overlap);
+  return pollUntil(async () => (await fetchStates<LockState>(children)).find((state) => state?.overlap)?.overlap);
 }
 
 /** Pauses the leader while the other two members restart. */
-async function liferaft(): Promise<string> {
+async function reproduceLiferaft(): Promise<string> {
   for (;;) {
     const members = [1, 2, 3].map((member) => start('elections/liferaft.mjs', member));
-    const leader = await pollUntil(async () => leadersOf(await statesOf<Role>(members))[0]);
-    const states = await statesOf<Role>(members);
+    const leader = await pollUntil(async () => findLeaders(await fetchStates<Role>(members))[0]);
+    const states = await fetchStates<Role>(members);
     members[leader - 1]?.kill('SIGSTOP');
     const others = [1, 2, 3].filter((member) => member !== leader);
     await Promise.all(members.filter((_, index) => index !== leader - 1).map(kill));
     const restarted = others.map((member) => start('elections/liferaft.mjs', member));
     const statesAfterRestart = await pollUntil(async () => {
-      const found = await statesOf<Role>(restarted);
-      return leadersOf(found).length > 0 && found;
+      const newStates = await fetchStates<Role>(restarted);
+      return findLeaders(newStates).length > 0 && newStates;
     });
     // The paused leader is still in the state that it last reported.
     const verdict = checkOneLeaderPerTerm(statesAfterRestart.toSpliced(leader - 1, 0, states[leader - 1] ?? null));
     if (verdict !== true) return verdict;
-    await Promise.all([...running].map(kill));
+    await Promise.all([...runningChildren].map(kill));
   }
 }
 
 /** Retries until both members start in the same millisecond, which gives them equal weights. */
-async function nodeDiscover(): Promise<string> {
+async function reproduceNodeDiscover(): Promise<string> {
   return pollUntil(async () => {
     const env = { BEGIN_AT: String(Date.now() + 1_000) };
     const members = [1, 2].map((member) => start('elections/node-discover.mjs', member, env));
     const weights = await Promise.all(
-      members.map((child) => pollUntil(async () => (await stateOf<Role>(child))?.weight)),
+      members.map((child) => pollUntil(async () => (await fetchState<Role>(child))?.weight)),
     );
     if (weights[0] === weights[1]) await sleep(3_000);
-    if (leadersOf(await statesOf<Role>(members)).length > 1) await sleep(20_000);
-    const states = await statesOf<Role>(members);
+    if (findLeaders(await fetchStates<Role>(members)).length > 1) await sleep(20_000);
+    const states = await fetchStates<Role>(members);
     await Promise.all(members.map(kill));
-    return weights[0] === weights[1] && leadersOf(states).length > 1 && `${checkOneLeader(states)} after 20 s`;
+    return weights[0] === weights[1] && findLeaders(states).length > 1 && `${checkOneLeader(states)} after 20 s`;
   });
 }
 
 /** Clients write to all members, while the members are paused one at a time for 4 s. */
-async function antietcd(): Promise<string> {
+async function reproduceAntietcd(): Promise<string> {
   const members = [1, 2, 3].map((member) => start('stores/antietcd.mjs', member));
-  let written = 0;
+  let writeCount = 0;
   const write = async (member: number) => {
     for (;;) {
-      const body = JSON.stringify({ key: btoa(`k${member}`), value: btoa(String(++written)) });
+      const body = JSON.stringify({ key: btoa(`k${member}`), value: btoa(String(++writeCount)) });
       const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
       const signal = AbortSignal.timeout(2_000);
       const reply = fetch(`http://127.0.0.${member}:23341/v3/kv/put`, { ...request, signal });
@@ -140,49 +140,49 @@ async function antietcd(): Promise<string> {
 }
 
 /** No fault is needed. The wait shows that the message is lost, not late. */
-async function aedes(): Promise<string> {
+async function reproduceAedes(): Promise<string> {
   start('stores/aedes-broker.mjs', 2);
   const client = start('stores/aedes-client.mjs', 1);
   let count = 0;
   return pollUntil(async () => {
     await fetch(`http://127.0.0.1:23342/to/${++count}`).catch(() => {});
-    if (checkExactlyOnce(await statesOf<Messages>([client])) === true) return null;
+    if (checkExactlyOnce(await fetchStates<Messages>([client])) === true) return null;
     await sleep(10_000);
-    const missing = checkAllReceived(await statesOf<Messages>([client]));
+    const missing = checkAllReceived(await fetchStates<Messages>([client]));
     return missing && `${missing} within 10 s`;
   });
 }
 
-async function redlock(): Promise<string> {
+async function reproduceRedlock(): Promise<string> {
   const redis = spawn('redis-server', ['--bind', '127.0.0.1', '--port', '23346'], { cwd: folder, stdio: 'ignore' });
   await once(redis, 'spawn');
-  running.add(redis);
+  runningChildren.add(redis);
   const workers = [1, 2, 3].map((member) => start('locks/redlock.mjs', member));
-  return pollUntil(async () => (await statesOf<string>(workers)).find((state) => state !== null));
+  return pollUntil(async () => (await fetchStates<string>(workers)).find((state) => state !== null));
 }
 
 /** Member 2 requests member 3's changes while the server is paused, and receives a write in the meantime. */
-async function tinybase(): Promise<string> {
+async function reproduceTinybase(): Promise<string> {
   const write = (member: number, key: string) =>
     pollUntil(() => fetch(`http://127.0.0.${member}:23342/${key}/1`).catch(() => null));
-  const run = (member: number) => start('stores/tinybase.mjs', member);
+  const startMember = (member: number) => start('stores/tinybase.mjs', member);
   return pollUntil(async () => {
-    const [server, second] = [run(1), run(2)];
+    const [server, second] = [startMember(1), startMember(2)];
     await write(1, 'first');
-    await pollUntil(async () => (await stateOf<Values>(second))?.['first']);
+    await pollUntil(async () => (await fetchState<Values>(second))?.['first']);
     await sleep(2_000);
     for (const child of [server, second]) child.kill('SIGSTOP');
-    const members = [server, second, run(3)];
+    const members = [server, second, startMember(3)];
     await write(3, 'news');
     server.kill('SIGCONT');
-    await pollUntil(async () => (await stateOf<Values>(server))?.['news']);
+    await pollUntil(async () => (await fetchState<Values>(server))?.['news']);
     server.kill('SIGSTOP');
     second.kill('SIGCONT');
     await sleep(1_500);
     await write(2, 'meanwhile');
     server.kill('SIGCONT');
     await sleep(20_000);
-    const states = await statesOf<Values>(members);
+    const states = await fetchStates<Values>(members);
     await Promise.all(members.map(kill));
     const verdict = states.includes(null) ? null : checkConvergence(states);
     return verdict && `${verdict} after 20 s`;
@@ -190,14 +190,14 @@ async function tinybase(): Promise<string> {
 }
 
 /** A lock on the job's row makes the worker's `DELETE` wait, and the server then terminates that connection. */
-async function graphileWorker(): Promise<string> {
+async function reproduceGraphileWorker(): Promise<string> {
   const server = await startPostgres(folder);
-  running.add(server);
+  runningChildren.add(server);
   const worker = start('queues/graphile-worker.mjs', 1, { DATABASE_URL });
   let errors = '';
   worker.stderr?.on('data', (chunk) => (errors += chunk));
   const closed = once(worker, 'close');
-  while (running.has(worker)) {
+  while (runningChildren.has(worker)) {
     const response = await fetch('http://127.0.0.1:23348/job').catch(() => sleep(200));
     if (!response?.ok) continue;
     await sql(`select from graphile_worker._private_jobs where locked_by is not null for update;
@@ -214,48 +214,50 @@ async function graphileWorker(): Promise<string> {
 }
 
 /** Migrates an empty database from three processes simultaneously, and retries until all are stuck for 10 s. */
-async function knex(): Promise<string> {
+async function reproduceKnex(): Promise<string> {
   const server = await startPostgres(folder);
-  running.add(server);
+  runningChildren.add(server);
   const verdict = await pollUntil(async () => {
     await sql('drop schema public cascade; create schema public');
     const env = { DATABASE_URL, BEGIN_AT: String(Date.now() + 1_500) };
     const members = [1, 2, 3].map((member) => start('stores/knex.mjs', member, env));
-    const isStuck = async () => (await statesOf<Migration>(members)).some((state) => (state?.lockRows ?? 0) > 1);
-    await pollUntil(async () => (await statesOf<Migration>(members)).some((state) => state?.isMigrated) || isStuck());
+    const isStuck = async () => (await fetchStates<Migration>(members)).some((state) => (state?.lockRows ?? 0) > 1);
+    await pollUntil(
+      async () => (await fetchStates<Migration>(members)).some((state) => state?.isMigrated) || isStuck(),
+    );
     if (await isStuck()) await sleep(10_000);
-    const found = (await isStuck()) && checkAllMigrated(await statesOf<Migration>(members));
+    const violation = (await isStuck()) && checkAllMigrated(await fetchStates<Migration>(members));
     await Promise.all(members.map(kill));
-    return found;
+    return violation;
   });
   if (server.kill('SIGQUIT')) await once(server, 'exit');
   return `after 10 s, ${verdict}`;
 }
 
 const FINDINGS: Readonly<Record<string, () => Promise<string>>> = {
-  antietcd,
-  liferaft,
-  'node-discover': nodeDiscover,
+  antietcd: reproduceAntietcd,
+  liferaft: reproduceLiferaft,
+  'node-discover': reproduceNodeDiscover,
   'proper-lockfile': () => findOverlap('locks/proper-lockfile.mjs', 6),
   'cross-process-lock': () => findOverlap('locks/cross-process-lock.mjs', 1),
-  aedes,
-  redlock,
-  tinybase,
-  'graphile-worker': graphileWorker,
-  knex,
+  aedes: reproduceAedes,
+  redlock: reproduceRedlock,
+  tinybase: reproduceTinybase,
+  'graphile-worker': reproduceGraphileWorker,
+  knex: reproduceKnex,
 };
 
 const reproduce = FINDINGS[process.argv[2] ?? ''];
 try {
   if (reproduce === undefined) throw new Error(`Name one of these findings: ${Object.keys(FINDINGS).join(', ')}.`);
   const stopped = Promise.race([sleep(LIMIT_MS), once(process, 'SIGINT'), once(process, 'SIGTERM')]);
-  const found = await Promise.race([reproduce(), stopped.then(() => null)]);
-  console.log(found ?? 'The finding did not reproduce. Real runs depend on timing, so try again.');
-  process.exitCode = found === null ? 1 : 0;
+  const finding = await Promise.race([reproduce(), stopped.then(() => null)]);
+  console.log(finding ?? 'The finding did not reproduce. Real runs depend on timing, so try again.');
+  process.exitCode = finding === null ? 1 : 0;
 } catch (error) {
   console.error((error as Error).message);
   process.exitCode = 2;
 }
-for (const child of running) child.kill('SIGKILL');
+for (const child of runningChildren) child.kill('SIGKILL');
 rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 process.exit();

@@ -14,18 +14,18 @@ export default function broadcast(node: Node): void {
   const seen = new Set<unknown>();
   /** The messages that each peer has not acknowledged. */
   const unacked = new Map<string, Set<unknown>>();
-  const inFlight = new Set<string>();
+  const busyPeers = new Set<string>();
 
   async function sendBatch(peer: string, messages: Set<unknown>): Promise<void> {
     const batch = [...messages];
-    inFlight.add(peer);
+    busyPeers.add(peer);
     try {
       await node.rpc(peer, { type: 'share', messages: batch }, ACK_TIMEOUT_MS);
       for (const message of batch) messages.delete(message);
     } catch {
       // The batch stays in `unacked`, so the next interval sends it again.
     } finally {
-      inFlight.delete(peer);
+      busyPeers.delete(peer);
     }
   }
 
@@ -34,7 +34,7 @@ export default function broadcast(node: Node): void {
       for (const peer of node.peers) unacked.set(peer, new Set());
       setInterval(() => {
         for (const [peer, messages] of unacked)
-          if (messages.size > 0 && !inFlight.has(peer)) void sendBatch(peer, messages);
+          if (messages.size > 0 && !busyPeers.has(peer)) void sendBatch(peer, messages);
       }, INTERVAL_MS);
       return {};
     })

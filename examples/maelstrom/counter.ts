@@ -31,8 +31,8 @@ export default function counter(node: Node): void {
     })
     .on('part', () => ({ value: localSum }))
     .on('read', async () => {
-      const parts = await Promise.all(node.peers.map(readPeerSum));
-      return { value: parts.reduce((sum, part) => sum + part, localSum) };
+      const peerSums = await Promise.all(node.peers.map(readPeerSum));
+      return { value: peerSums.reduce((sum, part) => sum + part, localSum) };
     });
 }
 

@@ -10,7 +10,7 @@ export default function kafka(node: Node): void {
   const store = new KeyValue(node, 'lin-kv');
   const logs = new Map<string, readonly unknown[]>();
   /** This node's latest append to each log. Appends are serialized, because concurrent swaps would conflict. */
-  const appends = new Map<string, Promise<unknown>>();
+  const lastAppendByKey = new Map<string, Promise<unknown>>();
 
   async function fetchLog(key: string): Promise<readonly unknown[]> {
     const log = await store.read<readonly unknown[]>(`log ${key}`, []);
@@ -36,9 +36,9 @@ export default function kafka(node: Node): void {
 
   node
     .on('send', async ({ key, msg }) => {
-      const previousAppend = appends.get(key) ?? Promise.resolve();
+      const previousAppend = lastAppendByKey.get(key) ?? Promise.resolve();
       const result = previousAppend.catch(() => undefined).then(() => append(key, msg));
-      appends.set(key, result);
+      lastAppendByKey.set(key, result);
       return { offset: await result };
     })
     .on('poll', async (body) => {

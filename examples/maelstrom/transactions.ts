@@ -21,7 +21,7 @@ export default function transactions(node: Node): void {
   const store = new Map<number, Version>();
   /** The transactions that each peer has not acknowledged, each reduced to its last write per key. */
   const unacked = new Map<string, Set<[number, Version][]>>();
-  const inFlight = new Set<string>();
+  const busyPeers = new Set<string>();
   let clock = 0;
 
   function apply(writes: readonly [number, Version][]): void {
@@ -38,13 +38,13 @@ export default function transactions(node: Node): void {
 
   function execute(operations: readonly MicroOperation[]): MicroOperation[] {
     const timestamp = { clock: ++clock, node: node.id };
-    const written = new Map<number, Version>();
+    const writeSet = new Map<number, Version>();
     const results = operations.map(([f, key, value]): MicroOperation => {
-      if (f === 'r') return [f, key, (written.get(key) ?? store.get(key))?.value ?? null];
-      written.set(key, { value, ...timestamp });
+      if (f === 'r') return [f, key, (writeSet.get(key) ?? store.get(key))?.value ?? null];
+      writeSet.set(key, { value, ...timestamp });
       return [f, key, value];
     });
-    const writes = [...written];
+    const writes = [...writeSet];
     apply(writes);
     if (writes.length > 0) for (const transactions of unacked.values()) transactions.add(writes);
     return results;
@@ -52,14 +52,14 @@ export default function transactions(node: Node): void {
 
   async function sendBatch(peer: string, transactions: Set<[number, Version][]>): Promise<void> {
     const batch = [...transactions];
-    inFlight.add(peer);
+    busyPeers.add(peer);
     try {
       await node.rpc(peer, { type: 'replicate', transactions: batch }, TIMEOUT_MS);
       for (const writes of batch) transactions.delete(writes);
     } catch {
       // The batch stays in `unacked`, so the next interval sends it again.
     } finally {
-      inFlight.delete(peer);
+      busyPeers.delete(peer);
     }
   }
 
@@ -68,7 +68,7 @@ export default function transactions(node: Node): void {
       for (const peer of node.peers) unacked.set(peer, new Set());
       setInterval(() => {
         for (const [peer, transactions] of unacked)
-          if (transactions.size > 0 && !inFlight.has(peer)) void sendBatch(peer, transactions);
+          if (transactions.size > 0 && !busyPeers.has(peer)) void sendBatch(peer, transactions);
       }, INTERVAL_MS);
       return {};
     })

@@ -1,7 +1,7 @@
 /** A service that retries a transaction after any error, even if only the response to `COMMIT` was lost. */
 import { check, crash, direct, network, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
 
-const paidOnce = check('Paid once', (history) => {
+const paidOnceCheck = check('Paid once', (history) => {
   const badPayment = history.find(({ type, value }) => type === 'ok' && value !== 1);
   if (badPayment === undefined) return { result: 'valid', sentence: '' };
   return { result: 'invalid', sentence: `${badPayment.key} was paid ${badPayment.value} times` };
@@ -27,7 +27,7 @@ export async function createPaymentsScenario(isCorrected: boolean) {
   return scenario({ replicas, faultPhaseUs: seconds(2), thinkUs: 200_000 })
     .workload(direct('invoices', 'none', ({ fresh }) => ({ f: 'pay', key: `invoice-${fresh()}`, value: null })))
     .faults(swarm(database.lostCommit(), crash(), partition(), network.any()))
-    .check(paidOnce);
+    .check(paidOnceCheck);
 }
 
 export default await createPaymentsScenario(process.env['CORRECTED'] !== undefined);

@@ -5,10 +5,10 @@ import { FlowProducer, Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 
 const DELAY_MS = 400;
-const quiet = (emitter) => emitter.on('error', () => {});
-const connection = quiet(new Redis('redis://redis', { maxRetriesPerRequest: null }));
-const queue = quiet(new Queue('jobs', { connection }));
-const flows = quiet(new FlowProducer({ connection }));
+const ignoreErrors = (emitter) => emitter.on('error', () => {});
+const connection = ignoreErrors(new Redis('redis://redis', { maxRetriesPerRequest: null }));
+const queue = ignoreErrors(new Queue('jobs', { connection }));
+const flows = ignoreErrors(new FlowProducer({ connection }));
 
 const state = { completed: [], unfinished: null, broken: null };
 globalThis.polder?.expose(() => state);
@@ -27,23 +27,24 @@ async function work(job) {
 
 // `maxStalledCount` is high because injected faults can stall a job many times.
 const options = { connection, concurrency: 2, lockDuration: 1000, stalledInterval: 1000, maxStalledCount: 1000 };
-quiet(new Worker('jobs', work, options));
+ignoreErrors(new Worker('jobs', work, options));
 
-const node = (name, jobId) => ({ name, queueName: 'jobs', opts: { jobId } });
-const kinds = {
+const flowNode = (name, jobId) => ({ name, queueName: 'jobs', opts: { jobId } });
+const addersByKind = {
   plain: (jobId) => queue.add('plain', {}, { jobId }),
   urgent: (jobId) => queue.add('urgent', {}, { jobId, priority: 1 }),
   delayed: (jobId) => queue.add('delayed', {}, { jobId, delay: DELAY_MS }),
   flaky: (jobId) => queue.add('flaky', {}, { jobId, attempts: 2, backoff: 100 }),
-  parent: (id) => flows.add({ ...node('parent', id), children: [node('child', `${id}a`), node('child', `${id}b`)] }),
+  parent: (id) =>
+    flows.add({ ...flowNode('parent', id), children: [flowNode('child', `${id}a`), flowNode('child', `${id}b`)] }),
 };
 
 /** Number of jobs that this process has added. A poll's result is stale if this changes during the poll. */
-let added = 0;
+let addedCount = 0;
 
 async function add(kind, id) {
-  await kinds[kind](id);
-  added++;
+  await addersByKind[kind](id);
+  addedCount++;
   state.unfinished = null;
 }
 
@@ -57,10 +58,10 @@ createServer((request, response) => {
 // Polls Redis, and exposes the number of unfinished jobs and the IDs of completed jobs to the checks.
 for (;;) {
   await sleep(500);
-  const before = added;
+  const countBeforePoll = addedCount;
   const count = await queue.getJobCountByTypes('waiting', 'active', 'delayed', 'prioritized', 'waiting-children');
   const completed = await connection.zrange(queue.toKey('completed'), 0, -1);
   const done = await connection.smembers('done');
   state.completed = completed.filter((id) => done.includes(id));
-  state.unfinished = added === before ? count : null;
+  state.unfinished = addedCount === countBeforePoll ? count : null;
 }

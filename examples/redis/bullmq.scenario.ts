@@ -23,9 +23,9 @@ const KINDS = ['plain', 'urgent', 'delayed', 'flaky', 'parent'];
 
 const allCompletedCheck = check('Completed', (history, _model, states) => {
   const completedIds = new Set((states as (State | null)[]).flatMap((state) => state?.completed ?? []));
-  const lost = history.find(({ type, key }) => type === 'ok' && !completedIds.has(key));
-  if (lost === undefined) return { result: 'valid', sentence: '' };
-  return { result: 'invalid', sentence: `${lost.key} was added, and never completed` };
+  const lostJob = history.find(({ type, key }) => type === 'ok' && !completedIds.has(key));
+  if (lostJob === undefined) return { result: 'valid', sentence: '' };
+  return { result: 'invalid', sentence: `${lostJob.key} was added, and never completed` };
 });
 
 export async function createBullmqScenario(persistence: NonNullable<RedisOptions['persistence']>) {

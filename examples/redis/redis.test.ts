@@ -9,9 +9,11 @@ const untilFirstViolation = { seeds: 100, onSeed: ({ violation }: { violation: u
 
 test('finds a lock that outlives its holder, and reports the line that acquired it', async () => {
   const scenario = await createReportsScenario(false);
-  const [found] = (await run(scenario, untilFirstViolation)).violations;
-  expect(found?.rule).toBe('Locks expire');
-  const { trace } = await shrink(scenario, (await record(scenario, found?.seed ?? 0)).trace as Trace, { maxRuns: 60 });
+  const [firstViolation] = (await run(scenario, untilFirstViolation)).violations;
+  expect(firstViolation?.rule).toBe('Locks expire');
+  const { trace } = await shrink(scenario, (await record(scenario, firstViolation?.seed ?? 0)).trace as Trace, {
+    maxRuns: 60,
+  });
   const story = formatStory((await tellRun(scenario, trace.seed, trace)).story, { members: 3, widthColumns: 2_000 });
   expect(story).toMatch(/sends `SETNX report \w+` to member 3 \(\S*reports\.mjs:13,/);
   expect(story).toMatch(/reports\.mjs:13 +if \(\(await redis\.setnx\(/);

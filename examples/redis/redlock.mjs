@@ -8,17 +8,17 @@ const WORK_MS = Number(process.env.WORK_MS ?? 1500);
 const redlock = new Redlock(process.env.SERVERS.split(',').map((url) => new Redis(url).on('error', () => {})));
 
 /** Returns whether this process holds the lock according to redlock. */
-let holds = () => false;
-globalThis.polder?.expose(() => ({ holds: holds() }));
+let holdsLock = () => false;
+globalThis.polder?.expose(() => ({ holds: holdsLock() }));
 
 async function work(isHeld) {
-  holds = isHeld;
+  holdsLock = isHeld;
   globalThis.polder?.reached('the lock is taken');
   await sleep(WORK_MS);
-  holds = () => false;
+  holdsLock = () => false;
 }
 
-const ways = {
+const lockingMethods = {
   using: () => redlock.using(['account'], LOCK_MS, (signal) => work(() => !signal.aborted)),
   acquire: async () => {
     const lock = await redlock.acquire(['account'], LOCK_MS);
@@ -29,7 +29,7 @@ const ways = {
 
 async function contend() {
   for (;;) {
-    await ways[process.env.WAY]().catch(() => {});
+    await lockingMethods[process.env.WAY]().catch(() => {});
     await sleep(300 * Math.random());
   }
 }

@@ -41,12 +41,12 @@ export class Cluster implements AsyncDisposable {
   async killLeader(): Promise<string> {
     const leader = (await readStatus(this.#directory)).find(({ role }) => role === 'leader');
     if (leader === undefined) throw new Error('The cluster has no leader.');
-    await polder('fail', leader.name, '--data', this.#directory);
+    await runPolder('fail', leader.name, '--data', this.#directory);
     return leader.name;
   }
 
   async recover(name: string): Promise<void> {
-    await polder('recover', name, '--data', this.#directory);
+    await runPolder('recover', name, '--data', this.#directory);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -63,10 +63,10 @@ interface MemberStatus {
 }
 
 async function readStatus(directory: string): Promise<readonly MemberStatus[]> {
-  return JSON.parse(await polder('status', '--json', '--data', directory)).members;
+  return JSON.parse(await runPolder('status', '--json', '--data', directory)).members;
 }
 
-async function polder(...args: readonly string[]): Promise<string> {
+async function runPolder(...args: readonly string[]): Promise<string> {
   return (await run(process.execPath, [POLDER, ...args])).stdout;
 }
 

@@ -18,15 +18,15 @@ export interface SecondStats {
 }
 
 export class Customers {
-  readonly seconds: SecondStats[] = [];
-  readonly accepted = new Set<string>();
-  readonly #fronts: Balancer;
+  readonly statsBySecond: SecondStats[] = [];
+  readonly acceptedOrderIds = new Set<string>();
+  readonly #frontends: Balancer;
   readonly #startedMs = performance.now();
   readonly #inFlight = new Set<Promise<void>>();
   #orderCount = 0;
 
-  constructor(fronts: Balancer) {
-    this.#fronts = fronts;
+  constructor(frontends: Balancer) {
+    this.#frontends = frontends;
   }
 
   /** Records an event, such as an injected fault, in the current second's statistics. */
@@ -37,8 +37,11 @@ export class Customers {
   /** Places orders until `signal` is aborted, and waits for their responses. */
   async placeOrders(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const number = ++this.#orderCount;
-      const request = this.#place({ id: `order-${number}`, item: TITLES[number % TITLES.length] as string });
+      const orderNumber = ++this.#orderCount;
+      const request = this.#placeOrder({
+        id: `order-${orderNumber}`,
+        item: TITLES[orderNumber % TITLES.length] as string,
+      });
       this.#inFlight.add(request);
       void request.finally(() => this.#inFlight.delete(request));
       await sleep(1_000 / ORDERS_PER_SECOND);
@@ -46,21 +49,21 @@ export class Customers {
     await Promise.all(this.#inFlight);
   }
 
-  async #place(order: Order): Promise<void> {
-    const second = this.#currentSecond();
+  async #placeOrder(order: Order): Promise<void> {
+    const stats = this.#currentSecond();
     const startedMs = performance.now();
-    second.orders++;
+    stats.orders++;
     const isAccepted = await this.#sendWithRetries(order);
-    second.slowestMs = Math.max(second.slowestMs, performance.now() - startedMs);
-    if (isAccepted) this.accepted.add(order.id);
-    second[isAccepted ? 'accepted' : 'refused']++;
+    stats.slowestMs = Math.max(stats.slowestMs, performance.now() - startedMs);
+    if (isAccepted) this.acceptedOrderIds.add(order.id);
+    stats[isAccepted ? 'accepted' : 'refused']++;
   }
 
   /** Retries with exponential backoff. The shop deduplicates retries by order id, so no order is shipped twice. */
   async #sendWithRetries(order: Order): Promise<boolean> {
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
       const init = { method: 'POST', body: JSON.stringify(order), idempotent: true };
-      const status = await this.#fronts.fetch('/', init).then(
+      const status = await this.#frontends.fetch('/', init).then(
         (response) => response.status,
         () => 503,
       );
@@ -73,9 +76,9 @@ export class Customers {
 
   #currentSecond(): SecondStats {
     const index = Math.floor((performance.now() - this.#startedMs) / 1_000);
-    while (this.seconds.length <= index) {
-      this.seconds.push({ orders: 0, accepted: 0, refused: 0, slowestMs: 0, events: [] });
+    while (this.statsBySecond.length <= index) {
+      this.statsBySecond.push({ orders: 0, accepted: 0, refused: 0, slowestMs: 0, events: [] });
     }
-    return this.seconds[index] as SecondStats;
+    return this.statsBySecond[index] as SecondStats;
   }
 }

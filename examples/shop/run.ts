@@ -36,8 +36,8 @@ async function runShop(): Promise<boolean> {
     start('shipping', '1'),
     start('shipping', '2'),
   ]);
-  using fronts = balancer(store.follow({ prefix: 'services/front/' }));
-  const customers = new Customers(fronts);
+  using frontends = balancer(store.follow({ prefix: 'services/front/' }));
+  const customers = new Customers(frontends);
   const stopOrdering = new AbortController();
   const ordering = customers.placeOrders(stopOrdering.signal);
 
@@ -62,13 +62,13 @@ async function runShop(): Promise<boolean> {
   await sleep(4_000);
   stopOrdering.abort();
   await ordering;
-  print(customers);
-  return await verify(store, customers.accepted);
+  printStats(customers);
+  return await verify(store, customers.acceptedOrderIds);
 }
 
-function print({ seconds }: Customers): void {
+function printStats({ statsBySecond }: Customers): void {
   console.log('\nsecond  orders  accepted  refused  slowest answer');
-  for (const [second, { orders, accepted, refused, slowestMs, events }] of seconds.entries()) {
+  for (const [second, { orders, accepted, refused, slowestMs, events }] of statsBySecond.entries()) {
     const numbers = [second, orders, accepted, refused].map((number, column) =>
       `${number}`.padStart([6, 8, 10, 9][column] ?? 0),
     );
@@ -77,23 +77,23 @@ function print({ seconds }: Customers): void {
 }
 
 /** Waits for pending shipments, and compares all shipments with the accepted orders. */
-async function verify(store: Store, accepted: ReadonlySet<string>): Promise<boolean> {
-  const shipped = new Map<string, number>();
+async function verify(store: Store, acceptedOrderIds: ReadonlySet<string>): Promise<boolean> {
+  const shipmentCounts = new Map<string, number>();
   for await (const entries of store.follow({ prefix: 'shipped/' }, { signal: AbortSignal.timeout(30_000) })) {
-    shipped.clear();
+    shipmentCounts.clear();
     for (const key of entries.keys()) {
       const order = key.split('/')[1] ?? '';
-      shipped.set(order, (shipped.get(order) ?? 0) + 1);
+      shipmentCounts.set(order, (shipmentCounts.get(order) ?? 0) + 1);
     }
-    if ([...accepted].every((order) => shipped.has(order))) break;
+    if ([...acceptedOrderIds].every((order) => shipmentCounts.has(order))) break;
   }
-  const missing = [...accepted].filter((order) => !shipped.has(order));
-  const duplicates = [...shipped].filter(([, times]) => times > 1);
+  const missing = [...acceptedOrderIds].filter((order) => !shipmentCounts.has(order));
+  const duplicates = [...shipmentCounts].filter(([, times]) => times > 1);
   const stock = await store.range({ prefix: 'stock/' });
   const sold = stock.entries.reduce((sum, { text }) => sum + INITIAL_STOCK - Number(text), 0);
   const reserved = (await store.range({ prefix: 'reserved/' })).entries.length;
   console.log(
-    `\n${accepted.size} orders were accepted. ${missing.length} of them were never shipped, ${duplicates.length} were shipped twice.`,
+    `\n${acceptedOrderIds.size} orders were accepted. ${missing.length} of them were never shipped, ${duplicates.length} were shipped twice.`,
   );
   console.log(`${sold} books left the stock, for ${reserved} orders.`);
   return missing.length === 0 && duplicates.length === 0 && sold === reserved;

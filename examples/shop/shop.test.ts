@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 
 it('ships every accepted order once, even when services and the cluster’s leader die', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(new URL('run.ts', import.meta.url))]);
-  const [, accepted = 0, missing, twice] = /(\d+) orders were accepted. (\d+) .*, (\d+) were/.exec(stdout) ?? [];
+  const [, accepted = 0, missing, duplicates] = /(\d+) orders were accepted. (\d+) .*, (\d+) were/.exec(stdout) ?? [];
   expect(Number(accepted), stdout).toBeGreaterThan(0);
-  expect([missing, twice], stdout).toEqual(['0', '0']);
+  expect([missing, duplicates], stdout).toEqual(['0', '0']);
 });

@@ -2,7 +2,7 @@
 import { check, direct, type FaultSource, network, partition, program, scenario, seconds } from '@polder/testing';
 
 const ROLES = ['store', 'front', 'front', 'stock', 'stock', 'shipping', 'shipping'];
-const FRONTS = [2, 3];
+const FRONTEND_MEMBERS = [2, 3];
 const INITIAL_STOCK = 1_000;
 
 type StoreContents = Readonly<Record<string, string>>;
@@ -14,7 +14,7 @@ const replicas = await program(new URL('simulated-process.ts', import.meta.url),
     if (f === 'audit') return (await (await fetch('http://member-1/')).json()) as StoreContents;
     const order = { id: `order-${Number(value)}`, item: 'book' };
     // A service listens on the first free port.
-    const front = `http://member-${FRONTS[member % FRONTS.length]}:49152/`;
+    const front = `http://member-${FRONTEND_MEMBERS[member % FRONTEND_MEMBERS.length]}:49152/`;
     const response = await fetch(front, { method: 'POST', body: JSON.stringify(order) });
     if (response.status !== 202) throw new Error(await response.text());
     return order.id;
@@ -38,16 +38,16 @@ const accountsCheck = check('Correct accounts', (history) => {
 });
 
 function findProblem(store: StoreContents, accepted: readonly string[]): string | null {
-  const idsUnder = (folder: string): string[] =>
-    Object.keys(store).flatMap((key) => (key.startsWith(folder) ? [key.slice(folder.length).split('/')[0] ?? ''] : []));
+  const idsUnder = (prefix: string): string[] =>
+    Object.keys(store).flatMap((key) => (key.startsWith(prefix) ? [key.slice(prefix.length).split('/')[0] ?? ''] : []));
   const shipped = idsUnder('shipped/');
   const duplicate = shipped.find((order, i) => shipped.indexOf(order) < i);
   if (duplicate !== undefined) return `${duplicate} was shipped twice`;
   const jobs = Object.entries(store).flatMap(([key, value]) => (key.startsWith('queues/shipping/') ? [value] : []));
-  const lost = [...accepted, ...idsUnder('reserved/')].find(
+  const lostOrder = [...accepted, ...idsUnder('reserved/')].find(
     (order) => !shipped.includes(order) && !jobs.some((job) => job.includes(`"${order}"`)),
   );
-  if (lost !== undefined) return `${lost} was accepted, but will never be shipped`;
+  if (lostOrder !== undefined) return `${lostOrder} was accepted, but will never be shipped`;
   const sold = INITIAL_STOCK - Number(store['stock/book']);
   return sold === idsUnder('reserved/').length
     ? null

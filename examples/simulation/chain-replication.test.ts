@@ -18,24 +18,24 @@ describe('chain replication', () => {
   it('upholds Update Propagation in every interleaving of two writes, a timeout and a crash', () => {
     const scope = { operations: TWO_WRITES, timeouts: 1, crashes: 1 };
     expect(chainReplication('none', 2).explore(scope)).toMatchObject({ complete: true, violation: null });
-    const buggy = chainReplication('forwards early', 2).explore(scope);
-    expect(buggy.violation?.rule).toBe('Update Propagation');
+    const buggyResult = chainReplication('forwards early', 2).explore(scope);
+    expect(buggyResult.violation?.rule).toBe('Update Propagation');
     // The actions are the request, one message delivery, a crash, and the tail's disk write.
-    expect(buggy.violation?.actions).toHaveLength(4);
+    expect(buggyResult.violation?.actions).toHaveLength(4);
   });
 
   it.each<[InjectedBug, string, number]>([
     ['reads anywhere', 'Linearizability', 6],
     ['forwards early', 'Update Propagation', 4],
   ])('with the bug "%s" violates %s, and the trace shrinks to a few steps', (bug, rule, maxSteps) => {
-    const broken = chainReplication(bug);
-    const { violations } = broken.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
-    const { trace } = broken.record(violations[0]?.seed ?? 0);
+    const buggyScenario = chainReplication(bug);
+    const { violations } = buggyScenario.run({ seeds: 50, onSeed: ({ violation }) => violation === null });
+    const { trace } = buggyScenario.record(violations[0]?.seed ?? 0);
     if (trace === null) throw new Error('the recorded run has no trace');
-    const shrunk = broken.shrink(trace);
+    const shrunk = buggyScenario.shrink(trace);
     expect(shrunk.trace.violation?.rule).toBe(rule);
     expect(shrunk.trace.script.length).toBeLessThanOrEqual(maxSteps);
-    expect(broken.replay(shrunk.trace).violation).toEqual(shrunk.trace.violation);
+    expect(buggyScenario.replay(shrunk.trace).violation).toEqual(shrunk.trace.violation);
     expect(chainReplication().replay(shrunk.trace).violation).toBeNull();
   });
 });

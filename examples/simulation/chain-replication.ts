@@ -182,17 +182,19 @@ function checkUpdatePropagation(states: States<State>): true | string {
     const predecessor = running[i - 1];
     if (predecessor === undefined) continue;
     for (const [j, update] of state.updates.slice(0, state.stored).entries()) {
-      const same = JSON.stringify(predecessor.state.updates[j]) === JSON.stringify(update);
-      if (!same) return `member ${member}'s update ${j + 1} is not that of member ${predecessor.member}`;
+      const isSame = JSON.stringify(predecessor.state.updates[j]) === JSON.stringify(update);
+      if (!isSame) return `member ${member}'s update ${j + 1} is not that of member ${predecessor.member}`;
     }
   }
   return true;
 }
 
 function findPendingWork(states: States<State>): string | null {
-  const last = states[0]?.updates.length ?? 0;
-  const laggingIndex = states.findIndex((state) => state?.stored !== last || state.acknowledged !== last);
-  return laggingIndex < 0 ? null : `member ${laggingIndex + 1} does not know that all ${last} updates are at the tail`;
+  const updateCount = states[0]?.updates.length ?? 0;
+  const laggingIndex = states.findIndex((state) => state?.stored !== updateCount || state.acknowledged !== updateCount);
+  return laggingIndex < 0
+    ? null
+    : `member ${laggingIndex + 1} does not know that all ${updateCount} updates are at the tail`;
 }
 
 function chain(members: number, bug: InjectedBug = 'none'): Protocol<ParticipantTypes> {

@@ -4,9 +4,9 @@ import { type InjectedBug, twoPhaseCommit } from './two-phase-commit.ts';
 
 describe('primary and backup', () => {
   it('finds the split brain during a partition, and shrinks it to a few faults, writes and reads', () => {
-    const [found] = primaryBackup.run({ seeds: 50, onSeed: ({ violation }) => violation === null }).violations;
-    expect(found?.rule).toBe('Linearizability');
-    const { trace } = primaryBackup.record(found?.seed ?? 0);
+    const [firstViolation] = primaryBackup.run({ seeds: 50, onSeed: ({ violation }) => violation === null }).violations;
+    expect(firstViolation?.rule).toBe('Linearizability');
+    const { trace } = primaryBackup.record(firstViolation?.seed ?? 0);
     if (trace === null) throw new Error('the recorded run has no trace');
     const shrunk = primaryBackup.shrink(trace);
     expect(shrunk.minimal).toBe(true);
@@ -25,10 +25,10 @@ describe('two-phase commit', () => {
   it('upholds Agreement in every interleaving of one transaction, two timeouts and one crash', () => {
     const scope = { operations: [{ f: 'commit', key: '', value: 1 }], timeouts: 2, crashes: 1 };
     expect(twoPhaseCommit('none', 3).explore(scope)).toMatchObject({ complete: true, violation: null });
-    const buggy = twoPhaseCommit('decision', 3).explore(scope);
-    expect(buggy.violation?.rule).toBe('Agreement');
+    const buggyResult = twoPhaseCommit('decision', 3).explore(scope);
+    expect(buggyResult.violation?.rule).toBe('Agreement');
     // A shortest trace: the request, two prepares, a timeout and its abort, a crash, and both votes.
-    expect(buggy.violation?.actions).toHaveLength(11);
+    expect(buggyResult.violation?.actions).toHaveLength(11);
   });
 
   it.each<InjectedBug>(['vote', 'decision'])('violates an invariant if a %s is sent before it is durable', (bug) => {

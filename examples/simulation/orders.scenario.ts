@@ -9,7 +9,7 @@ const ordersCompleteCheck = check('Complete', (history) => {
   return { result: 'invalid', sentence: `these orders have no item: ${JSON.stringify(failedAudit.value)}` };
 });
 
-const shopping = direct('shopping', 'none', ({ fresh }) => {
+const shoppingWorkload = direct('shopping', 'none', ({ fresh }) => {
   const customer = fresh();
   return customer % 4 === 0 ? { f: 'audit', key: '', value: null } : { f: 'order', key: `c${customer}`, value: 'tea' };
 });
@@ -25,7 +25,7 @@ export async function createOrdersScenario(env: Readonly<Record<string, string>>
     },
   });
   return scenario({ replicas, faultPhaseUs: seconds(1) })
-    .workload(shopping)
+    .workload(shoppingWorkload)
     .faults(crash())
     .check(ordersCompleteCheck);
 }

@@ -9,7 +9,7 @@ db.exec(`
   CREATE TABLE IF NOT EXISTS items (orderId INTEGER PRIMARY KEY REFERENCES orders, product TEXT);
 `);
 
-function store(customer: string, product: string): number {
+function storeOrder(customer: string, product: string): number {
   const id = db.prepare('INSERT INTO orders (customer) VALUES (?)').run(customer).lastInsertRowid;
   db.prepare('INSERT INTO items VALUES (?, ?)').run(id, product);
   return Number(id);
@@ -28,7 +28,7 @@ function inTransaction(work: () => number): number {
 
 const app = express();
 app.post('/orders/:customer/:product', ({ params }, response) => {
-  const work = (): number => store(params.customer, params.product);
+  const work = (): number => storeOrder(params.customer, params.product);
   response.json(process.env['TRANSACTION'] ? inTransaction(work) : work());
 });
 app.get('/orders/empty', (_request, response) => {

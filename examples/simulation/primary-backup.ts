@@ -51,7 +51,7 @@ class Server implements Participant<Message> {
     this.#self = self;
   }
 
-  get #other(): number {
+  get #peer(): number {
     return this.#self.member === 1 ? 2 : 1;
   }
 
@@ -73,17 +73,17 @@ class Server implements Participant<Message> {
         this.#self.store('value', message.value);
         return this.#self.send(from, { type: 'updated', id: message.id });
       case 'updated':
-        for (const { id, value } of this.state.waiting) if (id === message.id) this.#finish(id, value);
+        for (const { id, value } of this.state.waiting) if (id === message.id) this.#completeWrite(id, value);
         this.state.waiting = this.state.waiting.filter(({ id }) => id !== message.id);
         return;
     }
   }
 
   onOperation(id: number, { f, value }: Operation): void {
-    if (this.state.role !== 'primary') return this.#self.fail(id, 'not the primary', this.#other);
+    if (this.state.role !== 'primary') return this.#self.fail(id, 'not the primary', this.#peer);
     if (f === 'read') return this.#self.ok(id, this.state.value);
     this.state.waiting.push({ id, value });
-    this.#self.send(this.#other, { type: 'update', id, value });
+    this.#self.send(this.#peer, { type: 'update', id, value });
     // If the backup does not answer, the primary assumes that it is dead and completes the write alone.
     this.#self.setTimer(`write ${id}`, FAILURE_TIMEOUT_US);
   }
@@ -91,11 +91,11 @@ class Server implements Participant<Message> {
   onTimer(name: string): void {
     if (name === 'silence') return this.#becomePrimary();
     if (name === 'ping') return this.#ping();
-    const waiting = this.state.waiting.find(({ id }) => name === `write ${id}`);
-    if (waiting !== undefined) this.onMessage(this.#other, { type: 'updated', id: waiting.id });
+    const pendingWrite = this.state.waiting.find(({ id }) => name === `write ${id}`);
+    if (pendingWrite !== undefined) this.onMessage(this.#peer, { type: 'updated', id: pendingWrite.id });
   }
 
-  #finish(id: number, value: Json): void {
+  #completeWrite(id: number, value: Json): void {
     this.state.value = value;
     this.#self.store('value', value);
     this.#self.ok(id, value);
@@ -107,7 +107,7 @@ class Server implements Participant<Message> {
   }
 
   #ping(): void {
-    this.#self.send(this.#other, { type: 'ping' });
+    this.#self.send(this.#peer, { type: 'ping' });
     this.#self.setTimer('ping', PING_US);
   }
 }

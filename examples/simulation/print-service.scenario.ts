@@ -6,7 +6,7 @@ const replicas = await program(new URL('print-service.ts', import.meta.url), {
   operation: async (_operation, { fetch }) => (await fetch('http://localhost/')).text(),
 });
 
-const undisturbed = check('Undisturbed', (history) => {
+const uninterruptedCheck = check('Undisturbed', (history) => {
   const interrupted = history.find(({ type, value }) => type === 'ok' && value !== 'printed');
   if (interrupted === undefined) return { result: 'valid', sentence: '' };
   return { result: 'invalid', sentence: String(interrupted.value) };
@@ -14,4 +14,4 @@ const undisturbed = check('Undisturbed', (history) => {
 
 export default scenario({ replicas, timeoutUs: seconds(20) })
   .workload(direct('prints', 'none', () => ({ f: 'print', key: '', value: null })))
-  .check(undisturbed);
+  .check(uninterruptedCheck);

@@ -157,13 +157,13 @@ class Member implements Participant<Message> {
 const agreement: StateInvariant<State> = {
   name: 'Agreement',
   holds: (states) => {
-    const decided = new Map<string, Decision>();
+    const decisions = new Map<string, Decision>();
     for (const state of states.slice(COORDINATOR)) {
       for (const [transaction, { decision }] of Object.entries(state?.transactions ?? {})) {
         if (decision === null) continue;
-        const other = decided.get(transaction) ?? decision;
+        const other = decisions.get(transaction) ?? decision;
         if (other !== decision) return `transaction ${transaction} is decided as ${decision} and as ${other}`;
-        decided.set(transaction, decision);
+        decisions.set(transaction, decision);
       }
     }
     return true;

@@ -34,10 +34,10 @@ function writeSecondRelease(): void {
   for (const name of ['app.ts', 'schema.ts', 'server.ts', 'drizzle']) {
     cpSync(join(FIRST_RELEASE, name), join(SECOND_RELEASE, name), { recursive: true });
   }
-  const edit = (name: string, before: RegExp, after: string): void => {
+  const edit = (name: string, pattern: RegExp, replacement: string): void => {
     const text = readFileSync(join(SECOND_RELEASE, name), 'utf8');
-    expect(text).toMatch(before);
-    writeFileSync(join(SECOND_RELEASE, name), text.replace(before, after));
+    expect(text).toMatch(pattern);
+    writeFileSync(join(SECOND_RELEASE, name), text.replace(pattern, replacement));
   };
   edit('schema.ts', /body: text\(\)/, 'length: integer(), $&');
   edit('app.ts', /savedAt: new Date/, 'length: body.length, $&');
@@ -45,11 +45,11 @@ function writeSecondRelease(): void {
   writeFileSync(join(SECOND_RELEASE, 'drizzle', '0001_length.sql'), MIGRATION);
 }
 
-const running = new Map<string, ChildProcess>();
+const processes = new Map<string, ChildProcess>();
 
 async function stop(name: string, signal: NodeJS.Signals): Promise<number | null> {
-  const child = running.get(name);
-  running.delete(name);
+  const child = processes.get(name);
+  processes.delete(name);
   if (child?.kill(signal)) await once(child, 'exit');
   return child?.exitCode ?? null;
 }
@@ -62,8 +62,8 @@ afterEach(async () => {
 /** Three processes, and the load balancer in front of them. */
 async function createSite() {
   const data = temporaryDirectory();
-  const threePorts = async () => [await freePort(), await freePort(), await freePort()];
-  const [ports, peerPorts] = [await threePorts(), await threePorts()];
+  const allocatePorts = async () => [await freePort(), await freePort(), await freePort()];
+  const [ports, peerPorts] = [await allocatePorts(), await allocatePorts()];
   let requests = 0;
 
   async function start(name: string, release: string): Promise<void> {
@@ -77,7 +77,7 @@ async function createSite() {
       env,
       stdio: ['ignore', 'pipe', 'inherit'],
     });
-    running.set(name, child);
+    processes.set(name, child);
     let output = '';
     child.stdout.on('data', (chunk) => (output += String(chunk)));
     await waitFor(`${name} to listen`, () => output.includes('Listening') || child.exitCode !== null, STARTUP_WAIT);
@@ -102,7 +102,7 @@ async function createSite() {
 
 type Site = Awaited<ReturnType<typeof createSite>>;
 
-function credentials(email: string): RequestInit {
+function createAuthRequest(email: string): RequestInit {
   const headers = { origin: ORIGIN, 'content-type': 'application/json', connection: 'close' };
   return { method: 'POST', headers, body: JSON.stringify({ email, name: email, password: PASSWORD }) };
 }
@@ -110,27 +110,27 @@ function credentials(email: string): RequestInit {
 /** Keeps signing up users and saving their notes. `users` lists the users whose requests were all acknowledged. */
 function startLoad({ send, sendUntilAnswered }: Site) {
   const users: { email: string; cookie: string }[] = [];
-  const stopping = new AbortController();
+  const stopController = new AbortController();
   let attempts = 0;
 
   async function visit(): Promise<void> {
-    while (!stopping.signal.aborted) {
+    while (!stopController.signal.aborted) {
       const email = `user${attempts++}@example.com`;
-      const signedUp = await send('/api/auth/sign-up/email', credentials(email));
-      if (signedUp === null) continue;
-      expect(signedUp).toMatchObject({ status: 200 });
-      const headers = { cookie: signedUp.cookie, connection: 'close' };
+      const signUpResponse = await send('/api/auth/sign-up/email', createAuthRequest(email));
+      if (signUpResponse === null) continue;
+      expect(signUpResponse).toMatchObject({ status: 200 });
+      const headers = { cookie: signUpResponse.cookie, connection: 'close' };
       for (let title = 0; title < NOTES_PER_USER; title++) {
-        const saved = await sendUntilAnswered(`/notes/${title}`, { method: 'PUT', headers, body: email });
-        expect(saved).toMatchObject({ status: 204 });
+        const saveResponse = await sendUntilAnswered(`/notes/${title}`, { method: 'PUT', headers, body: email });
+        expect(saveResponse).toMatchObject({ status: 204 });
       }
-      users.push({ email, cookie: signedUp.cookie });
+      users.push({ email, cookie: signUpResponse.cookie });
     }
   }
 
   const visits = visit();
   visits.catch(() => undefined);
-  onTestFinished(() => stopping.abort());
+  onTestFinished(() => stopController.abort());
   return {
     async waitForMoreUsers(): Promise<void> {
       // Waits for two users, because the first may have signed up before this call.
@@ -138,7 +138,7 @@ function startLoad({ send, sendUntilAnswered }: Site) {
       await Promise.race([visits, waitFor('more users', () => users.length >= target)]);
     },
     async stop(): Promise<typeof users> {
-      stopping.abort();
+      stopController.abort();
       await visits;
       return users;
     },
@@ -175,7 +175,7 @@ it('keeps every user and note through the loss of the leader and a rolling deplo
       if (email === first) expect(notes[0].length).toBeNull();
       if (email === last) expect(notes.at(-1).length).toBe(email.length);
     }
-    expect(await site.send('/api/auth/sign-in/email', credentials(first), index)).toMatchObject({ status: 200 });
+    expect(await site.send('/api/auth/sign-in/email', createAuthRequest(first), index)).toMatchObject({ status: 200 });
     expect(await site.send('/notes', {}, index)).toMatchObject({ status: 401 });
   }
 });

@@ -3,7 +3,7 @@ import { index, integer, primaryKey, sqliteTable, text } from 'drizzle-orm/sqlit
 
 const date = () => integer({ mode: 'timestamp_ms' });
 const baseColumns = () => ({ id: text().primaryKey(), createdAt: date().notNull(), updatedAt: date().notNull() });
-const owner = () =>
+const userReference = () =>
   text()
     .notNull()
     .references(() => user.id, { onDelete: 'cascade' });
@@ -20,7 +20,7 @@ export const session = sqliteTable(
   'session',
   {
     ...baseColumns(),
-    userId: owner(),
+    userId: userReference(),
     token: text().notNull().unique(),
     expiresAt: date().notNull(),
     ipAddress: text(),
@@ -33,7 +33,7 @@ export const account = sqliteTable(
   'account',
   {
     ...baseColumns(),
-    userId: owner(),
+    userId: userReference(),
     accountId: text().notNull(),
     providerId: text().notNull(),
     password: text(),
@@ -55,6 +55,6 @@ export const verification = sqliteTable(
 
 export const note = sqliteTable(
   'note',
-  { userId: owner(), title: text().notNull(), body: text().notNull(), savedAt: date().notNull() },
+  { userId: userReference(), title: text().notNull(), body: text().notNull(), savedAt: date().notNull() },
   (table) => [primaryKey({ columns: [table.userId, table.title] })],
 );

@@ -79,25 +79,25 @@ async function retry(work: () => Promise<unknown>): Promise<void> {
 export async function runArchive(megabytes: number, firstPort: number, log: (text: string) => void): Promise<unknown> {
   const root = await mkdtemp(join(tmpdir(), 'polder-archive-'));
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1, peerPort: firstPort + index }));
-  const running = new Map<string, Member>();
+  const runningMembers = new Map<string, Member>();
   const start = async (name: string, version: number, extra: object = {}): Promise<void> => {
     const member = new Member({ name, members, dataDirectory: join(root, name), logLevel: 'error', ...extra }, version);
-    running.set(name, member);
+    runningMembers.set(name, member);
     await member.ready;
   };
-  const member = (name: string): Member => running.get(name) as Member;
+  const getMember = (name: string): Member => runningMembers.get(name) as Member;
   const documentsPerFill = Math.ceil((megabytes * 1_000_000) / DOCUMENT_BYTES / 4);
-  let documents = 0;
+  let documentCount = 0;
   /** Adds a quarter of the documents at this member. */
   const fill = async (name: string): Promise<void> => {
-    const from = documents;
-    documents += documentsPerFill;
-    await member(name).call('fill', from, from + documentsPerFill, DOCUMENT_BYTES);
+    const from = documentCount;
+    documentCount += documentsPerFill;
+    await getMember(name).call('fill', from, from + documentsPerFill, DOCUMENT_BYTES);
   };
   const logProgress = async (step: string): Promise<void> => {
-    const heaps = await Promise.all([...running.values()].map((each) => each.call('heap')));
+    const heaps = await Promise.all([...runningMembers.values()].map((each) => each.call('heap')));
     log(
-      `${step}: ${documents} documents, heaps of ${heaps.map((heap) => Math.round(Number(heap) / 1e6)).join(', ')} MB`,
+      `${step}: ${documentCount} documents, heaps of ${heaps.map((heap) => Math.round(Number(heap) / 1e6)).join(', ')} MB`,
     );
   };
   try {
@@ -107,38 +107,38 @@ export async function runArchive(megabytes: number, firstPort: number, log: (tex
     for (const version of [2, 3]) {
       const filling = fill('a');
       for (const name of ['c', 'b']) {
-        await member(name).stop();
+        await getMember(name).stop();
         await start(name, version);
       }
       await filling;
-      await member('a').stop();
+      await getMember('a').stop();
       await start('a', version);
       await logProgress(`deployed version ${version}`);
     }
-    await member('c').kill();
-    running.delete('c');
+    await getMember('c').kill();
+    runningMembers.delete('c');
     await rm(join(root, 'c'), { recursive: true });
     const filling = fill('a');
     const replacement = { name: 'd', id: 4, peerPort: firstPort + 3 };
     const starting = start('d', 3, { members: [replacement], join: true });
-    await retry(() => member('a').call('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
+    await retry(() => getMember('a').call('replace', 'c', { peerHost: '127.0.0.1', peerPort: replacement.peerPort }));
     await Promise.all([filling, starting]);
     await logProgress('replaced a lost machine');
 
     const file = join(root, 'backup.sqlite');
-    await member('b').call('backup', file);
-    await Promise.all([...running.values()].map((each) => each.stop()));
-    running.clear();
+    await getMember('b').call('backup', file);
+    await Promise.all([...runningMembers.values()].map((each) => each.stop()));
+    runningMembers.clear();
     const restoredOptions = (name: string) => ({ dataDirectory: join(root, 'new', name), name });
     for (const { name } of members) await restoreSqlite({ file, ...restoredOptions(name) });
     await Promise.all(members.map(({ name }) => start(name, 3, restoredOptions(name))));
     await logProgress('restored from a backup');
-    const [totals] = (await member('c').call('count')) as { documents: number }[];
-    if (totals?.documents !== documents)
-      throw new Error(`${documents} documents were acknowledged, but ${totals?.documents} were found`);
+    const [totals] = (await getMember('c').call('count')) as { documents: number }[];
+    if (totals?.documents !== documentCount)
+      throw new Error(`${documentCount} documents were acknowledged, but ${totals?.documents} were found`);
     return totals;
   } finally {
-    await Promise.all([...running.values()].map((each) => each.kill()));
+    await Promise.all([...runningMembers.values()].map((each) => each.kill()));
     await rm(root, { recursive: true, force: true });
   }
 }

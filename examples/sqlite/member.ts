@@ -29,10 +29,10 @@ const HANDLERS = {
   /** Adds the documents with ids in [from, to). They are durable once this resolves. */
   async fill(from: number, to: number, bytes: number): Promise<number> {
     let next = from;
-    const write = async (): Promise<void> => {
+    const runWriter = async (): Promise<void> => {
       for (let id = next++; id < to; id = next++) await add(id, new Uint8Array(bytes).fill(id));
     };
-    await Promise.all(Array.from({ length: 8 }, write));
+    await Promise.all(Array.from({ length: 8 }, runWriter));
     return to - from;
   },
   count: () => db.query('select count(*) as documents, sum(length(text)) as bytes from documents'),

@@ -1,6 +1,6 @@
 /** Runs two workers. Every accepted job must eventually complete. */
 import { crash, partition, postgres, program, scenario, seconds, swarm } from '@polder/testing';
-import { add, env, jobs } from './scenario.ts';
+import { addJob, env, jobWorkload } from './scenario.ts';
 
 interface Ledger {
   readonly accepted: readonly string[];
@@ -13,7 +13,7 @@ const replicas = await program<Ledger>(new URL('pg-boss.mjs', import.meta.url), 
   hosts: { db: database, ledger: { file: new URL('ledger.mjs', import.meta.url), reliable: true } },
   env,
   operation: async (operation, client) => {
-    await add(operation, client);
+    await addJob(operation, client);
     await client.fetch(`http://ledger/accepted/${operation.key}`);
     return null;
   },
@@ -26,6 +26,6 @@ const replicas = await program<Ledger>(new URL('pg-boss.mjs', import.meta.url), 
 });
 
 export default scenario({ replicas, faultPhaseUs: seconds(3), thinkUs: 500_000 })
-  .workload(jobs)
+  .workload(jobWorkload)
   .faults(swarm(database.lostCommit(), crash(), partition()))
   .eventually('all jobs are done', { withinUs: seconds(60) });

@@ -3,9 +3,9 @@ import { direct } from '@polder/testing';
 
 export const env = () => ({ NETWORK: '10.0.0.', DATABASE_URL: 'postgres://postgres@db/postgres' });
 
-export const jobs = direct('jobs', 'none', ({ fresh }) => ({ f: 'add', key: `job-${fresh()}`, value: null }));
+export const jobWorkload = direct('jobs', 'none', ({ fresh }) => ({ f: 'add', key: `job-${fresh()}`, value: null }));
 
-export const add: ProgramOptions['operation'] = async ({ key }, { fetch, member }) => {
+export const addJob: ProgramOptions['operation'] = async ({ key }, { fetch, member }) => {
   const response = await fetch(`http://10.0.0.${member}:23348/${key}`);
   const text = await response.text();
   if (!response.ok) throw new Error(text);

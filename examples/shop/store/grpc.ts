@@ -17,8 +17,8 @@ export interface Call {
 /** A call ends when `handle` settles. A `GrpcError` becomes its status; any other error crashes the process. */
 export function createGrpcServer(handle: (call: Call) => Promise<void> | void): Http2Server {
   return createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
-    const closed = new AbortController();
-    stream.on('close', () => closed.abort()).on('error', () => undefined);
+    const closeController = new AbortController();
+    stream.on('close', () => closeController.abort()).on('error', () => undefined);
     const method = headers[':path']?.split('/').at(-1) ?? '';
     const send = (response: Uint8Array): void => {
       const prefix = Buffer.alloc(PREFIX_BYTES);
@@ -26,7 +26,7 @@ export function createGrpcServer(handle: (call: Call) => Promise<void> | void): 
       stream.write(Buffer.concat([prefix, response]));
     };
     void readRequest(stream).then((request) =>
-      respond(stream, () => handle({ method, request, signal: closed.signal, send })),
+      respond(stream, () => handle({ method, request, signal: closeController.signal, send })),
     );
   });
 }

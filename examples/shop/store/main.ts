@@ -10,7 +10,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { text, utf8 } from '@polder/core';
 import * as kv from '@polder/core/kv';
 import { type Call, createGrpcServer } from './grpc.ts';
-import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from './wire.ts';
+import { createHeader, decodeRequest, encodeResponse, keyValueToWire } from './wire.ts';
 
 const TERM = 1;
 const INITIAL_STOCK = 1_000;
@@ -19,14 +19,14 @@ const EMPTY = new Uint8Array(0);
 const machine = new kv.KvStateMachine();
 const watches = new kv.Watches(machine);
 const lessor = new kv.Lessor();
-let index = 0;
-let lastLease = 0n;
+let appliedIndex = 0;
+let lastLeaseId = 0n;
 
 const nowUs = (): number => Math.round(performance.now() * 1_000);
 
 function apply(command: Uint8Array): kv.KvResult {
-  const origin = { member: 1, boot: 1, sequence: ++index, acknowledgedThrough: index - 1 };
-  const result = machine.apply({ term: TERM, index, origin, command });
+  const origin = { member: 1, boot: 1, sequence: ++appliedIndex, acknowledgedThrough: appliedIndex - 1 };
+  const result = machine.apply({ term: TERM, index: appliedIndex, origin, command });
   if (result === null) throw new Error('The store rejected a new command.');
   lessor.onApplied(nowUs(), result);
   watches.observe();
@@ -43,14 +43,14 @@ function execute(request: kv.KvRequest): kv.KvResponse {
 function serveUnary({ method, request }: Call): Uint8Array {
   const operation = decodeRequest(method, request);
   if (operation !== null) return encodeResponse(execute(operation) as kv.ResponseOp);
-  const header = headerAt(machine.revision());
+  const header = createHeader(machine.revision());
   switch (method) {
     case 'MemberList':
       return rpc.MemberListResponse.encode({ header, members: [] }).finish();
     case 'LeaseGrant': {
       const { TTL } = rpc.LeaseGrantRequest.decode(request);
-      execute({ type: 'leaseGrant', id: ++lastLease, ttlSeconds: Number(TTL) });
-      return rpc.LeaseGrantResponse.encode({ header, ID: lastLease, TTL, error: '' }).finish();
+      execute({ type: 'leaseGrant', id: ++lastLeaseId, ttlSeconds: Number(TTL) });
+      return rpc.LeaseGrantResponse.encode({ header, ID: lastLeaseId, TTL, error: '' }).finish();
     }
     case 'LeaseKeepAlive': {
       const { ID } = rpc.LeaseKeepAliveRequest.decode(request);
@@ -76,15 +76,15 @@ async function serveWatch({ request, signal, send }: Call): Promise<void> {
   if (requestUnion?.$case !== 'createRequest' || signal.aborted) return;
   const { key, rangeEnd, startRevision, prevKv } = requestUnion.value;
   const reply = (fields: Partial<rpc.WatchResponse>): void => {
-    const defaults = { ...rpc.WatchResponse.decode(EMPTY), header: headerAt(machine.revision()) };
+    const defaults = { ...rpc.WatchResponse.decode(EMPTY), header: createHeader(machine.revision()) };
     send(rpc.WatchResponse.encode({ ...defaults, ...fields }).finish());
   };
   const flush = (): void => {
-    for (let more = true; more && !signal.aborted; ) {
+    for (let hasMore = true; hasMore && !signal.aborted; ) {
       const batch = watch.read();
       if (batch.type === 'compacted') throw new Error('The simulated store never compacts.');
       if (batch.events.length > 0) reply({ events: batch.events.map(eventToWire) });
-      more = batch.more;
+      hasMore = batch.more;
     }
   };
   const keys = { from: key, to: kv.upperBound(key, rangeEnd) };

@@ -77,7 +77,7 @@ function compareFromWire({ key, rangeEnd, result, target, targetUnion }: rpc.Com
 }
 
 function responseToWire(response: kv.ResponseOp): WireResponse {
-  const header = headerAt(response.header.revision);
+  const header = createHeader(response.header.revision);
   switch (response.type) {
     case 'range': {
       const { kvs, more, count } = response;
@@ -103,6 +103,6 @@ export function keyValueToWire({ createRevision, modRevision, version, ...rest }
   };
 }
 
-export function headerAt(revision: number): rpc.ResponseHeader {
+export function createHeader(revision: number): rpc.ResponseHeader {
   return { clusterId: 1n, memberId: 1n, revision: BigInt(revision), raftTerm: 1n };
 }

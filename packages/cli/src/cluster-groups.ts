@@ -19,23 +19,23 @@ export const BREAK_HEADING = 'Commands to break it:';
  * spends no memory or startup time on the simulator.
  */
 export const CLUSTER_GROUPS: readonly CommandGroup[] = [
-  { heading: RUN_HEADING, commands: ['up'], load: async () => (await import('./up/program.ts')).addUp },
+  { heading: RUN_HEADING, commands: ['up'], load: async () => (await import('./up/program.ts')).addUpCommand },
   { heading: RUN_HEADING, commands: ['status'], load: async () => (await import('./cluster/program.ts')).addStatus },
   {
     heading: RUN_HEADING,
     commands: ['member', 'transfer'],
-    load: async () => (await import('./member/program.ts')).addMembers,
+    load: async () => (await import('./member/program.ts')).addMemberCommands,
   },
   {
     heading: RUN_HEADING,
     commands: ['snapshot'],
     load: async () => (await import('./snapshot/program.ts')).addSnapshot,
   },
-  { heading: RUN_HEADING, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServe },
+  { heading: RUN_HEADING, commands: ['serve'], load: async () => (await import('./serve/program.ts')).addServeCommand },
   {
     heading: RUN_HEADING,
     commands: ['reset-password'],
-    load: async () => (await import('./access/program.ts')).addAccess,
+    load: async () => (await import('./access/program.ts')).addResetPassword,
   },
   {
     heading: USE_HEADING,
@@ -43,13 +43,21 @@ export const CLUSTER_GROUPS: readonly CommandGroup[] = [
     load: async () => (await import('./kv/program.ts')).addKv,
   },
   { heading: USE_HEADING, commands: ['copy'], load: async () => (await import('./commands/copy.ts')).addCopy },
-  { heading: USE_HEADING, commands: ['queues'], load: async () => (await import('./queues/program.ts')).addQueues },
+  {
+    heading: USE_HEADING,
+    commands: ['queues'],
+    load: async () => (await import('./queues/program.ts')).addQueuesCommand,
+  },
   { heading: USE_HEADING, commands: ['lease'], load: async () => (await import('./lease/program.ts')).addLeases },
-  { heading: USE_HEADING, commands: ['lock', 'elect'], load: async () => (await import('./lock/program.ts')).addLocks },
+  {
+    heading: USE_HEADING,
+    commands: ['lock', 'elect'],
+    load: async () => (await import('./lock/program.ts')).addLockCommands,
+  },
   {
     heading: USE_HEADING,
     commands: ['read', 'write', 'registers'],
-    load: async () => (await import('./registers/program.ts')).addRegisters,
+    load: async () => (await import('./registers/program.ts')).addRegisterCommands,
   },
   { heading: BREAK_HEADING, commands: ['tour'], load: async () => (await import('./tour/program.ts')).addTour },
   {

@@ -10,7 +10,7 @@ import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
-const BUCKETS = ['--strong-prefix', 'locks/', '--siblings-prefix', 'carts/'];
+const BUCKET_FLAGS = ['--strong-prefix', 'locks/', '--siblings-prefix', 'carts/'];
 /** Longer time limits for etcdctl, whose default is five seconds. */
 const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
 const run = promisify(execFile);
@@ -36,7 +36,7 @@ beforeAll(async () => {
       '--members',
       '3',
       '--breakable',
-      ...BUCKETS,
+      ...BUCKET_FLAGS,
       '--event-log',
       join(directory, 'events'),
       '--data',
@@ -70,31 +70,31 @@ async function polder(...args: string[]): Promise<string> {
   return (await run(process.execPath, [COMMAND, ...args], { env: environment() })).stdout;
 }
 
-async function status(): Promise<Status> {
+async function fetchStatus(): Promise<Status> {
   return JSON.parse(await polder('status', '--json')) as Status;
 }
 
-async function endpoints(): Promise<string> {
-  return (await status()).members.map(({ clientUrl }) => clientUrl.replace('http://', '')).join(',');
+async function fetchEndpoints(): Promise<string> {
+  return (await fetchStatus()).members.map(({ clientUrl }) => clientUrl.replace('http://', '')).join(',');
 }
 
 /** Waits for a leader, because a busy machine may elect a new one at any time. */
-async function leader(): Promise<string> {
+async function waitForLeader(): Promise<string> {
   for (;;) {
-    const found = (await status()).members.find(({ role }) => role === 'leader');
+    const found = (await fetchStatus()).members.find(({ role }) => role === 'leader');
     if (found !== undefined) return found.name;
   }
 }
 
 describe('a cluster of processes', () => {
   it('serves etcd3, and keeps acknowledged writes after its leader is killed', async () => {
-    const client = new Etcd3({ hosts: (await endpoints()).split(',') });
+    const client = new Etcd3({ hosts: (await fetchEndpoints()).split(',') });
     try {
       await client.put('before').value('1');
-      const killedLeader = await leader();
+      const killedLeader = await waitForLeader();
       await polder('fail', killedLeader);
       await polder('put', 'after', '2');
-      expect((await status()).members.find(({ name }) => name === killedLeader)?.state).toBe('failed');
+      expect((await fetchStatus()).members.find(({ name }) => name === killedLeader)?.state).toBe('failed');
       await polder('recover', killedLeader);
       expect(await polder('get', 'before')).toContain('1');
       expect(await client.get('before').string()).toBe('1');
@@ -108,20 +108,20 @@ describe('a cluster of processes', () => {
     const args = ['watch', 'job/', '--prefix', '--prev-kv', '--json'];
     const watchProcess = spawn(process.execPath, [COMMAND, ...args], { env: environment() });
     const lines = createInterface({ input: watchProcess.stdout })[Symbol.asyncIterator]();
-    const next = async (): Promise<unknown> => JSON.parse((await lines.next()).value as string);
+    const nextEvent = async (): Promise<unknown> => JSON.parse((await lines.next()).value as string);
     // Repeats a write until the watch has started.
-    const first = next();
+    const firstEvent = nextEvent();
     let hasEvent = false;
-    void first.then(() => (hasEvent = true));
+    void firstEvent.then(() => (hasEvent = true));
     while (!hasEvent) await polder('put', 'job/1', 'waiting');
-    const watchedMember = await leader();
+    const watchedMember = await waitForLeader();
     await polder('put', 'job/2', 'waiting');
-    for (let event = await first; !JSON.stringify(event).includes('job/2'); event = await next());
+    for (let event = await firstEvent; !JSON.stringify(event).includes('job/2'); event = await nextEvent());
     await polder('fail', watchedMember);
     await polder('put', 'job/2', 'running');
-    expect(await next()).toMatchObject({ type: 'put', kv: { value: 'running' }, prevKv: { value: 'waiting' } });
+    expect(await nextEvent()).toMatchObject({ type: 'put', kv: { value: 'running' }, prevKv: { value: 'waiting' } });
     await polder('del', 'job/2');
-    expect(await next()).toMatchObject({ type: 'delete', key: 'job/2', prevKv: { value: 'running' } });
+    expect(await nextEvent()).toMatchObject({ type: 'delete', key: 'job/2', prevKv: { value: 'running' } });
     await polder('recover', watchedMember);
     watchProcess.kill('SIGINT');
     expect(await once(watchProcess, 'exit')).toEqual([0, null]);
@@ -156,7 +156,7 @@ describe('a cluster of processes', () => {
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
 
     await polder('put', 'elsewhere', '1');
-    const readMissingKey = async () => runForFailure('read', 'elsewhere', '--member', await leader());
+    const readMissingKey = async () => runForFailure('read', 'elsewhere', '--member', await waitForLeader());
     const suggestsGet = { code: 1, stderr: expect.stringContaining('polder get elsewhere') };
     await expect.poll(readMissingKey).toMatchObject(suggestsGet);
     const wrongCommand = await run(process.execPath, [COMMAND, 'get', 'question'], { env: environment() });
@@ -192,12 +192,12 @@ describe('a cluster of processes', () => {
   });
 
   it.runIf(hasEtcdctl)('serves etcdctl before, during and after a leader crash', async () => {
-    const hosts = await endpoints();
+    const hosts = await fetchEndpoints();
     const etcdctl = async (...args: string[]) =>
       (
         await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...args], { env: environment() })
       ).stdout.trim();
-    const round = async (value: string): Promise<void> => {
+    const exerciseEtcdctl = async (value: string): Promise<void> => {
       expect(await etcdctl('put', 'key', value)).toBe('OK');
       expect(await etcdctl('get', 'key', '--print-value-only')).toBe(value);
       const revision = JSON.parse(await etcdctl('get', 'key', '-w', 'json')).header.revision as number;
@@ -212,12 +212,12 @@ describe('a cluster of processes', () => {
       await etcdctl('lease', 'revoke', lease);
       expect(await etcdctl('get', 'leased')).toBe('');
     };
-    await round('before');
-    const killedLeader = await leader();
+    await exerciseEtcdctl('before');
+    const killedLeader = await waitForLeader();
     await polder('fail', killedLeader);
-    await round('during');
+    await exerciseEtcdctl('during');
     await polder('recover', killedLeader);
-    await round('after');
+    await exerciseEtcdctl('after');
     expect((await etcdctl('endpoint', 'status')).split('\n')).toHaveLength(3);
   });
 });

@@ -16,7 +16,7 @@ export const GROUPS: readonly CommandGroup[] = [
   {
     heading: VERIFY_HEADING,
     commands: ['sim', 'hunt', 'replay', 'zoo'],
-    load: async () => (await import('./simulate/commands.ts')).addSimulate,
+    load: async () => (await import('./simulate/commands.ts')).addSimulationCommands,
   },
   {
     heading: VERIFY_HEADING,

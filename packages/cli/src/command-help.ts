@@ -3,7 +3,7 @@ import { type Command, Help, type HelpConfiguration } from 'commander';
 import type { ExitCode } from './exit-code.ts';
 
 /** The heading of the flags that `clusterCommand` adds. */
-export const CONNECTION_FLAGS = 'Options to connect:';
+export const CONNECTION_FLAGS_HEADING = 'Options to connect:';
 
 /** The examples of `polder --help`. A test runs them as typed. */
 export const EXAMPLES_HELP = `
@@ -44,7 +44,7 @@ export const HELP_LAYOUT: HelpConfiguration = {
   /** Lists a command's own flags before those that choose the cluster. */
   groupItems: (unsorted, visible, getGroup) => {
     const groups = [...defaultHelp.groupItems(unsorted, visible, getGroup)];
-    const sortRank = (heading: string): number => (heading === CONNECTION_FLAGS ? 1 : 0);
+    const sortRank = (heading: string): number => (heading === CONNECTION_FLAGS_HEADING ? 1 : 0);
     return new Map(groups.toSorted(([a], [b]) => sortRank(a) - sortRank(b)));
   },
 };

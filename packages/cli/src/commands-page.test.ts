@@ -1,7 +1,7 @@
 /** docs/COMMANDS.md is generated from the help texts: `npm run commands` writes it, and this test fails while it is stale. */
 import { Command, Help, type Option } from 'commander';
 import { expect, test } from 'vitest';
-import { CONNECTION_FLAGS, HELP_LAYOUT } from './command-help.ts';
+import { CONNECTION_FLAGS_HEADING, HELP_LAYOUT } from './command-help.ts';
 import { EXIT_CODE_HELP } from './exit-code.ts';
 import { buildProgram } from './program.ts';
 import { addMemberFlags } from './serve/program.ts';
@@ -59,7 +59,7 @@ function isGroup(command: Command): boolean {
 const optionKey = ({ flags, description }: Option): string => `${flags} ${description}`;
 const allOptions = withSubcommands(program).flatMap(({ options }) => options);
 const settings = addMemberFlags(new Command()).options.map(optionKey);
-const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS;
+const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS_HEADING;
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
 const isCommon = (option: Option): boolean =>
   !isConnectionFlag(option) &&
@@ -87,29 +87,29 @@ function formatUsage(command: Command): string {
  * Returns a command's help without the shared parts. `commandByExitCodes` maps each list of exit codes to the first
  * command that printed that list.
  */
-function formatHelp(command: Command, seen: Map<string, string>): string {
-  const printed: string[] = [];
-  const isOwn = (option: Option) =>
+function formatHelp(command: Command, commandByExitCodes: Map<string, string>): string {
+  const chunks: string[] = [];
+  const isCommandSpecific = (option: Option) =>
     !(option.hidden || isConnectionFlag(option) || isCommon(option) || (startsMember(command) && isSetting(option)));
-  command.configureOutput({ writeOut: (text) => void printed.push(text) });
+  command.configureOutput({ writeOut: (text) => void chunks.push(text) });
   command.configureHelp({
     ...HELP_LAYOUT,
     helpWidth: WIDTH_COLUMNS,
     commandUsage: formatUsage,
     commandDescription: () => '',
-    visibleOptions: ({ options }) => options.filter(isOwn),
+    visibleOptions: ({ options }) => options.filter(isCommandSpecific),
     visibleCommands: () => [],
   });
   command.outputHelp();
-  const [text = '', allExitCodes = ''] = printed.join('').trim().split('\n\nExit codes:');
+  const [text = '', allExitCodes = ''] = chunks.join('').trim().split('\n\nExit codes:');
   const ownText = text.replace(/^Usage: |^(Options|Arguments):\n/gm, '');
   const codes = allExitCodes.replace(/\n {2}(.*)/g, (line, code: string) =>
     USUAL_EXIT_CODES.includes(code) ? '' : line,
   );
   if (codes === '') return ownText;
-  const first = codes.split(/\s+/).length > 10 ? seen.get(codes) : undefined;
-  if (first === undefined) seen.set(codes, fullName(command));
-  return `${ownText}\n\nExit codes:${first === undefined ? codes : ` as for ${first}`}`;
+  const firstCommand = codes.split(/\s+/).length > 10 ? commandByExitCodes.get(codes) : undefined;
+  if (firstCommand === undefined) commandByExitCodes.set(codes, fullName(command));
+  return `${ownText}\n\nExit codes:${firstCommand === undefined ? codes : ` as for ${firstCommand}`}`;
 }
 
 function formatOptions(options: readonly Option[]): string {
@@ -133,9 +133,9 @@ function anchor(heading: string): string {
   return `#${heading.toLowerCase().replaceAll(' ', '-')}`;
 }
 
-function formatSection(command: Command, seen: Map<string, string>): string {
+function formatSection(command: Command, commandByExitCodes: Map<string, string>): string {
   const note = startsMember(command) ? ' `SETTINGS` are the [settings of a member](CONFIGURATION.md).' : '';
-  const help = formatHelp(command, seen);
+  const help = formatHelp(command, commandByExitCodes);
   const helpBlock = help.includes('\n') ? codeBlock(help) : `\`${help}\`\n`;
   return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${helpBlock}`;
 }
@@ -153,7 +153,7 @@ function renderCommandsPage(): string {
     );
     return `- [${heading}](${anchor(heading)}): ${links.join(', ')}`;
   });
-  const seen = new Map<string, string>();
+  const commandByExitCodes = new Map<string, string>();
   return [
     '# Commands\n',
     '`npm run commands` generates this page from the help texts, which `polder COMMAND --help` prints.',
@@ -165,7 +165,7 @@ function renderCommandsPage(): string {
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
     ...groups.flatMap(({ heading, commands }) => [
       `## ${heading}\n`,
-      ...commands.flatMap(listDocumented).map((command) => formatSection(command, seen)),
+      ...commands.flatMap(listDocumented).map((command) => formatSection(command, commandByExitCodes)),
     ]),
     `## Common flags\n\n${formatOptions(allOptions.filter(isCommon))}`,
     `## Connection flags\n\n${formatOptions(allOptions.filter(isConnectionFlag))}`,

@@ -7,16 +7,16 @@ test('the three examples of --help work in order', async () => {
   const env = { XDG_STATE_HOME: directory, TMPDIR: directory, POLDER_ENDPOINTS: undefined, POLDER_DATA: undefined };
   const help = startPolder(['--help']);
   await help.closed;
-  const examples = [...help.out.matchAll(/^ {2}polder (.*?) +#/gm)].map(([, args = '']) => args.split(' '));
+  const examples = [...help.stdout.matchAll(/^ {2}polder (.*?) +#/gm)].map(([, args = '']) => args.split(' '));
   expect(examples).toHaveLength(3);
   const [up = [], ...others] = examples;
   // Only the ports differ from the example, because the default ones may belong to a real cluster.
   const cluster = startPolder([...up, '--base-port=0'], env);
-  await expect.poll(() => cluster.err).toContain('The cluster stays up');
+  await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
   for (const args of others) {
     const run = startPolder(args, env);
-    expect(await run.closed, run.err).toBe(0);
-    expect(run.out).not.toBe('');
+    expect(await run.closed, run.stderr).toBe(0);
+    expect(run.stdout).not.toBe('');
   }
   expect(await cluster.stop('SIGINT')).toBe(0);
 });

@@ -26,13 +26,13 @@ if (!hasEtcdctl) {
 }
 
 let directory = '';
-let data = '';
+let dataDirectory = '';
 let cluster: ChildProcess;
 const joiners: ChildProcess[] = [];
 
 beforeAll(async () => {
   directory = temporaryDirectory();
-  data = join(directory, 'data');
+  dataDirectory = join(directory, 'data');
   cluster = await startCluster('--members', '1');
 });
 
@@ -46,7 +46,7 @@ function environment(): NodeJS.ProcessEnv {
 }
 
 async function startCluster(...flags: string[]): Promise<ChildProcess> {
-  const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', '--data', data, ...flags], {
+  const child = spawn(process.execPath, [COMMAND, 'up', '--base-port=0', '--data', dataDirectory, ...flags], {
     env: environment(),
     stdio: ['pipe', 'pipe', 'pipe'],
   });
@@ -82,15 +82,15 @@ async function polder(...args: string[]): Promise<string> {
   return out.join('\n');
 }
 
-const runMemberCommand = (...args: string[]): Promise<string> => polder('member', ...args, '--data', data);
+const runMemberCommand = (...args: string[]): Promise<string> => polder('member', ...args, '--data', dataDirectory);
 
 function readCluster(): ClusterFile {
-  const clusterFile = readClusterFile(data);
+  const clusterFile = readClusterFile(dataDirectory);
   if (clusterFile === null) throw new Error('the cluster file is missing');
   return clusterFile;
 }
 
-const names = (): string[] => readCluster().members.map(({ name }) => name);
+const memberNames = (): string[] => readCluster().members.map(({ name }) => name);
 const endpoints = (): string =>
   readCluster()
     .members.map(({ clientHost, clientPort }) => `${clientHost}:${clientPort}`)
@@ -147,30 +147,30 @@ async function startJoiner(
 
 describe('membership of a cluster of processes', () => {
   it('grows from 1 to 3 to 5, replaces all members, and shrinks to 1 without losing acknowledged writes', async () => {
-    const load = new SteadyLoad(data);
+    const load = new SteadyLoad(dataDirectory);
     load.start();
     onTestFinished(() => load.stop());
     for (let size = 2; size <= 5; size++) await runMemberCommand('add', `m${size}`);
-    expect(names()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
+    expect(memberNames()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
     expect((await listMembers()).filter(({ isLearner }) => isLearner)).toEqual([]);
     // Replacing a dead member must work, too.
     process.kill(findPid('m5'), 'SIGKILL');
     for (let oldId = 1; oldId <= 5; oldId++) await runMemberCommand('replace', `m${oldId}`);
-    expect(names()).toEqual(['m6', 'm7', 'm8', 'm9', 'm10']);
+    expect(memberNames()).toEqual(['m6', 'm7', 'm8', 'm9', 'm10']);
     for (const name of ['m10', 'm8', 'm6', 'm7']) await runMemberCommand('remove', name);
     await load.stopAndReadBack();
-    expect(names()).toEqual(['m9']);
+    expect(memberNames()).toEqual(['m9']);
     const verdict = checkHistory(load.recorder.events, { read: 100, write: 100, cas: 0 });
     expect(verdict.passed, verdict.lines.join('\n')).toBe(true);
     expect(load.acknowledgedWrites.size).toBeGreaterThan(50);
     for (const removed of ['m1', 'm4', 'm6', 'm10']) {
-      expect(readFileSync(join(data, `${removed}.log`), 'utf8')).toContain(`${removed} stopped (Removed)`);
+      expect(readFileSync(join(dataDirectory, `${removed}.log`), 'utf8')).toContain(`${removed} stopped (Removed)`);
     }
   });
 
   it('reuses a name with a new ID, resumes an interrupted command, and survives a restart of "polder up"', async () => {
     // Simulates an interrupted run of the command.
-    await sendControlRequest({ directory: data, file: readCluster() }, { type: 'join', id: 11 }, 'm1');
+    await sendControlRequest({ directory: dataDirectory, file: readCluster() }, { type: 'join', id: 11 }, 'm1');
     const pidBefore = findPid('m1');
     const added = JSON.parse(await runMemberCommand('add', 'm1', '--learner', '--json')) as {
       id: number;
@@ -185,9 +185,9 @@ describe('membership of a cluster of processes', () => {
       ['m1', true],
     ]);
     await runMemberCommand('promote', 'm1');
-    expect(await polder('transfer', 'm1', '--data', data)).toBe('m1 leads');
+    expect(await polder('transfer', 'm1', '--data', dataDirectory)).toBe('m1 leads');
     await runMemberCommand('remove', 'm1');
-    expect(names()).toEqual(['m9']);
+    expect(memberNames()).toEqual(['m9']);
   });
 
   it('adds a manually started member, which exits with code 4 after its removal', async () => {

@@ -7,8 +7,8 @@ const POLDER = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 
 /** A child process of one test, with its captured output. */
 export class TestProcess {
-  out = '';
-  err = '';
+  stdout = '';
+  stderr = '';
   readonly child: ChildProcessWithoutNullStreams;
   /** Resolves with the exit code once every process that inherited stdout or stderr has ended, too. */
   readonly closed: Promise<number | null>;
@@ -16,17 +16,17 @@ export class TestProcess {
   constructor(file: string, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
     this.child = spawn(file, args, { env: { ...process.env, ETCDCTL_API: '3', ...env } });
     this.child.stdout.on('data', (chunk) => {
-      this.out += chunk;
+      this.stdout += chunk;
     });
     this.child.stderr.on('data', (chunk) => {
-      this.err += chunk;
+      this.stderr += chunk;
     });
     this.closed = once(this.child, 'close').then(([code]) => code);
     onTestFinished(async () => void (await this.stop('SIGTERM')));
   }
 
   async waitForOutput(text: string | RegExp): Promise<void> {
-    await expect.poll(() => this.out).toMatch(text);
+    await expect.poll(() => this.stdout).toMatch(text);
   }
 
   stop(signal: NodeJS.Signals): Promise<number | null> {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { GROUPS } from './command-groups.ts';
-import { newProgram, runCommand } from './run-command.ts';
+import { createProgram, runCommand } from './run-command.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Runs any command and returns its exit code. Prints errors instead of throwing them. */
@@ -15,7 +15,7 @@ export function runProgram(args: readonly string[], terminal: Terminal): Promise
 export function buildProgram(
   command: string | undefined,
   terminal: Terminal,
-  setExit: (code: number) => void,
+  setExitCode: (code: number) => void,
 ): Promise<Command> {
-  return newProgram(GROUPS, command, terminal, setExit);
+  return createProgram(GROUPS, command, terminal, setExitCode);
 }

@@ -18,9 +18,9 @@ const PADDING = 'v'.repeat(1_000);
 const [, section = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
 
 /** Returns the runbook command that begins with `prefix`. */
-function findCommand(start: string): string {
-  const command = extractCode(section).find((line) => line.trim().startsWith(start));
-  if (command === undefined) throw new Error(`The page has no command that begins with "${start}".`);
+function findCommand(prefix: string): string {
+  const command = extractCode(section).find((line) => line.trim().startsWith(prefix));
+  if (command === undefined) throw new Error(`The page has no command that begins with "${prefix}".`);
   return command.trim();
 }
 
@@ -32,16 +32,16 @@ class Deployment {
   #cluster!: ProcessCluster;
   #store!: Awaited<ReturnType<typeof connect>>;
   #queue!: Queue<{ readonly number: number; readonly padding: string }>;
-  #nextNumber = 0;
+  #nextJobNumber = 0;
 
   private constructor(quotaFlag: string) {
     this.#flags = [quotaFlag, String(QUOTA_BYTES)];
   }
 
-  static async start(program: ServerProgram, quotaFlag: string, members: number): Promise<Deployment> {
+  static async start(program: ServerProgram, quotaFlag: string, memberCount: number): Promise<Deployment> {
     const deployment = new Deployment(quotaFlag);
     const command: ServerProgram['command'] = (...input) => [...program.command(...input), ...deployment.#flags];
-    const cluster = await ProcessCluster.launch({ ...program, command }, members);
+    const cluster = await ProcessCluster.launch({ ...program, command }, memberCount);
     onTestFinished(() => cluster.close());
     const store = await connect(cluster.addresses, { timeout: '60s' });
     onTestFinished(() => store.close());
@@ -72,7 +72,7 @@ class Deployment {
         return error.code !== 'NoSpace';
       }
     };
-    return (await Promise.all(Array.from({ length: 100 }, () => add(this.#nextNumber++)))).every(Boolean);
+    return (await Promise.all(Array.from({ length: 100 }, () => add(this.#nextJobNumber++)))).every(Boolean);
   }
 
   async isIdleOrFull(): Promise<boolean> {

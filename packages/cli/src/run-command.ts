@@ -19,7 +19,7 @@ export async function runCommand(
     if (args.some((arg) => arg.includes('\uFFFD'))) {
       throw new CommandError(ExitCode.unknown, 'An argument is not valid UTF-8. Set your terminal or script to UTF-8.');
     }
-    const program = await newProgram(groups, args[0], terminal, (code) => {
+    const program = await createProgram(groups, args[0], terminal, (code) => {
       exitCode = code;
     });
     await program.parseAsync([...args], { from: 'user' }).catch((error: unknown) => {
@@ -59,11 +59,11 @@ function readVersion(): string {
  * Builds the program, loading only the command group that contains `command`. For an unknown command it loads all
  * groups, so that help and suggestions are complete.
  */
-export async function newProgram(
+export async function createProgram(
   groups: readonly CommandGroup[],
   command: string | undefined,
   terminal: Terminal,
-  setExit: (code: number) => void,
+  setExitCode: (code: number) => void,
 ): Promise<Command> {
   const program = new Command('polder')
     .description('A replicated key-value store, and tools to test distributed systems')
@@ -79,7 +79,7 @@ export async function newProgram(
   const matchingGroups = groups.filter(({ commands }) => command !== undefined && commands.includes(command));
   for (const { heading, load } of matchingGroups.length > 0 ? matchingGroups : groups) {
     program.commandsGroup(heading);
-    (await load())(program, terminal, setExit);
+    (await load())(program, terminal, setExitCode);
   }
   program.commandsGroup('Commands for help:').helpCommand('help [command]', 'show the help of a command');
   return program;

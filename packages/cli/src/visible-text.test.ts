@@ -8,7 +8,7 @@ import { runProgram } from './program.ts';
 import { withEscaping } from './visible-text.ts';
 
 /** Clears the screen in two ways, and reverses the text that follows. */
-const CONTROLS = '\u001b[2J\u009b2J\u202e';
+const CONTROL_SEQUENCES = '\u001b[2J\u009b2J\u202e';
 const ESCAPED = '\\u001b[2J\\u009b2J\\u202e';
 
 async function runForOutput(...args: string[]): Promise<string> {
@@ -30,16 +30,16 @@ function writeTrace(fields: object): string {
 }
 
 test('replay escapes the rule that a trace names', async () => {
-  const output = await runForOutput('replay', writeTrace({ violation: { rule: CONTROLS, sentence: '' } }));
+  const output = await runForOutput('replay', writeTrace({ violation: { rule: CONTROL_SEQUENCES, sentence: '' } }));
   expect(output).toContain(`no longer violates "${ESCAPED}`);
 });
 
 test('an error escapes what it quotes from a file', async () => {
-  expect(await runForOutput('replay', writeTrace({ scenario: CONTROLS }))).toContain(`scenario "${ESCAPED}"`);
+  expect(await runForOutput('replay', writeTrace({ scenario: CONTROL_SEQUENCES }))).toContain(`scenario "${ESCAPED}"`);
 });
 
 test('trace escapes the text of an event, even in JSON', async () => {
-  const log = writeInput(`a {"a":1} ${CONTROLS}\na {"a":2} last\n`);
+  const log = writeInput(`a {"a":1} ${CONTROL_SEQUENCES}\na {"a":2} last\n`);
   const parser = '(?<host>\\S+) (?<clock>{.*}) (?<event>.*)';
   expect(await runForOutput('trace', 'past', log, 'a:2', '--parser', parser, '--json')).toContain(ESCAPED);
 });
@@ -51,7 +51,7 @@ test('plan escapes the name of a file', async () => {
 });
 
 test('the name of a member is escaped, and adds no row to a table', async () => {
-  const name = `a${CONTROLS}\nb`;
+  const name = `a${CONTROL_SEQUENCES}\nb`;
   await using member = await startMember({ name, members: [{ name, id: 1, clientPort: 0 }] });
   await member.put('ready', '');
   for (const command of [['status'], ['member', 'list']]) {

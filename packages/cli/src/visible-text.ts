@@ -1,11 +1,11 @@
 import type { Terminal } from './terminal.ts';
 
 /** Characters that control a terminal or reverse the text, except line breaks and tabs. */
-const CONTROLS = /[^\P{Cc}\n\t]|\p{Bidi_Control}|[\u2028\u2029]/gu;
+const CONTROL_CHARACTERS = /[^\P{Cc}\n\t]|\p{Bidi_Control}|[\u2028\u2029]/gu;
 
 /** Escapes control characters as in JSON (`\u001b`), because text from a file or a cluster must not control the terminal. */
 export function escapeControls(text: string): string {
-  return text.replace(CONTROLS, escapeCharacter);
+  return text.replace(CONTROL_CHARACTERS, escapeCharacter);
 }
 
 /** Like `escapeControls`, but also escapes line breaks and tabs, so that a name cannot add a row or a column. */
@@ -23,15 +23,15 @@ function escapeCharacter(character: string): string {
  */
 export function withEscaping(terminal: Terminal): Terminal {
   const styledFragments: string[] = [];
-  const escapeAround = (text: string, [first, ...others]: readonly string[]): string => {
+  const escapeExceptFragments = (text: string, [first, ...others]: readonly string[]): string => {
     if (first === undefined) return escapeControls(text);
-    const parts = text.split(first).map((part) => escapeAround(part, others));
+    const parts = text.split(first).map((part) => escapeExceptFragments(part, others));
     return parts.join(first);
   };
   return {
     data: (text) => terminal.data(escapeControls(text)),
     bytes: (bytes) => terminal.bytes(bytes),
-    progress: (text) => terminal.progress(escapeAround(text, styledFragments.splice(0))),
+    progress: (text) => terminal.progress(escapeExceptFragments(text, styledFragments.splice(0))),
     style: (style, text) => {
       const coloured = terminal.style(style, escapeControls(text));
       styledFragments.push(coloured);

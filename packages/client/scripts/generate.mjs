@@ -39,8 +39,9 @@ const template = {
  */
 function shareEmptyBytes(path) {
   const text = readFileSync(path, 'utf8');
-  const shared = text.replaceAll('new Uint8Array(0)', 'NO_BYTES');
-  if (shared !== text) writeFileSync(path, `${shared}\nconst NO_BYTES: Uint8Array = new Uint8Array(0);\n`);
+  const rewrittenText = text.replaceAll('new Uint8Array(0)', 'NO_BYTES');
+  if (rewrittenText !== text)
+    writeFileSync(path, `${rewrittenText}\nconst NO_BYTES: Uint8Array = new Uint8Array(0);\n`);
 }
 
 rmSync(out, { recursive: true, force: true });

@@ -12,7 +12,7 @@ import { ClientError } from './support/error.ts';
 import { checkOptions, requireType } from './support/options.ts';
 import { Endpoints } from './transport/grpc/endpoints.ts';
 import { Failover } from './transport/grpc/failover.ts';
-import { Calls, type CallType } from './transport/remote/calls.ts';
+import { type CallType, RequestSender } from './transport/remote/calls.ts';
 import type { ConnectOptions } from './transport/remote/connect-options.ts';
 import { watchChanges } from './transport/remote/watch.ts';
 import { protobufMessages } from './transport/remote/wire.ts';
@@ -54,9 +54,9 @@ export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' |
 
 /** Connects on first use, and only to the given addresses. With a single address, every call goes to that member. */
 export class EtcdClient {
-  readonly #members: Failover;
-  readonly #calls: Calls;
-  readonly #closed = new AbortController();
+  readonly #failover: Failover;
+  readonly #calls: RequestSender;
+  readonly #closeController = new AbortController();
 
   constructor(endpoints: readonly string[], options: EtcdClientOptions = {}) {
     checkOptions('EtcdClient', options, ['tls', 'user', 'onConnection'], {
@@ -64,7 +64,7 @@ export class EtcdClient {
       needsLeader: requireType('boolean'),
     });
     const { tls, user, onConnection = () => undefined, waitForReady, needsLeader } = options;
-    this.#members = new Failover({
+    this.#failover = new Failover({
       endpoints: new Endpoints(endpoints, tls !== undefined, () => systemClock.random()),
       clock: systemClock,
       tls,
@@ -74,7 +74,7 @@ export class EtcdClient {
       waitForReady,
       needsLeader,
     });
-    this.#calls = new Calls(this.#members, systemClock, this.#closed.signal);
+    this.#calls = new RequestSender(this.#failover, systemClock, this.#closeController.signal);
   }
 
   /**
@@ -109,21 +109,21 @@ export class EtcdClient {
       range,
       prefixBytes: 0,
       messages: protobufMessages,
-      streams: this.#members,
+      streams: this.#failover,
       clock: systemClock,
       from: options.from,
-      clusterId: this.#members.clusterId,
+      clusterId: this.#failover.clusterId,
       previous: options.previous ?? false,
       signal: options.signal,
-      closed: this.#closed.signal,
+      closeSignal: this.#closeController.signal,
       isBackground: false,
-      fromCompacted: true,
+      canStartAtCompaction: true,
     });
   }
 
   close(): void {
-    this.#closed.abort(new ClientError('Closed', 'notApplied', 'The client was closed.'));
-    this.#members.close();
+    this.#closeController.abort(new ClientError('Closed', 'notApplied', 'The client was closed.'));
+    this.#failover.close();
   }
 }
 

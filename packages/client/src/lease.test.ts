@@ -13,20 +13,20 @@ afterEach(() => clock.stop());
 function startLease(respond: (signal: AbortSignal) => Promise<number>, extraOptions: Partial<KeepLeaseOptions> = {}) {
   clock = new VirtualClock();
   // The times at which keep-alives were sent.
-  const sent: number[] = [];
+  const sendTimesMs: number[] = [];
   let revokeCount = 0;
   const lease = keepLease({
     id: 7n,
     ttlMs: TTL_MS,
     clock,
     renew: (signal) => {
-      sent.push(clock.monotonicMs());
+      sendTimesMs.push(clock.monotonicMs());
       return respond(signal);
     },
     revoke: async () => void revokeCount++,
     ...extraOptions,
   });
-  return { lease, sent, revocations: () => revokeCount };
+  return { lease, sent: sendTimesMs, revocations: () => revokeCount };
 }
 
 function waitForLoss({ lost }: Lease): Promise<{ readonly atMs: number; readonly reason: unknown }> {

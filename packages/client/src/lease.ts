@@ -17,7 +17,7 @@ const VALID_FRACTION = 9 / 10;
 const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Creates the error for a lost lease. `reason` is a clause such as "it was revoked". */
-type LossError = (reason: string) => Error;
+type LossErrorFactory = (reason: string) => Error;
 
 export interface KeepLeaseOptions {
   readonly id: bigint;
@@ -40,7 +40,7 @@ export interface KeepLeaseOptions {
   /** Whether to send keep-alives. Without them, the lease expires after its TTL. Default: true. */
   readonly isRenewed?: boolean | undefined;
   /** Creates the abort reason for the lease's `lost` signal. Default: a `ClientError`. */
-  readonly lossError?: LossError | undefined;
+  readonly lossError?: LossErrorFactory | undefined;
   /**
    * Aborted when the store is closed. The lease is then lost with the signal's reason, but not revoked, because the
    * work that it protects may still be running.
@@ -70,7 +70,7 @@ class ManagedLease implements Lease {
   readonly lost: AbortSignal;
   readonly #options: KeepLeaseOptions;
   readonly #clock: Clock;
-  readonly #lossError: LossError;
+  readonly #createLossError: LossErrorFactory;
   readonly #lostController = new AbortController();
   /** Aborted when the lease is closed or lost. */
   readonly #endController = new AbortController();
@@ -79,8 +79,8 @@ class ManagedLease implements Lease {
    * When the last acknowledged keep-alive was sent. The TTL is measured from the request, because the response may have
    * been delayed arbitrarily.
    */
-  #confirmedAt: Moment;
-  #closing: Promise<void> | null = null;
+  #ttlStartedAt: Moment;
+  #closePromise: Promise<void> | null = null;
 
   constructor(options: KeepLeaseOptions) {
     const { id, ttlMs, clock = systemClock, asked = new Moment(clock), isRenewed = true, signal } = options;
@@ -88,26 +88,26 @@ class ManagedLease implements Lease {
     this.lost = checkedSignal(this.#lostController, () => this.#checkExpiry());
     this.#options = options;
     this.#clock = clock;
-    this.#lossError = options.lossError ?? leaseLostError;
+    this.#createLossError = options.lossError ?? leaseLostError;
     this.#ttlMs = ttlMs;
-    this.#confirmedAt = asked;
+    this.#ttlStartedAt = asked;
     const onClose = (): void => this.#markLost(signal?.reason);
     signal?.addEventListener('abort', onClose, { once: true });
     this.#endController.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), {
       once: true,
     });
     if (signal?.aborted === true) onClose();
-    void (isRenewed ? this.#keepAlive() : this.#expire());
+    void (isRenewed ? this.#keepAlive() : this.#waitForExpiry());
   }
 
   /** Revokes the lease, which deletes its keys. Rejects if no member responds in time, and can then be called again. */
   close(): Promise<void> {
     this.#endController.abort();
-    this.#closing ??= this.#revoke().catch((error: unknown) => {
-      this.#closing = null;
+    this.#closePromise ??= this.#revoke().catch((error: unknown) => {
+      this.#closePromise = null;
       throw error;
     });
-    return this.#closing;
+    return this.#closePromise;
   }
 
   /** Like `close`, but never rejects. If no member responds, the lease expires. */
@@ -117,20 +117,20 @@ class ManagedLease implements Lease {
 
   async #revoke(): Promise<void> {
     const { revoke, closeMs = CLOSE_TIMEOUT_MS } = this.#options;
-    const finished = new AbortController();
-    const timedOut = this.#clock.sleep(closeMs, finished.signal).then(() => {
-      if (finished.signal.aborted) return;
+    const revokeController = new AbortController();
+    const timedOut = this.#clock.sleep(closeMs, revokeController.signal).then(() => {
+      if (revokeController.signal.aborted) return;
       const text = `No member responded within ${closeMs / 1_000} s. The lease will expire by itself.`;
       throw new ClientError('NoAnswer', 'unknown', text);
     });
     try {
-      await Promise.race([revoke(finished.signal), timedOut]);
+      await Promise.race([revoke(revokeController.signal), timedOut]);
     } finally {
-      finished.abort();
+      revokeController.abort();
     }
   }
 
-  async #expire(): Promise<void> {
+  async #waitForExpiry(): Promise<void> {
     while (!this.#endController.signal.aborted) {
       await this.#clock.sleep(this.#remainingMs(), this.#endController.signal, true);
       this.#checkExpiry();
@@ -139,7 +139,7 @@ class ManagedLease implements Lease {
 
   async #keepAlive(): Promise<void> {
     for (;;) {
-      const dueMs = this.#ttlMs * RENEW_FRACTION - this.#confirmedAt.elapsedMs();
+      const dueMs = this.#ttlMs * RENEW_FRACTION - this.#ttlStartedAt.elapsedMs();
       if (dueMs > 0) await this.#clock.sleep(dueMs, this.#endController.signal, true);
       // After a pause, renewing a lease that counts as lost would only delay the next holder.
       this.#checkExpiry();
@@ -150,41 +150,41 @@ class ManagedLease implements Lease {
 
   /** Sends keep-alives until one is answered or the lease has ended. */
   async #renew(): Promise<void> {
-    const acknowledged = new AbortController();
-    const stop = (): void => acknowledged.abort();
+    const ackController = new AbortController();
+    const stop = (): void => ackController.abort();
     this.#endController.signal.addEventListener('abort', stop, { once: true });
-    while (!acknowledged.signal.aborted) {
-      void this.#send(acknowledged);
-      const leftMs = this.#remainingMs();
-      await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * RETRY_FRACTION), acknowledged.signal, true);
+    while (!ackController.signal.aborted) {
+      void this.#sendKeepAlive(ackController);
+      const remainingMs = this.#remainingMs();
+      await this.#clock.sleep(Math.min(remainingMs, this.#ttlMs * RETRY_FRACTION), ackController.signal, true);
       this.#checkExpiry();
     }
     this.#endController.signal.removeEventListener('abort', stop);
   }
 
-  async #send(acknowledged: AbortController): Promise<void> {
+  async #sendKeepAlive(ackController: AbortController): Promise<void> {
     const sentAt = new Moment(this.#clock);
     try {
-      const ttlMs = await this.#options.renew(acknowledged.signal);
-      if (ttlMs <= 0) return this.#markLost(this.#lossError('it was revoked or has expired'));
+      const ttlMs = await this.#options.renew(ackController.signal);
+      if (ttlMs <= 0) return this.#markLost(this.#createLossError('it was revoked or has expired'));
       // Responses may arrive out of order.
-      if (sentAt.elapsedMs() < this.#confirmedAt.elapsedMs()) {
-        this.#confirmedAt = sentAt;
+      if (sentAt.elapsedMs() < this.#ttlStartedAt.elapsedMs()) {
+        this.#ttlStartedAt = sentAt;
         this.#ttlMs = ttlMs;
       }
-      acknowledged.abort();
+      ackController.abort();
     } catch {
       // `#renew` sends the next keep-alive on its own timer.
     }
   }
 
   #remainingMs(): number {
-    return this.#ttlMs * VALID_FRACTION - this.#confirmedAt.elapsedMs();
+    return this.#ttlMs * VALID_FRACTION - this.#ttlStartedAt.elapsedMs();
   }
 
   #checkExpiry(): void {
     if (!this.#endController.signal.aborted && this.#remainingMs() <= 0)
-      this.#markLost(this.#lossError('no member renewed it in time'));
+      this.#markLost(this.#createLossError('no member renewed it in time'));
   }
 
   #markLost(reason: unknown): void {

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
 import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
-import { ClientError, misused, redactAddress } from './support/error.ts';
+import { ClientError, misuseError, redactAddress } from './support/error.ts';
 import { checkOptions, requireType } from './support/options.ts';
 import type { Certificates, User } from './transport/remote/connect-options.ts';
 
@@ -116,13 +116,13 @@ export class PolderMember {
     const method = json === undefined ? 'GET' : 'POST';
     // Node rejects these URLs, and would include the password in its error.
     if (this.#url.includes('@') && (url.startsWith('http:') || !URL.canParse(url))) {
-      throw misused(`The URL "${redactAddress(this.#url)}" contains credentials. Pass them in the option user.`);
+      throw misuseError(`The URL "${redactAddress(this.#url)}" contains credentials. Pass them in the option user.`);
     }
     try {
       if (url.startsWith('https:')) {
         const { tls, user, isCertificateUser } = this.#options;
         const sendsProof = asUser && user === undefined && isCertificateUser === true && tls?.cert !== undefined;
-        return await this.#fetchSecurely(url, { method, headers, signal }, json, sendsProof);
+        return await this.#fetchOverTls(url, { method, headers, signal }, json, sendsProof);
       }
       return await fetch(url, { method, headers, body: json ?? null, signal: signal ?? null });
     } catch (error) {
@@ -134,7 +134,7 @@ export class PolderMember {
    * Uses node:https, because `fetch` has no option for certificates. If `sendsProof` is true, the request carries the
    * TLS channel binding, which authenticates it as the certificate's user.
    */
-  #fetchSecurely(
+  #fetchOverTls(
     url: string,
     { signal, ...options }: { method: string; headers: Record<string, string>; signal: AbortSignal | undefined },
     json: string | undefined,

@@ -6,7 +6,7 @@ import { resolveServeConfig, type ServeFlags } from '../serve/serve-config.ts';
 import type { Terminal } from '../terminal.ts';
 import { resetLostPassword } from './reset-password.ts';
 
-export function addAccess(program: Command, terminal: Terminal): void {
+export function addResetPassword(program: Command, terminal: Terminal): void {
   const command = program
     .command('reset-password')
     .description('replace a lost password of root, through a stopped member')

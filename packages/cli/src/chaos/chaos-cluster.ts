@@ -5,7 +5,7 @@ import { CommandError, messageOf } from '../exit-code.ts';
 import { sendMembershipRequest } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';
 import { writeJoinerConfig, writeStartupConfig } from '../up/member-config.ts';
-import { HOST, newPlan, type Plan } from '../up/plan.ts';
+import { type ClusterPlan, HOST, planNewCluster } from '../up/plan.ts';
 import { ChaosMember } from './chaos-member.ts';
 import { Cluster, type ClusterFault } from './cluster.ts';
 import { findDamageBlocker } from './damage.ts';
@@ -26,7 +26,7 @@ export interface ClusterObserver {
 
 export class ChaosCluster extends Cluster<ChaosMember> {
   readonly #directory: string;
-  readonly #plan: Plan;
+  readonly #plan: ClusterPlan;
   readonly #observer: ClusterObserver;
   /** Serializes the joins, so that one member joins at a time. */
   #joinQueue: Promise<void> = Promise.resolve();
@@ -37,7 +37,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   /** The member whose files were damaged, until it is known to be repaired. */
   #damagedMember: ChaosMember | null = null;
 
-  private constructor(directory: string, plan: Plan, slowdown: number, observer: ClusterObserver) {
+  private constructor(directory: string, plan: ClusterPlan, slowdown: number, observer: ClusterObserver) {
     super([], slowdown);
     this.#directory = directory;
     this.#plan = plan;
@@ -55,12 +55,12 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     slowdown: number,
     observer: ClusterObserver,
   ): Promise<ChaosCluster> {
-    const cluster = new ChaosCluster(directory, await newPlan(count, undefined), slowdown, observer);
+    const cluster = new ChaosCluster(directory, await planNewCluster(count, undefined), slowdown, observer);
     for (const member of cluster.members) member.start();
     return cluster;
   }
 
-  #newMember(entry: Plan['members'][number], dataDirectoryName: string): ChaosMember {
+  #newMember(entry: ClusterPlan['members'][number], dataDirectoryName: string): ChaosMember {
     const { name } = entry;
     const observer = this.#observer;
     return new ChaosMember(this.#directory, entry, dataDirectoryName, {

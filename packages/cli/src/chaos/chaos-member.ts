@@ -11,13 +11,13 @@ import { configPath } from '../up/member-config.ts';
 import { MemberProcess } from '../up/member-process.ts';
 import type { ClusterMember, MemberFault } from './cluster.ts';
 import { flipStoreBit } from './damage.ts';
-import type { DiskFailure, FromMember, ToMember } from './member/messages.ts';
+import type { DiskFailure, MessageFromMember, MessageToMember } from './member/messages.ts';
 import { UnsyncedData } from './member/unsynced-data.ts';
 
 /** Members always run the compiled file, even in tests. */
 const PROGRAM = fileURLToPath(new URL('../../dist/chaos/member/main.js', import.meta.url));
-const HEALTHY: ToMember = {
-  disk: { isFull: false, times: 1, stalledPrefix: null },
+const HEALTHY_CONDITIONS: MessageToMember = {
+  disk: { isFull: false, syncSlowdown: 1, stalledPrefix: null },
   clock: { driftPpm: 0, aheadMs: 0 },
 };
 /** A member that exits is restarted after this delay, as a service manager would do. */
@@ -38,14 +38,14 @@ export class ChaosMember implements ClusterMember {
   readonly #process: MemberProcess;
   readonly #directory: string;
   readonly #observer: MemberObserver;
-  #conditions: ToMember = HEALTHY;
+  #conditions: MessageToMember = HEALTHY_CONDITIONS;
   #expectedExitCause: string | null = null;
   /** A flipped bit in LMDB's own structures can crash the process. The next start then repairs the store. */
   #hasBitRot = false;
   #shouldRun = false;
   #isServing = false;
   #restartTimer: NodeJS.Timeout | null = null;
-  #rules: readonly LinkFault[] = [];
+  #linkRules: readonly LinkFault[] = [];
 
   /** `directory` holds the member's configuration, its log file, and the subdirectory `dataDirectoryName`. */
   constructor(directory: string, entry: MemberEntry, dataDirectoryName: string, observer: MemberObserver) {
@@ -61,7 +61,7 @@ export class ChaosMember implements ClusterMember {
       {
         path: PROGRAM,
         arguments: [syncRecordPath(this.#directory)],
-        onMessage: (message) => this.#onMessage(message as FromMember),
+        onMessage: (message) => this.#onMessage(message as MessageFromMember),
       },
     );
   }
@@ -126,7 +126,7 @@ export class ChaosMember implements ClusterMember {
         this.#setConditions({ clock, disk: { ...disk, isFull: fault.full } });
         break;
       case 'diskSlow':
-        this.#setConditions({ clock, disk: { ...disk, times: fault.times } });
+        this.#setConditions({ clock, disk: { ...disk, syncSlowdown: fault.times } });
         break;
       case 'diskStall':
         this.#setConditions({ clock, disk: { ...disk, stalledPrefix: fault.stalled ? fault.prefix : null } });
@@ -156,7 +156,7 @@ export class ChaosMember implements ClusterMember {
 
   /** Clears the member's disk and clock faults. */
   repair(): void {
-    this.#setConditions(HEALTHY);
+    this.#setConditions(HEALTHY_CONDITIONS);
   }
 
   /**
@@ -164,7 +164,7 @@ export class ChaosMember implements ClusterMember {
    * retrying in the background.
    */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
-    this.#rules = rules;
+    this.#linkRules = rules;
     await Promise.race([this.#sendRules(), sleep(LINKS_WAIT_MS)]);
   }
 
@@ -181,14 +181,14 @@ export class ChaosMember implements ClusterMember {
     void this.#sendRules();
   }
 
-  #setConditions(conditions: ToMember): void {
+  #setConditions(conditions: MessageToMember): void {
     this.#conditions = conditions;
     this.#process.send(conditions);
   }
 
   async #sendRules(): Promise<void> {
-    const rules = this.#rules;
-    while (this.#isServing && !this.isPaused && rules === this.#rules) {
+    const rules = this.#linkRules;
+    while (this.#isServing && !this.isPaused && rules === this.#linkRules) {
       try {
         return await postLinks({ name: this.entry.name, url: this.url }, rules, null);
       } catch {
@@ -198,7 +198,7 @@ export class ChaosMember implements ClusterMember {
     }
   }
 
-  #onMessage(message: FromMember): void {
+  #onMessage(message: MessageFromMember): void {
     if (message.type === 'leads') return this.#observer.onElected(message.term);
     this.#isServing = true;
     this.#observer.onStarted();

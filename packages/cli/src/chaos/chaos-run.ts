@@ -46,7 +46,7 @@ export interface LoadContext {
  */
 export interface Load {
   /** Number of operations that have succeeded. */
-  readonly successes: number;
+  readonly successCount: number;
   start(cluster: ChaosCluster): Promise<void>;
   onJoining?(member: ChaosMember): void;
   /** Called with every fault. Returns why it cannot be injected, or null. */
@@ -72,13 +72,13 @@ export type LoadResult =
         readonly name: string;
         readonly summary: readonly string[];
         /** Whether the workload did enough work for the run to be conclusive. */
-        readonly isEnough: boolean;
+        readonly isConclusive: boolean;
         readonly events: readonly WorkloadEvent[];
       };
     };
 
 export type ChaosRecord = LoadResult & {
-  readonly faultTimes: readonly TimedFault[];
+  readonly injectedFaults: readonly TimedFault[];
   /** Number of the script's steps that the run reached. */
   readonly stepsRun: number;
   /** An event log, as text. */
@@ -97,7 +97,7 @@ export interface RunOptions {
   readonly forMs?: number | undefined;
   /** The directory for the members' data. */
   readonly directory: string;
-  readonly load: (context: LoadContext) => Load;
+  readonly createLoad: (context: LoadContext) => Load;
 }
 
 export class ChaosRun {
@@ -110,14 +110,14 @@ export class ChaosRun {
   readonly #skipCounts: Record<string, number> = {};
   /** Violations by members and processes, such as unexpected exits. */
   readonly #failures: string[] = [];
-  #stepsPlayed = 0;
+  #stepsRun = 0;
   #startedMs = 0;
 
   constructor(options: RunOptions, terminal: Terminal, signal: AbortSignal) {
     this.#options = options;
     this.#terminal = terminal;
     this.#signal = signal;
-    this.#load = options.load({
+    this.#load = options.createLoad({
       directory: options.directory,
       signal,
       failures: this.#failures,
@@ -141,7 +141,7 @@ export class ChaosRun {
       await load.start(cluster);
       this.#startedMs = performance.now();
       this.#timeline.start();
-      this.#timeline.watchClients(() => load.successes, stopController.signal);
+      this.#timeline.watchClients(() => load.successCount, stopController.signal);
       await this.#injectAll(cluster);
       if (await this.#recover(cluster)) await load.check(cluster);
     } finally {
@@ -152,8 +152,8 @@ export class ChaosRun {
     }
     return {
       ...load.result(),
-      faultTimes: this.#injectedFaults,
-      stepsRun: this.#stepsPlayed,
+      injectedFaults: this.#injectedFaults,
+      stepsRun: this.#stepsRun,
       timeline: this.#timeline.format(),
       leftOut: this.#skipCounts,
       failures: this.#failures,
@@ -178,8 +178,8 @@ export class ChaosRun {
       ({ atUs, fault }, i): Step<AnyFault> => ({
         description: describeAnyFault(fault),
         afterMs: ((atUs - (faults[i - 1]?.atUs ?? 0)) * slowdown) / 1_000,
-        do: () => [fault],
-        ...(fault.type === 'heal' && fault.all === true ? { expects: () => this.#waitForRecovery(cluster) } : {}),
+        getFaults: () => [fault],
+        ...(fault.type === 'heal' && fault.all === true ? { verify: () => this.#waitForRecovery(cluster) } : {}),
       }),
     );
     const progressLine = new ProgressLine(this.#terminal, () => this.#formatProgress());
@@ -188,7 +188,7 @@ export class ChaosRun {
       if (faults.length <= MAX_PRINTED_FAULTS) progressLine.print(text);
     };
     try {
-      this.#stepsPlayed = await runScript(steps, { apply, forMs, signal: this.#signal });
+      this.#stepsRun = await runScript(steps, { apply, forMs, signal: this.#signal });
     } finally {
       progressLine.end();
     }
@@ -216,15 +216,15 @@ export class ChaosRun {
    */
   async #waitForRecovery(cluster: ChaosCluster): Promise<void> {
     await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
-    const target = this.#load.successes + RECOVERY_SUCCESSES;
-    await pollUntil(() => this.#load.successes >= target, { limitMs: SUCCESS_WAIT_LIMIT_MS, signal: this.#signal });
+    const target = this.#load.successCount + RECOVERY_SUCCESSES;
+    await pollUntil(() => this.#load.successCount >= target, { limitMs: SUCCESS_WAIT_LIMIT_MS, signal: this.#signal });
     this.#load.setFaultFree?.(true);
   }
 
   #formatProgress(): string {
     const { script, forMs } = this.#options;
     const faultCount = countFaults({ faults: this.#injectedFaults });
-    const operations = pluralize(this.#load.successes, 'operation');
+    const operations = pluralize(this.#load.successCount, 'operation');
     const { elapsedText } = this.#timeline;
     if (forMs !== undefined)
       return `${elapsedText} of ${formatDuration(forMs)}: ${pluralize(faultCount, 'fault')}, ${operations} done`;

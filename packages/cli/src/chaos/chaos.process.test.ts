@@ -59,8 +59,8 @@ test('the README’s script breaks a real cluster, which loses no data and is re
     clock: 1,
     crash: 1,
   });
-  const run = join(directory, 'faults');
-  expect(readdirSync(run).sort()).toEqual(['faults.json', 'history.jsonl', 'result.json', 'timeline.shiviz']);
+  const runDirectory = join(directory, 'faults');
+  expect(readdirSync(runDirectory).sort()).toEqual(['faults.json', 'history.jsonl', 'result.json', 'timeline.shiviz']);
   const history = readHistory(readFileSync(result.files.history, 'utf8'));
   expect(history.events.filter(({ type }) => type === 'ok').length).toBeGreaterThan(400);
   const [timeline] = readShiViz(readFileSync(result.files.timeline, 'utf8'));

@@ -44,31 +44,35 @@ export async function chaos(
   files.writeScript(script, slowdown);
   const seconds = Math.ceil(((script.faults.at(-1)?.atUs ?? 0) * slowdown) / 1_000_000);
   const source = path ?? `seed ${seed}`;
-  const plan =
+  const planText =
     flags.for === undefined
       ? `${pluralize(countFaults(script), 'fault')} of ${source} in ${seconds} s`
       : `Faults of ${source} for ${formatDuration(flags.for)}`;
-  const processes = workload === null ? '' : ` and the processes of ${workload.name}`;
-  terminal.progress(`${plan}, on ${pluralize(script.members, 'member')}${processes}. Ctrl-C ends the run.`);
-  const load = (context: LoadContext): Load =>
+  const processesText = workload === null ? '' : ` and the processes of ${workload.name}`;
+  terminal.progress(`${planText}, on ${pluralize(script.members, 'member')}${processesText}. Ctrl-C ends the run.`);
+  const createLoad = (context: LoadContext): Load =>
     workload === null ? new RegisterLoad(context) : new WorkloadRunner(workload, context);
-  const options = { script, slowdown, forMs: flags.for, directory: files.membersDirectory, load };
+  const options = { script, slowdown, forMs: flags.for, directory: files.membersDirectory, createLoad: createLoad };
   const record = await new ChaosRun(options, terminal, signal).run();
   if (flags.for !== undefined)
     files.writeScript({ ...script, faults: script.faults.slice(0, record.stepsRun) }, slowdown);
   const result = checkRun(record);
   const exitCode = toExitCode(result);
-  const { script: faults, timeline, history, events } = files;
-  const json = formatResultJson(result, { faults, timeline, ...(workload === null ? { history } : { events }) });
+  const { scriptPath: faults, timelinePath, historyPath, eventsPath } = files;
+  const json = formatResultJson(result, {
+    faults,
+    timeline: timelinePath,
+    ...(workload === null ? { history: historyPath } : { events: eventsPath }),
+  });
   files.write(record, json);
   // After a violation the members' data is kept, because it may show the cause.
-  if (exitCode !== ExitCode.failure) files.removeMembers();
+  if (exitCode !== ExitCode.failure) files.removeMemberData();
   terminal.data(flags.json === true ? json : formatResultText(result));
   terminal.progress(
     [
       ...(exitCode === ExitCode.failure ? [`Data and logs of the members: ${files.membersDirectory}`] : []),
-      `Timeline: ${timeline}`,
-      workload === null ? `History: ${history}` : `Events of the processes: ${events}`,
+      `Timeline: ${timelinePath}`,
+      workload === null ? `History: ${historyPath}` : `Events of the processes: ${eventsPath}`,
       `To see ${workload === null ? 'them, open these files' : 'the timeline, open it'} in the lab: ${polderCommand()} lab`,
       `To reproduce the faults: ${polderCommand()} chaos ${shellWord(faults)}${workload === null ? '' : ` --workload ${shellWord(workload.name)}`}`,
     ].join('\n'),
@@ -78,8 +82,8 @@ export async function chaos(
 
 function resolveScript(path: string | undefined, flags: ChaosFlags, seed: number, processes: number): FaultScript {
   if (path === undefined) {
-    const amount = flags.for === undefined ? { faults: flags.faults ?? DEFAULT_FAULT_COUNT } : { forMs: flags.for };
-    return generateFaults(seed, flags.members ?? DEFAULT_MEMBER_COUNT, amount, processes);
+    const budget = flags.for === undefined ? { faults: flags.faults ?? DEFAULT_FAULT_COUNT } : { forMs: flags.for };
+    return generateFaults(seed, flags.members ?? DEFAULT_MEMBER_COUNT, budget, processes);
   }
   const randomOnlyFlag = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
   if (randomOnlyFlag === undefined) return readScript(path, processes);

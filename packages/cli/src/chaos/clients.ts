@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
 import type { HistoryEvent, ToldRevisions } from '@polder/core/checkers';
-import { clientFor } from '../cluster/clients.ts';
+import { createEtcdClient } from '../cluster/clients.ts';
 import { type CompletedWrite, type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 import { expectEventually } from './script.ts';
 
@@ -45,7 +45,7 @@ export class Clients {
   /** The acknowledged value of each write-once key. Every key must still hold its value at the end of the run. */
   readonly #acknowledgedValues = new Map<string, string>();
   readonly #keys = new Set<string>();
-  #clients: Promise<void>[] = [];
+  #clientLoops: Promise<void>[] = [];
   #isRunning = false;
   #valueCount = 0;
 
@@ -74,7 +74,7 @@ export class Clients {
     const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) =>
       this.#runClient(n, THINK_MS, this.#newRegisterOperation()),
     );
-    this.#clients = [
+    this.#clientLoops = [
       ...loops,
       this.#runClient(
         REGISTER_CLIENTS,
@@ -87,19 +87,19 @@ export class Clients {
   /** Stops the clients, and waits for their operations in progress. */
   async pause(): Promise<void> {
     this.#isRunning = false;
-    await Promise.all(this.#clients);
+    await Promise.all(this.#clientLoops);
   }
 
   /** Runs `operate` with a new client that is connected to one member. */
   async withClient<T>(
     { url }: Member,
-    operate: (client: RecordedClient, member: EtcdClient) => Promise<T>,
+    operate: (client: RecordedClient, connection: EtcdClient) => Promise<T>,
   ): Promise<T> {
-    const member = clientFor([url]);
+    const connection = createEtcdClient([url]);
     try {
-      return await operate(new RecordedClient(this.#recorder, this.#padsValues), member);
+      return await operate(new RecordedClient(this.#recorder, this.#padsValues), connection);
     } finally {
-      member.close();
+      connection.close();
     }
   }
 
@@ -114,15 +114,15 @@ export class Clients {
     members: readonly Member[],
     timeoutMs = OPERATION_TIMEOUT_MS,
   ): Promise<AcknowledgedWrite> {
-    let first: AcknowledgedWrite | null = null;
+    let firstAck: AcknowledgedWrite | null = null;
     const describeFailure = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>
       this.withClient(member, (client, connection) =>
         expectEventually(async () => {
-          if (first !== null) return first;
+          if (firstAck !== null) return firstAck;
           const { key, value, outcome } = await this.#writeOnce(client, connection, timeoutMs);
-          if (outcome.type === 'ok') first ??= { memberName: member.name, key, value };
-          return first;
+          if (outcome.type === 'ok') firstAck ??= { memberName: member.name, key, value };
+          return firstAck;
         }, describeFailure),
       ),
     );
@@ -139,38 +139,38 @@ export class Clients {
    */
   async findLostWrites(): Promise<string[]> {
     const keys = [...this.#keys];
-    const lost: string[] = [];
-    const read = async (client: RecordedClient, member: EtcdClient): Promise<void> => {
+    const lostWrites: string[] = [];
+    const readKeys = async (client: RecordedClient, connection: EtcdClient): Promise<void> => {
       for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
-        const actual = await readWithRetries(client, member, key);
+        const actual = await readWithRetries(client, connection, key);
         const expected = this.#acknowledgedValues.get(key);
-        if (expected !== undefined && actual !== expected) lost.push(`${key} = ${expected}, read ${actual}`);
+        if (expected !== undefined && actual !== expected) lostWrites.push(`${key} = ${expected}, read ${actual}`);
       }
     };
     const members = this.#members;
     await Promise.all(
-      Array.from({ length: READERS }, (_, n) => this.withClient(members[n % members.length] as Member, read)),
+      Array.from({ length: READERS }, (_, n) => this.withClient(members[n % members.length] as Member, readKeys)),
     );
-    return lost;
+    return lostWrites;
   }
 
   /** Runs a client, which fails over to the next member after an error. */
   async #runClient(
     clientIndex: number,
     thinkMs: number,
-    operate: (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome>,
+    operate: (client: RecordedClient, connection: EtcdClient) => Promise<OperationOutcome>,
   ): Promise<void> {
     const client = new RecordedClient(this.#recorder, this.#padsValues);
-    const members = this.#members.map(({ name, url }) => ({ name, client: clientFor([url]) }));
+    const members = this.#members.map(({ name, url }) => ({ name, client: createEtcdClient([url]) }));
     let memberIndex = clientIndex % members.length;
     while (this.#isRunning) {
-      const { name, client: member } = members[memberIndex] as (typeof members)[number];
+      const { name, client: connection } = members[memberIndex] as (typeof members)[number];
       const minRevision = this.#revisionLog?.newest(name) ?? 0;
-      const outcome = await operate(client, member);
+      const outcome = await operate(client, connection);
       if (outcome.type === 'ok' && outcome.write !== undefined) this.#reportWrite(name, minRevision, outcome.write);
-      const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
-      if (failed) memberIndex = (memberIndex + 1) % members.length;
-      await sleep(failed ? FAILURE_DELAY_MS : thinkMs);
+      const hasFailed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
+      if (hasFailed) memberIndex = (memberIndex + 1) % members.length;
+      await sleep(hasFailed ? FAILURE_DELAY_MS : thinkMs);
     }
     for (const member of members) member.client.close();
   }
@@ -185,9 +185,9 @@ export class Clients {
    * Returns a function that performs one random read, write or compare-and-set on the current keys. Every written value
    * is unique.
    */
-  #newRegisterOperation(): (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome> {
+  #newRegisterOperation(): (client: RecordedClient, connection: EtcdClient) => Promise<OperationOutcome> {
     const lastSeenValues = new Map<string, string>();
-    return async (client, member) => {
+    return async (client, connection) => {
       const group = Math.floor((performance.now() - this.#startedMs) / KEY_GROUP_MS);
       const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
       this.#keys.add(key);
@@ -196,12 +196,12 @@ export class Clients {
       let outcome: OperationOutcome;
       if (randomValue < 0.3) {
         this.#valueCount++;
-        outcome = await client.write(member, key, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
+        outcome = await client.write(connection, key, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
       } else if (randomValue < 0.6 && lastSeen !== undefined) {
         this.#valueCount++;
-        outcome = await client.cas(member, key, lastSeen, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
+        outcome = await client.cas(connection, key, lastSeen, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
       } else {
-        outcome = await client.read(member, key, OPERATION_TIMEOUT_MS);
+        outcome = await client.read(connection, key, OPERATION_TIMEOUT_MS);
       }
       if (outcome.type === 'ok' && outcome.value !== null) lastSeenValues.set(key, outcome.value);
       else lastSeenValues.delete(key);
@@ -210,21 +210,21 @@ export class Clients {
   }
 
   /** Writes a key that nobody else writes. An acknowledged value must still be there at the end of the run. */
-  async #writeOnce(client: RecordedClient, member: EtcdClient, timeoutMs: number) {
+  async #writeOnce(client: RecordedClient, connection: EtcdClient, timeoutMs: number) {
     const value = `v${++this.#valueCount}`;
     const key = `${this.#prefix}once/${String(this.#valueCount).padStart(6, '0')}`;
     this.#keys.add(key);
-    const outcome = await client.write(member, key, value, timeoutMs);
+    const outcome = await client.write(connection, key, value, timeoutMs);
     if (outcome.type === 'ok') this.#acknowledgedValues.set(key, value);
     return { key, value, outcome };
   }
 }
 
 /** Retries a read until it succeeds. A single attempt may time out on a busy machine. */
-async function readWithRetries(client: RecordedClient, member: EtcdClient, key: string): Promise<string | null> {
+async function readWithRetries(client: RecordedClient, connection: EtcdClient, key: string): Promise<string | null> {
   let lastError = 'refused';
   const attempt = async (): Promise<{ readonly value: string | null } | null> => {
-    const outcome = await client.read(member, key, OPERATION_TIMEOUT_MS);
+    const outcome = await client.read(connection, key, OPERATION_TIMEOUT_MS);
     if (outcome.type === 'ok') return outcome;
     lastError = outcome.failure?.message ?? lastError;
     return null;

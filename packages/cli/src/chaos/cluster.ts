@@ -110,7 +110,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
   }
 
   /** Returns each member's status, or null for a member that does not respond. */
-  statuses(): Promise<(MemberStatus | null)[]> {
+  fetchStatuses(): Promise<(MemberStatus | null)[]> {
     return Promise.all(this.members.map(({ url }) => fetchStatus(url)));
   }
 
@@ -121,7 +121,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
   async waitForConvergence(limitMs: number, signal?: AbortSignal): Promise<string | null> {
     let problems: string[] = [];
     const hasConverged = async (): Promise<boolean> => {
-      const statuses = await this.statuses();
+      const statuses = await this.fetchStatuses();
       const maxCommit = Math.max(...statuses.map((each) => each?.commit ?? 0));
       problems = this.members.flatMap(({ name }, i) => {
         const status = statuses[i] ?? null;
@@ -144,7 +144,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
       );
     return expectEventually(
       async () => {
-        statuses = await this.statuses();
+        statuses = await this.fetchStatuses();
         const term = statuses[0]?.term ?? 0;
         const [leader, other] = this.members.filter((_, i) => statuses[i] && isLeader(statuses[i]));
         const allAgree = statuses.every((status) => status !== null && knowsLeader(status) && status.term === term);
@@ -154,10 +154,10 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     );
   }
 
-  async #restartAll(how: ShutdownMode): Promise<void> {
+  async #restartAll(mode: ShutdownMode): Promise<void> {
     const stopMember = (member: Member): Promise<unknown> =>
-      (how === 'stop' ? member.stop?.() : undefined) ??
-      member.apply({ type: 'crash', member: member.id, power: how === 'power' });
+      (mode === 'stop' ? member.stop?.() : undefined) ??
+      member.apply({ type: 'crash', member: member.id, power: mode === 'power' });
     await Promise.all(this.members.map(stopMember));
     await Promise.all(this.members.map((member) => member.apply({ type: 'restart', member: member.id })));
   }

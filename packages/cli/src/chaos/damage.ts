@@ -38,7 +38,7 @@ function openIfExists(path: string): number | null {
 }
 
 /** Returns why a member must not be damaged now, or null. `damagedId` is the member that has not recovered yet. */
-export function findDamageBlocker(member: number, members: number, damagedId: number | null): string | null {
-  if (members < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
-  return damagedId === null || damagedId === member ? null : 'another member is still damaged';
+export function findDamageBlocker(memberId: number, memberCount: number, damagedId: number | null): string | null {
+  if (memberCount < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
+  return damagedId === null || damagedId === memberId ? null : 'another member is still damaged';
 }

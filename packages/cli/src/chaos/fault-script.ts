@@ -146,24 +146,25 @@ function parseFault(fault: Fields, stepName: string): AnyFault {
 }
 
 /** Rejects a fault that names an unknown member. Only scripts are checked, because traces may name spare members. */
-function checkMembers(fault: Fault, members: number, stepName: string): void {
-  const unknownMember = membersOf(fault).find((member) => member > members);
+function checkMembers(fault: Fault, memberCount: number, stepName: string): void {
+  const unknownMember = membersOf(fault).find((member) => member > memberCount);
   if (unknownMember === undefined) return;
-  throw scriptError(`${stepName} names member ${unknownMember}, but there are only ${members}`);
+  throw scriptError(`${stepName} names member ${unknownMember}, but there are only ${memberCount}`);
 }
 
 /** Processes connect only to the initial members. */
-function checkProcess(fault: ProcessFault, processes: number, members: number, stepName: string): void {
-  if (processes === 0) throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);
-  if (fault.process > processes)
-    throw scriptError(`${stepName} names process ${fault.process}, but there are only ${processes}`);
-  const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
+function checkProcess(fault: ProcessFault, processCount: number, memberCount: number, stepName: string): void {
+  if (processCount === 0)
+    throw scriptError(`${stepName} targets a workload process. Name the workload with --workload`);
+  if (fault.process > processCount)
+    throw scriptError(`${stepName} names process ${fault.process}, but there are only ${processCount}`);
+  const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > memberCount) : undefined;
   if (unknownMember !== undefined)
-    throw scriptError(`${stepName} names member ${unknownMember}, but processes reach only ${members}`);
+    throw scriptError(`${stepName} names member ${unknownMember}, but processes reach only ${memberCount}`);
 }
 
-function isIntegerBetween(value: unknown, from: number, to: number): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= from && (value as number) <= to;
+function isIntegerBetween(value: unknown, min: number, max: number): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max;
 }
 
 function scriptError(reason: string): CommandError {

@@ -63,13 +63,13 @@ export class Links {
   rulesFor(member: number, members: readonly { readonly id: number; readonly name: string }[]): LinkFault[] {
     const peers = members.filter(({ id }) => id !== member);
     const rules = peers.map(({ id, name: peer }): LinkFault => {
-      const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#degradation();
+      const fault = this.isCut(id, member) ? { mode: 'block' as const } : this.#lossOrDelayRule();
       return { peer, direction: 'in', ...fault };
     });
     return this.#byzantineIds.includes(member) ? [...rules, EQUIVOCATE] : rules;
   }
 
-  #degradation(): Pick<LinkFault, 'mode' | 'dropRate' | 'delayMs'> {
+  #lossOrDelayRule(): Pick<LinkFault, 'mode' | 'dropRate' | 'delayMs'> {
     if (this.#lossRate > 0) return { mode: 'drop', dropRate: this.#lossRate };
     return this.#delayMs > 0 ? { mode: 'delay', delayMs: this.#delayMs } : { mode: 'clear' };
   }

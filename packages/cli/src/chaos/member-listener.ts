@@ -41,20 +41,20 @@ export class MemberListener {
   async listen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const { hostname, port } = this.#url;
-      const member = await GrpcClient.connect(hostname, Number(port), CONNECT_TIMEOUT_MS).catch(() => null);
-      if (member !== null) await this.#listenTo(member, signal);
+      const client = await GrpcClient.connect(hostname, Number(port), CONNECT_TIMEOUT_MS).catch(() => null);
+      if (client !== null) await this.#listenTo(client, signal);
       await sleep(RETRY_MS);
     }
   }
 
-  async #listenTo(member: GrpcClient, signal: AbortSignal): Promise<void> {
-    await this.#waitUntilServing(member, signal);
+  async #listenTo(client: GrpcClient, signal: AbortSignal): Promise<void> {
+    await this.#waitUntilServing(client, signal);
     const stopController = new AbortController();
     const stopSignal = AbortSignal.any([signal, stopController.signal]);
     const tasks = [
-      this.#resumeWatch(member, stopSignal),
-      this.#runShortWatches(member, stopSignal),
-      this.#runReads(member, stopSignal),
+      this.#resumeWatch(client, stopSignal),
+      this.#runShortWatches(client, stopSignal),
+      this.#runReads(client, stopSignal),
     ].map((task) =>
       task
         .catch((error: unknown) => {
@@ -63,15 +63,15 @@ export class MemberListener {
         .finally(() => stopController.abort()),
     );
     await Promise.all(tasks);
-    await member.close();
+    await client.close();
   }
 
   /**
    * Waits until the member is serving. If the member has stopped trying to catch up with its peers (`alone`), this is
    * logged, because its reads may then be stale.
    */
-  async #waitUntilServing(member: GrpcClient, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && !member.closed) {
+  async #waitUntilServing(client: GrpcClient, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted && !client.closed) {
       const status = await fetchStatus(this.#url.origin);
       if (status?.catchUp === 'alone') this.#log.add({ type: 'alone', member: this.#name });
       if (status !== null && status.catchUp !== 'underWay') return;
@@ -80,15 +80,15 @@ export class MemberListener {
   }
 
   /** Resumes the watch that must deliver every event of the run. */
-  #resumeWatch(member: GrpcClient, signal: AbortSignal): Promise<void> {
-    return this.#watch(member, this.#name, this.#log.next(this.#name), signal);
+  #resumeWatch(client: GrpcClient, signal: AbortSignal): Promise<void> {
+    return this.#watch(client, this.#name, this.#log.next(this.#name), signal);
   }
 
   /** Repeatedly opens short watches from the current revision. */
-  async #runShortWatches(member: GrpcClient, signal: AbortSignal): Promise<void> {
+  async #runShortWatches(client: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#watch(
-        member,
+        client,
         `${this.#name} new`,
         null,
         AbortSignal.any([signal, AbortSignal.timeout(SHORT_WATCH_MS)]),
@@ -96,11 +96,11 @@ export class MemberListener {
     }
   }
 
-  async #watch(member: GrpcClient, watch: string, from: number | null, signal: AbortSignal): Promise<void> {
+  async #watch(client: GrpcClient, watch: string, from: number | null, signal: AbortSignal): Promise<void> {
     const minRevision = this.#log.newest(this.#name);
     const value = messageOf(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(from ?? 0) });
     const request = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
-    for await (const bytes of member.stream('/etcdserverpb.Watch/Watch', request, { signal })) {
+    for await (const bytes of client.stream('/etcdserverpb.Watch/Watch', request, { signal })) {
       const { header, created, events, canceled, cancelReason } = rpc.WatchResponse.decode(bytes);
       if (canceled) throw new GrpcError(GrpcCode.unavailable, cancelReason);
       if (created) {
@@ -115,17 +115,17 @@ export class MemberListener {
   }
 
   /** Alternates between reading the newest key, and reading an older key at a past revision. */
-  async #runReads(member: GrpcClient, signal: AbortSignal): Promise<void> {
+  async #runReads(client: GrpcClient, signal: AbortSignal): Promise<void> {
     for (let iteration = 0; !signal.aborted; iteration++) {
       const { known } = this.#log;
       const revision = iteration % 2 === 0 ? undefined : 1 + Math.floor(Math.random() * known);
       const key = this.#log.keyChangedAt(revision ?? known);
-      if (key !== null) await this.#readOnce(member, key, revision, signal);
+      if (key !== null) await this.#readOnce(client, key, revision, signal);
       await sleep(READ_EVERY_MS);
     }
   }
 
-  async #readOnce(member: GrpcClient, key: string, revision: number | undefined, signal: AbortSignal): Promise<void> {
+  async #readOnce(client: GrpcClient, key: string, revision: number | undefined, signal: AbortSignal): Promise<void> {
     const minRevision = this.#log.newest(this.#name);
     const request = messageOf(rpc.RangeRequest, {
       key: encoder.encode(key),
@@ -133,7 +133,7 @@ export class MemberListener {
       serializable: true,
     });
     const message = rpc.RangeRequest.encode(request).finish();
-    const bytes = await member
+    const bytes = await client
       .call('/etcdserverpb.KV/Range', message, { timeoutMs: READ_TIMEOUT_MS, signal })
       .catch((error: unknown) => {
         // The member has not reached that revision yet.

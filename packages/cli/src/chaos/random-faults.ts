@@ -79,25 +79,25 @@ export function generateFaults(seed: number, members: number, budget: FaultBudge
   }
   // Rescales the times, because some seeds generate faults five times as often as others.
   const timeScale = (count * intervalUs) / (rawFaults.at(-1)?.atUs ?? 1);
-  const merged = [
+  const allFaults = [
     ...rawFaults.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * timeScale), fault })),
     ...generateProcessFaults(seed, members, processes, count * intervalUs),
   ].sort((a, b) => a.atUs - b.atUs);
-  const faults = processes === 0 ? merged : insertFaultFreePeriods(merged);
+  const faults = processes === 0 ? allFaults : insertFaultFreePeriods(allFaults);
   let faultCount = 0;
-  const last =
+  const lastIndex =
     'faults' in budget
       ? faults.findIndex(({ fault }) => !isRepairStep(fault) && ++faultCount === count)
       : faults.length;
-  return { members, faults: faults.slice(0, last + 1), slowdown: 1 };
+  return { members, faults: faults.slice(0, lastIndex + 1), slowdown: 1 };
 }
 
 function insertFaultFreePeriods(faults: readonly TimedFault[]): TimedFault[] {
   let delayUs = 0;
   return faults.map(({ atUs, fault }) => {
-    const delayed = { atUs: atUs + delayUs, fault };
+    const delayedFault = { atUs: atUs + delayUs, fault };
     if (fault.type === 'heal' && fault.all === true) delayUs += WORKLOAD_FAULT_FREE_US;
-    return delayed;
+    return delayedFault;
   });
 }
 
@@ -190,7 +190,7 @@ function newDamageGenerator(seed: number, members: number): () => Fault[] {
  * Keeps the first `count` faults that have an effect, and inserts a full repair after every `FAULTS_PER_ROUND` faults.
  * One member is damaged in each round.
  */
-function insertRepairs(rawFaults: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
+function insertRepairs(rawFaults: readonly MemberFault[], count: number, generateDamage: () => Fault[]): MemberFault[] {
   const schedule: MemberFault[] = [];
   const haltedMembers = new Map<number, string>();
   let faultCount = 0;
@@ -206,7 +206,7 @@ function insertRepairs(rawFaults: readonly MemberFault[], count: number, damage:
     if (faultCount === count) break;
     if (faultCount % FAULTS_PER_ROUND === FAULTS_BEFORE_DAMAGE)
       queue.push(
-        ...damage()
+        ...generateDamage()
           .map((each) => ({ atUs, fault: each }))
           .reverse(),
       );

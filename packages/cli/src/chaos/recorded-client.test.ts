@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Http2Server, type Http2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { clientFor } from '../cluster/clients.ts';
+import { createEtcdClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
@@ -60,7 +60,7 @@ function alwaysFailWith(status: ErrorStatus): void {
 
 async function runOperation(f: 'read' | 'write' | 'cas', target = url): Promise<OperationOutcome['type']> {
   const client = new RecordedClient(new Recorder());
-  const member = clientFor([target]);
+  const member = createEtcdClient([target]);
   const operate = {
     read: () => client.read(member, 'a', TIMEOUT_MS),
     write: () => client.write(member, 'a', '1', TIMEOUT_MS),

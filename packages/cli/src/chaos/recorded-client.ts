@@ -46,28 +46,34 @@ export class RecordedClient {
     this.#process = recorder.newProcess();
   }
 
-  read(member: EtcdClient, key: string, timeoutMs: number): Promise<OperationOutcome> {
+  read(connection: EtcdClient, key: string, timeoutMs: number): Promise<OperationOutcome> {
     return this.#record('read', key, null, async () => {
       const request = { key: encoder.encode(key) };
-      const [found] = (await member.call('read', 'range', request, { timeout: timeoutMs })).kvs;
-      return { type: 'ok', value: found === undefined ? null : decodeValue(found.value) };
+      const [entry] = (await connection.call('read', 'range', request, { timeout: timeoutMs })).kvs;
+      return { type: 'ok', value: entry === undefined ? null : decodeValue(entry.value) };
     });
   }
 
-  write(member: EtcdClient, key: string, value: string, timeoutMs: number): Promise<OperationOutcome> {
+  write(connection: EtcdClient, key: string, value: string, timeoutMs: number): Promise<OperationOutcome> {
     return this.#record('write', key, value, async () => {
       const request = { key: encoder.encode(key), value: this.#encodeValue(value) };
-      const { header } = await member.call('write', 'put', request, { timeout: timeoutMs });
+      const { header } = await connection.call('write', 'put', request, { timeout: timeoutMs });
       return { type: 'ok', value, write: { key, value, revision: Number(header?.revision) } };
     });
   }
 
-  cas(member: EtcdClient, key: string, expected: string, next: string, timeoutMs: number): Promise<OperationOutcome> {
-    return this.#record('cas', key, [expected, next], async () => {
-      const request = compareAndSet(encoder.encode(key), this.#encodeValue(expected), this.#encodeValue(next));
-      const { header, succeeded } = await member.call('write', 'txn', request, { timeout: timeoutMs });
+  cas(
+    connection: EtcdClient,
+    key: string,
+    expected: string,
+    newValue: string,
+    timeoutMs: number,
+  ): Promise<OperationOutcome> {
+    return this.#record('cas', key, [expected, newValue], async () => {
+      const request = compareAndSet(encoder.encode(key), this.#encodeValue(expected), this.#encodeValue(newValue));
+      const { header, succeeded } = await connection.call('write', 'txn', request, { timeout: timeoutMs });
       if (!succeeded) return { type: 'fail', failure: null };
-      return { type: 'ok', value: next, write: { key, value: next, revision: Number(header?.revision) } };
+      return { type: 'ok', value: newValue, write: { key, value: newValue, revision: Number(header?.revision) } };
     });
   }
 

@@ -19,35 +19,35 @@ const WATCH_LIMIT_MS = 30_000;
 
 export class RegisterLoad implements Load {
   readonly #context: LoadContext;
-  readonly #revisions: RevisionLog;
+  readonly #revisionLog: RevisionLog;
   readonly #listeners: Promise<void>[] = [];
   /** Aborted to stop the listeners. */
   readonly #stopController = new AbortController();
   #clients: Clients | null = null;
-  #successes = 0;
+  #successCount = 0;
   /** Number of history events that have already been scanned for successes. */
   #countedEvents = 0;
 
   constructor(context: LoadContext) {
     this.#context = context;
-    this.#revisions = new RevisionLog(join(context.directory, 'revisions.jsonl'), context.failures);
+    this.#revisionLog = new RevisionLog(join(context.directory, 'revisions.jsonl'), context.failures);
   }
 
-  get successes(): number {
+  get successCount(): number {
     const events = this.#clients?.history ?? [];
     for (; this.#countedEvents < events.length; this.#countedEvents++)
-      if (events[this.#countedEvents]?.type === 'ok') this.#successes++;
-    return this.#successes;
+      if (events[this.#countedEvents]?.type === 'ok') this.#successCount++;
+    return this.#successCount;
   }
 
   async start({ members }: ChaosCluster): Promise<void> {
     for (const member of members) this.onJoining(member);
-    this.#clients = new Clients(members, 'chaos/', { revisionLog: this.#revisions, padsValues: true });
+    this.#clients = new Clients(members, 'chaos/', { revisionLog: this.#revisionLog, padsValues: true });
     this.#clients.start();
   }
 
   onJoining(member: ChaosMember): void {
-    this.#listeners.push(new MemberListener(member, this.#revisions).listen(this.#stopController.signal));
+    this.#listeners.push(new MemberListener(member, this.#revisionLog).listen(this.#stopController.signal));
   }
 
   async drain(): Promise<void> {
@@ -68,11 +68,11 @@ export class RegisterLoad implements Load {
     await this.drain();
     this.#stopController.abort();
     await Promise.all(this.#listeners);
-    await this.#revisions.close();
+    await this.#revisionLog.close();
   }
 
   result(): LoadResult {
-    return { history: this.#clients?.history ?? [], revisions: this.#revisions.known };
+    return { history: this.#clients?.history ?? [], revisions: this.#revisionLog.known };
   }
 
   async #readBack(clients: Clients): Promise<void> {
@@ -90,13 +90,13 @@ export class RegisterLoad implements Load {
   /** Every watch must deliver every event, including events committed while its member was down. */
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
-    const lastRevision = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
+    const lastRevision = Math.max(...members.map(({ name }) => this.#revisionLog.newest(name)));
     const laggingMembers = (): ChaosMember[] =>
-      members.filter(({ name }) => this.#revisions.next(name) <= lastRevision);
+      members.filter(({ name }) => this.#revisionLog.next(name) <= lastRevision);
     await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
     if (signal.aborted) return;
     for (const { name } of laggingMembers()) {
-      const next = this.#revisions.next(name);
+      const next = this.#revisionLog.next(name);
       failures.push(
         `${name} has not delivered revision ${next} to its watch, although the store has reached ${lastRevision}.`,
       );

@@ -26,7 +26,7 @@ function buildHistory(lastRead: string): HistoryEvent[] {
 
 const createRecord = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
   history: buildHistory('w199'),
-  faultTimes: [
+  injectedFaults: [
     { atUs: 1, fault: { type: 'crash', member: 1, power: true } },
     { atUs: 2, fault: { type: 'restart', member: 1 } },
   ],

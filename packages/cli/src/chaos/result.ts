@@ -22,9 +22,9 @@ interface LoadVerdict {
 }
 
 export function checkRun(record: ChaosRecord): ChaosResult {
-  const { faultTimes, leftOut, failures, interrupted } = record;
+  const { injectedFaults, leftOut, failures, interrupted } = record;
   const faults: Record<string, number> = {};
-  for (const { fault } of faultTimes) {
+  for (const { fault } of injectedFaults) {
     if (isRepairStep(fault)) continue;
     const type = fault.type === 'crash' && fault.power ? 'power cut' : fault.type;
     faults[type] = (faults[type] ?? 0) + 1;
@@ -34,7 +34,7 @@ export function checkRun(record: ChaosRecord): ChaosResult {
 
 function checkLoad(load: LoadResult): LoadVerdict {
   if ('workload' in load) {
-    const { name, summary, isEnough: enough } = load.workload;
+    const { name, summary, isConclusive: enough } = load.workload;
     const successHeadline = `The check of the workload ${name} found nothing wrong`;
     return {
       result: enough ? 'valid' : 'unknown',

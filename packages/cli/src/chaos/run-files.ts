@@ -30,25 +30,25 @@ export class RunFiles {
   }
 
   /** The path of the script that reproduces the injected faults. */
-  get script(): string {
+  get scriptPath(): string {
     return join(this.#directory, 'faults.json');
   }
 
-  get timeline(): string {
+  get timelinePath(): string {
     return join(this.#directory, 'timeline.shiviz');
   }
 
-  get history(): string {
+  get historyPath(): string {
     return join(this.#directory, 'history.jsonl');
   }
 
   /** The path of the events that the workload's processes recorded. */
-  get events(): string {
+  get eventsPath(): string {
     return join(this.#directory, 'events.jsonl');
   }
 
   /** The path of the result, as JSON. */
-  get result(): string {
+  get resultPath(): string {
     return join(this.#directory, 'result.json');
   }
 
@@ -56,17 +56,20 @@ export class RunFiles {
     const steps = faults.map(({ atUs, fault }) =>
       JSON.stringify({ atUs: Math.round(atUs * slowdown), do: 'fault', fault }),
     );
-    writeFileSync(this.script, `{\n  "members": ${members},\n  "script": [\n    ${steps.join(',\n    ')}\n  ]\n}\n`);
+    writeFileSync(
+      this.scriptPath,
+      `{\n  "members": ${members},\n  "script": [\n    ${steps.join(',\n    ')}\n  ]\n}\n`,
+    );
   }
 
   write(record: ChaosRecord, result: string): void {
-    if ('history' in record) writeFileSync(this.history, formatHistory([...record.history]));
-    else writeFileSync(this.events, record.workload.events.map((event) => `${JSON.stringify(event)}\n`).join(''));
-    writeFileSync(this.timeline, record.timeline);
-    writeFileSync(this.result, `${result}\n`);
+    if ('history' in record) writeFileSync(this.historyPath, formatHistory([...record.history]));
+    else writeFileSync(this.eventsPath, record.workload.events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+    writeFileSync(this.timelinePath, record.timeline);
+    writeFileSync(this.resultPath, `${result}\n`);
   }
 
-  removeMembers(): void {
+  removeMemberData(): void {
     rmSync(this.membersDirectory, { recursive: true, force: true });
   }
 }

@@ -4,14 +4,14 @@ import { pollUntil, runScript, type Step } from './script.ts';
 const HOUR_MS = 3_600_000;
 const failingStep: Step<string> = {
   description: 'fail',
-  expects: () => Promise.reject(new Error('expectation not met')),
+  verify: () => Promise.reject(new Error('expectation not met')),
 };
-const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, do: () => [fault] });
+const step = (fault: string, afterMs = 0): Step<string> => ({ description: fault, afterMs, getFaults: () => [fault] });
 
 test('injects a step’s faults before awaiting its expectation, and continues after a failed step', async () => {
   const calls: string[] = [];
   const steps = [
-    { description: 'cut', do: async () => ['a', 'b'], expects: async () => `after ${calls.join()}` },
+    { description: 'cut', getFaults: async () => ['a', 'b'], verify: async () => `after ${calls.join()}` },
     failingStep,
     step('c'),
   ];

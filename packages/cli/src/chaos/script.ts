@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** The default timeout for conditions that must become true. Generous, because a busy machine is slow. */
-export const LIMIT_MS = 60_000;
+export const DEFAULT_WAIT_MS = 60_000;
 const POLL_MS = 50;
 
 export interface Step<Fault> {
@@ -16,22 +16,22 @@ export interface Step<Fault> {
   /**
    * Returns the faults to inject, all concurrently. It may inspect the cluster first, for example to find the leader.
    */
-  readonly do?: () => readonly Fault[] | Promise<readonly Fault[]>;
+  readonly getFaults?: () => readonly Fault[] | Promise<readonly Fault[]>;
   /** Waits for the expected outcome and describes it, or throws. It receives the time at which the faults were injected. */
-  readonly expects?: (injectedAtMs: number) => Promise<string | void>;
+  readonly verify?: (injectedAtMs: number) => Promise<string | void>;
 }
 
-export interface Outcome {
+export interface StepOutcome {
   readonly isOk: boolean;
   /** The result of `verify`, or its error message. */
   readonly text: string;
-  readonly tookMs: number;
+  readonly elapsedMs: number;
 }
 
 export interface ScriptTarget<Fault> {
   readonly apply: (fault: Fault, description: string) => unknown;
   /** Called after each step. Without it, a step that throws ends the script. */
-  readonly onStep?: (description: string, outcome: Outcome) => void;
+  readonly onStep?: (description: string, outcome: StepOutcome) => void;
   /** The script ends after this time, or when the signal aborts. A step in progress is finished. */
   readonly forMs?: number | undefined;
   readonly signal?: AbortSignal;
@@ -52,20 +52,20 @@ export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: Scr
     const startedMs = performance.now();
     let [isOk, text] = [true, ''];
     try {
-      await Promise.all(((await step.do?.()) ?? []).map(async (fault) => apply(fault, step.description)));
-      text = (await step.expects?.(performance.now())) ?? '';
+      await Promise.all(((await step.getFaults?.()) ?? []).map(async (fault) => apply(fault, step.description)));
+      text = (await step.verify?.(performance.now())) ?? '';
     } catch (error) {
       if (onStep === undefined) throw error;
       [isOk, text] = [false, error instanceof Error ? error.message : String(error)];
     }
-    const tookMs = performance.now() - startedMs;
-    if (step.expects !== undefined) dueMs += tookMs;
-    onStep?.(step.description, { isOk, text, tookMs });
+    const elapsedMs = performance.now() - startedMs;
+    if (step.verify !== undefined) dueMs += elapsedMs;
+    onStep?.(step.description, { isOk, text, elapsedMs });
   }
   return stepCount;
 }
 
-interface Limits {
+interface PollOptions {
   /** Default: `DEFAULT_WAIT_MS`. */
   readonly limitMs?: number;
   readonly signal?: AbortSignal | undefined;
@@ -77,7 +77,7 @@ interface Limits {
  */
 export async function pollUntil<T>(
   probe: () => T | null | false | Promise<T | null | false>,
-  { limitMs = LIMIT_MS, signal }: Limits = {},
+  { limitMs = DEFAULT_WAIT_MS, signal }: PollOptions = {},
 ): Promise<T | null> {
   const deadlineMs = performance.now() + limitMs;
   for (;;) {
@@ -94,6 +94,6 @@ export async function expectEventually<T>(
   describeFailure: () => string,
 ): Promise<T> {
   const result = await pollUntil(probe);
-  if (result === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${describeFailure()}`);
+  if (result === null) throw new Error(`after ${DEFAULT_WAIT_MS / 1_000} s, ${describeFailure()}`);
   return result;
 }

@@ -40,10 +40,10 @@ export class Timeline {
    * Records the start and end of each outage, until the signal aborts. `countSuccesses` returns the number of
    * successful operations so far.
    */
-  watchClients(successes: () => number, signal: AbortSignal): void {
-    let [lastCount, lastMs, isOutage] = [successes(), performance.now(), false];
+  watchClients(countSuccesses: () => number, signal: AbortSignal): void {
+    let [lastCount, lastMs, isOutage] = [countSuccesses(), performance.now(), false];
     const timer = setInterval(() => {
-      const [count, nowMs] = [successes(), performance.now()];
+      const [count, nowMs] = [countSuccesses(), performance.now()];
       const gapMs = nowMs - lastMs;
       if (count > lastCount) {
         if (isOutage) this.#recordClientEvent(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);

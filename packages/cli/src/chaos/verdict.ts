@@ -1,12 +1,12 @@
 import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } from '@polder/core/checkers';
 
 /** The minimum numbers of successful operations. With fewer, a run is inconclusive. */
-export const MINIMUM_OK = { read: 200, write: 200, cas: 20 } as const;
+export const MIN_SUCCESSES = { read: 200, write: 200, cas: 20 } as const;
 
 export function hasEnoughSuccesses(history: readonly HistoryEvent[]): boolean {
   const countSuccesses = (operation: string): number =>
     history.filter(({ type, f }) => type === 'ok' && f === operation).length;
-  return Object.entries(MINIMUM_OK).every(([f, minimum]) => countSuccesses(f) >= minimum);
+  return Object.entries(MIN_SUCCESSES).every(([f, minimum]) => countSuccesses(f) >= minimum);
 }
 
 export interface TourVerdict {
@@ -17,16 +17,16 @@ export interface TourVerdict {
 /** Checks every key for linearizability. A run also fails if too few operations succeeded. */
 export function checkHistory(
   history: readonly HistoryEvent[],
-  minimum: Readonly<typeof MINIMUM_OK | Record<keyof typeof MINIMUM_OK, number>> = MINIMUM_OK,
+  minimum: Readonly<typeof MIN_SUCCESSES | Record<keyof typeof MIN_SUCCESSES, number>> = MIN_SUCCESSES,
 ): TourVerdict {
   const verdict = checkLinearizable(history);
   const lines = [...formatCounts(verdict), formatResult(verdict)];
   let hasEnough = true;
   for (const f of ['read', 'write', 'cas'] as const) {
-    const ok = verdict.operations[f]?.ok ?? 0;
-    if (ok >= minimum[f]) continue;
+    const successCount = verdict.operations[f]?.ok ?? 0;
+    if (successCount >= minimum[f]) continue;
     hasEnough = false;
-    lines.push(`too few operations: ${ok} successful ${f}s, at least ${minimum[f]} are needed`);
+    lines.push(`too few operations: ${successCount} successful ${f}s, at least ${minimum[f]} are needed`);
   }
   return { passed: verdict.result === 'valid' && hasEnough, lines };
 }

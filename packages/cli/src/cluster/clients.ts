@@ -3,20 +3,20 @@ import { ClientError, EtcdClient, type EtcdClientOptions } from '@polder/client/
 import { PolderMember } from '@polder/client/polder';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { credentialsFor } from './credentials.ts';
-import { type ClusterFlags, locate } from './locate.ts';
+import { type ClusterFlags, locateCluster } from './locate.ts';
 import { currentUser, isAmbiguousUser } from './user.ts';
 
 const LOGIN_TIMEOUT_MS = 5_000;
 
 /** Creates a client whose calls, by default, fail immediately when no member is reachable. */
-export function clientFor(urls: readonly string[], options: EtcdClientOptions = {}): EtcdClient {
+export function createEtcdClient(urls: readonly string[], options: EtcdClientOptions = {}): EtcdClient {
   if (new Set(urls.map((url) => new URL(url).protocol)).size > 1) {
     throw new CommandError(ExitCode.unknown, 'Some endpoints have https:// and others do not. Give only one kind.');
   }
   return new EtcdClient(urls, { ...clientCredentials(urls[0] ?? ''), waitForReady: false, ...options });
 }
 
-export function memberClientFor(url: string): PolderMember {
+export function createMemberClient(url: string): PolderMember {
   return new PolderMember(url, { ...clientCredentials(url), isCertificateUser: true });
 }
 
@@ -39,8 +39,8 @@ export async function isUserNameWithColon(flags: ClusterFlags): Promise<boolean>
 
 /** Whether the cluster rejects the credentials. null if it did not respond in time. */
 async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
-  const client = clientFor(
-    locate(flags).members.map(({ url }) => url),
+  const client = createEtcdClient(
+    locateCluster(flags).members.map(({ url }) => url),
     { needsLeader: false },
   );
   try {

@@ -87,25 +87,25 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
 
 /** Creates the error for a damaged cluster file. The members do not read this file, so their data is still usable. */
 function damagedFileError(path: string, reason: string, cause?: unknown): CommandError {
-  const member = shellWord(join(dirname(path), 'm1.json'));
-  const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${member}`;
+  const memberConfig = shellWord(join(dirname(path), 'm1.json'));
+  const advice = `The members' data is not affected: start each member by itself, such as polder serve --config ${memberConfig}`;
   return new CommandError(ExitCode.failure, `${path} is damaged: ${reason}. ${advice}`, { cause });
 }
 
 /** Returns the path of the pointer file, which names the directory of the cluster started last on this machine. */
-export function pointerPath(): string {
+export function lastClusterPointerPath(): string {
   const state = process.env['XDG_STATE_HOME'];
   return join(state !== undefined && state !== '' ? state : join(homedir(), '.local', 'state'), 'polder', 'last');
 }
 
-export function writePointer(directory: string): void {
-  const path = pointerPath();
+export function rememberLastCluster(directory: string): void {
+  const path = lastClusterPointerPath();
   mkdirSync(dirname(path), { recursive: true });
   writeAtomically(path, `${resolve(directory)}\n`);
 }
 
-export function readPointer(): string | null {
-  const directory = readIfPresent(pointerPath())?.trim() ?? '';
+export function readLastClusterDirectory(): string | null {
+  const directory = readIfPresent(lastClusterPointerPath())?.trim() ?? '';
   return directory === '' ? null : directory;
 }
 

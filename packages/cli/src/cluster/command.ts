@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { CONNECTION_FLAGS, withExitCodes } from '../command-help.ts';
+import { CONNECTION_FLAGS_HEADING, withExitCodes } from '../command-help.ts';
 import { isUserNameWithColon } from './clients.ts';
 
 /** Adds a command that talks to a running cluster, with the flags that `locateCluster` reads. */
 export function clusterCommand(parent: Command, nameAndArguments: string): Command {
   const command = parent
     .command(nameAndArguments)
-    .optionsGroup(CONNECTION_FLAGS)
+    .optionsGroup(CONNECTION_FLAGS_HEADING)
     .option('--endpoints <list>', 'host:port,host:port (default: the cluster started last on this machine)')
     .option('--data <dir>', 'data directory of "polder up"')
     .option('--cacert <file>', "CA certificate that verifies https:// endpoints (default: Node's trusted CAs)")

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ControlServer } from './control.ts';
 
-const performed: string[] = [];
-const server = new ControlServer('secret', async ({ type }, member) => void performed.push(`${type} ${member}`));
+const performedActions: string[] = [];
+const server = new ControlServer('secret', async ({ type }, member) => void performedActions.push(`${type} ${member}`));
 let url = '';
 
 beforeAll(async () => {
@@ -16,7 +16,7 @@ async function send(authorization: string | undefined, method = 'POST'): Promise
   const headers = authorization === undefined ? {} : { authorization };
   const response = await fetch(`${url}/members/m1/fail`, { method, headers });
   await response.text();
-  return [response.status, performed.splice(0)];
+  return [response.status, performedActions.splice(0)];
 }
 
 test('performs an action for a request with the right token', async () => {

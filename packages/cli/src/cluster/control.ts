@@ -21,15 +21,15 @@ const USAGE = `POST /members/<name>/<${MEMBER_ACTIONS.join('|')}|join/number|for
 const CONTROL_TIMEOUT_MS = 20_000;
 const PROBE_TIMEOUT_MS = 1_000;
 
-export type OnAction = (request: ControlRequest, member: string) => Promise<void>;
+export type ActionHandler = (request: ControlRequest, member: string) => Promise<void>;
 
 /** Listens on loopback and requires the token in cluster.json, so that a web page cannot kill members. */
 export class ControlServer {
   readonly #server: Server;
   readonly #token: string;
-  readonly #onAction: OnAction;
+  readonly #onAction: ActionHandler;
 
-  constructor(token: string, onAction: OnAction) {
+  constructor(token: string, onAction: ActionHandler) {
     this.#token = token;
     this.#onAction = onAction;
     this.#server = createServer((request, response) => void this.#onRequest(request, response));

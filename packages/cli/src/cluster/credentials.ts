@@ -10,13 +10,13 @@ export interface CredentialFiles {
   readonly key?: string;
 }
 
-let current: Certificates = {};
+let activeCertificates: Certificates = {};
 
-export function useCredentials({ cacert, cert, key }: CredentialFiles): void {
+export function setCredentials({ cacert, cert, key }: CredentialFiles): void {
   if ((cert === undefined) !== (key === undefined)) {
     throw new CommandError(ExitCode.unknown, 'A client certificate needs its private key. Set both --cert and --key.');
   }
-  current = {
+  activeCertificates = {
     ...(cacert === undefined ? {} : { ca: readPemFile('--cacert', cacert) }),
     ...(cert === undefined || key === undefined
       ? {}
@@ -26,7 +26,7 @@ export function useCredentials({ cacert, cert, key }: CredentialFiles): void {
 
 /** Returns undefined for URLs without TLS. */
 export function credentialsFor(url: string): Certificates | undefined {
-  return url.startsWith('https:') ? current : undefined;
+  return url.startsWith('https:') ? activeCertificates : undefined;
 }
 
 function readPemFile(flag: string, path: string): string {

@@ -14,7 +14,7 @@ beforeEach(async () => {
   directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
   vi.stubEnv('npm_command', '');
-  const [control, peerPort, port] = [await freePort(), await freePort(), await freePort()];
+  const [controlPort, peerPort, port] = [await freePort(), await freePort(), await freePort()];
   clientPort = port;
   const host = '127.0.0.1';
   writeClusterFile(directory, {
@@ -22,7 +22,7 @@ beforeEach(async () => {
     cluster: 'test',
     breakable: false,
     pid: 0,
-    control: { url: `http://${host}:${control}`, token: 'x' },
+    control: { url: `http://${host}:${controlPort}`, token: 'x' },
     members: [{ name: 'm1', id: 1, peerHost: host, peerPort, clientHost: host, clientPort, pid: null }],
   });
 });
@@ -78,12 +78,12 @@ test('"polder up" on a cluster whose port is taken does not suggest another --ba
 test('a rejected fault explains how to allow faults, and a missing key is reported on stderr', async () => {
   const member = await startSingleMember();
   try {
-    const slow = ['slow', 'm1', '--delay-ms', '1'];
-    expect((await run(...slow, '--data', directory)).progress).toBe(
+    const slowArgs = ['slow', 'm1', '--delay-ms', '1'];
+    expect((await run(...slowArgs, '--data', directory)).progress).toBe(
       `error: Fault injection is off. Restart this cluster with: polder up --data ${directory} --breakable\n`,
     );
     const endpoint = `127.0.0.1:${clientPort}`;
-    expect((await run('slow', endpoint, ...slow.slice(2), '--endpoints', endpoint)).progress).toBe(
+    expect((await run('slow', endpoint, ...slowArgs.slice(2), '--endpoints', endpoint)).progress).toBe(
       `error: ${endpoint} does not allow fault injection. Start it with --breakable.\n`,
     );
     expect(await run('get', 'key', '--data', directory)).toEqual({

@@ -8,7 +8,7 @@ export interface LocalCluster {
 }
 
 /** Returns the command that restarts the cluster with its data. By default, `--breakable` stays as it is. */
-export function startCommand({ directory, file }: LocalCluster, breakable = file.breakable): string {
+export function formatStartCommand({ directory, file }: LocalCluster, breakable = file.breakable): string {
   const flags = [...(file.tls === undefined ? [] : ['--tls']), ...(breakable ? ['--breakable'] : [])];
   return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
 }
@@ -24,10 +24,10 @@ export function isAlive(pid: number): boolean {
 }
 
 export function notRunningMessage(cluster: LocalCluster, breakable?: boolean): string {
-  return `The cluster is not running. To start it again with its data: ${startCommand(cluster, breakable)}`;
+  return `The cluster is not running. To start it again with its data: ${formatStartCommand(cluster, breakable)}`;
 }
 
 /** Explains why a fault was rejected, and how to allow it. */
 export function faultInjectionOffMessage(cluster: LocalCluster): string {
-  return `Fault injection is off. Restart this cluster with: ${startCommand(cluster, true)}`;
+  return `Fault injection is off. Restart this cluster with: ${formatStartCommand(cluster, true)}`;
 }

@@ -1,9 +1,9 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
-import { clientUrl, readClusterFile, readPointer, usesDefaultPorts } from './cluster-file.ts';
-import { type CredentialFiles, useCredentials } from './credentials.ts';
+import { clientUrl, readClusterFile, readLastClusterDirectory, usesDefaultPorts } from './cluster-file.ts';
+import { type CredentialFiles, setCredentials } from './credentials.ts';
 import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
-import { type UserOptions, useUser } from './user.ts';
+import { setUser, type UserOptions } from './user.ts';
 
 /** The flags of every command that talks to a cluster. */
 export interface ClusterFlags extends CredentialFiles, UserOptions {
@@ -24,17 +24,17 @@ export interface LocatedCluster {
  * Finds the cluster: by --endpoints, else by --data, else by the environment, else the one started last on this machine.
  * Also sets the user and the certificates that this run of the command presents to members.
  */
-export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
-  useUser(options, environment);
+export function locateCluster(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
+  setUser(options, environment);
   const endpointFlag = options.endpoint ?? options.endpoints;
   const endpoints = endpointFlag ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
   const files = credentialFiles(options, environment);
   if (endpoints !== undefined && endpoints !== '') {
-    useCredentials(files);
+    setCredentials(files);
     // As in etcdctl, certificates imply TLS.
     return fromEndpoints(endpoints, Object.keys(files).length > 0 ? 'https' : 'http');
   }
-  const directory = options.data ?? environment['POLDER_DATA'] ?? readPointer();
+  const directory = options.data ?? environment['POLDER_DATA'] ?? readLastClusterDirectory();
   if (directory === null || directory === '') {
     throw new CommandError(
       ExitCode.noCluster,
@@ -43,8 +43,8 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
   }
   const file = readClusterFile(directory);
   if (file === null) {
-    const isNamed = options.data !== undefined || (environment['POLDER_DATA'] ?? '') !== '';
-    const text = isNamed
+    const isExplicitDirectory = options.data !== undefined || (environment['POLDER_DATA'] ?? '') !== '';
+    const text = isExplicitDirectory
       ? `${directory} has no cluster file. Check the directory, or start a new cluster there: ${polderCommand()} up --data ${shellWord(directory)}`
       : `The last cluster's directory, ${directory}, has no cluster file. Start a new cluster with polder up, or name one with --endpoints.`;
     throw new CommandError(ExitCode.noCluster, text);
@@ -55,7 +55,7 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);
   }
-  useCredentials({ ...file.tls, ...files });
+  setCredentials({ ...file.tls, ...files });
   return {
     local: { directory, file },
     members: file.members.map((member) => ({ name: member.name, url: clientUrl(file, member), pid: member.pid })),

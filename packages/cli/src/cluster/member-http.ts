@@ -1,7 +1,7 @@
 /** Polder's own HTTP routes on a member's client port: its status, and the faults on its links. */
 import type { ByzantineFault } from '@polder/core';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { memberClientFor } from './clients.ts';
+import { createMemberClient } from './clients.ts';
 import { faultInjectionOffMessage, type LocalCluster } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
 
@@ -73,7 +73,7 @@ export async function fetchStatus(
   asUser = false,
 ): Promise<MemberStatus | null> {
   try {
-    const response = await memberClientFor(url).fetch('/polder/status', {
+    const response = await createMemberClient(url).fetch('/polder/status', {
       signal: AbortSignal.timeout(timeoutMs),
       asUser,
     });
@@ -88,7 +88,7 @@ export async function fetchStatus(
 export async function canReadAllData(url: string): Promise<boolean> {
   try {
     const request = { json: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
-    return (await memberClientFor(url).fetch('/v3/maintenance/hash', request)).ok;
+    return (await createMemberClient(url).fetch('/v3/maintenance/hash', request)).ok;
   } catch {
     return false;
   }
@@ -109,7 +109,7 @@ export async function membersByPreference({ members }: LocatedCluster): Promise<
 /** Retries a failed status request, and returns the reason for the failure. */
 export async function explainStatusFailure(url: string): Promise<string> {
   try {
-    const response = await memberClientFor(url).fetch('/polder/status', {
+    const response = await createMemberClient(url).fetch('/polder/status', {
       signal: AbortSignal.timeout(STATUS_TIMEOUT_MS),
     });
     return response.ok ? 'too slow' : `${response.status} ${(await response.text()).trim()}`;
@@ -153,7 +153,7 @@ export async function postLinks(
 ): Promise<void> {
   let response: Response;
   try {
-    response = await memberClientFor(member.url).fetch('/polder/links', {
+    response = await createMemberClient(member.url).fetch('/polder/links', {
       json: JSON.stringify(faults),
       signal: AbortSignal.timeout(3_000),
     });

@@ -11,7 +11,7 @@ import type { Terminal } from '../terminal.ts';
 import { readClusterFile } from './cluster-file.ts';
 import { clusterCommand } from './command.ts';
 import { MEMBER_ACTIONS, sendControlRequest } from './control.ts';
-import { type ClusterFlags, type LocatedCluster, locate } from './locate.ts';
+import { type ClusterFlags, type LocatedCluster, locateCluster } from './locate.ts';
 import { fetchStatus, type LinkFault } from './member-http.ts';
 import { unreachableError } from './unreachable.ts';
 
@@ -34,12 +34,12 @@ export function addStatus(program: Command, terminal: Terminal): void {
     .option('--json', 'print JSON')
     .addHelpText('after', STATES_HELP)
     .action(async (options: ClusterFlags & { json?: boolean }) => {
-      const located = locate(options);
-      const rows = await collectStatus(located);
+      const cluster = locateCluster(options);
+      const rows = await collectStatus(cluster);
       terminal.data(options.json ? formatStatusJson(rows) : formatStatusTable(rows));
       const explanation = explainMissingLeader(rows);
       if (explanation !== null) terminal.progress(explanation);
-      if (rows.every((row) => row.state === 'failed')) throw await unreachableError(located);
+      if (rows.every((row) => row.state === 'failed')) throw await unreachableError(cluster);
     });
 }
 
@@ -71,7 +71,7 @@ function addMemberFaults(program: Command, terminal: Terminal): void {
     clusterCommand(program, `${action} <member>`)
       .description(descriptions[action])
       .action(async (name: string, options: ClusterFlags) => {
-        const { local, members } = locate(options);
+        const { local, members } = locateCluster(options);
         if (local === null) {
           throw new CommandError(
             ExitCode.unknown,
@@ -105,10 +105,10 @@ function addPartitions(program: Command, terminal: Terminal): void {
     .description('block the network between groups of members, such as m1,m2 m3,m4,m5')
     .option('--one-way', 'block only messages from earlier groups to later ones')
     .action(async (first: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
-      const located = locate(options);
-      const names = located.members.map((member) => member.name);
+      const cluster = locateCluster(options);
+      const names = cluster.members.map((member) => member.name);
       const groups = [first, ...otherGroups].map((group) => parseGroup(group, names));
-      await applyPlan(located, planPartition(groups, options.oneWay ?? false));
+      await applyPlan(cluster, planPartition(groups, options.oneWay ?? false));
       terminal.progress(
         `Blocked the network between ${[first, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
       );
@@ -116,33 +116,33 @@ function addPartitions(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'heal')
     .description('end all network faults: partition, slow and lossy')
     .action(async (options: ClusterFlags) => {
-      terminal.progress(`Healed the links of ${(await heal(locate(options))).join(', ')}.`);
+      terminal.progress(`Healed the links of ${(await heal(locateCluster(options))).join(', ')}.`);
     });
 }
 
 function addLinkDegradation(program: Command, terminal: Terminal): void {
   type LinkOptions = ClusterFlags & { delayMs?: number; rate?: number; peer: string; oneWay?: boolean };
   const degrade = async (name: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
-    const located = locate(options);
-    const names = located.members.map((member) => member.name);
+    const cluster = locateCluster(options);
+    const names = cluster.members.map((member) => member.name);
     parseGroup(name, names);
     if (options.peer !== '*') parseGroup(options.peer, names);
     const direction = options.oneWay === true ? 'out' : 'both';
     const plan: LinkPlan = new Map([[name, [{ peer: options.peer, direction, ...fault }]]]);
-    await applyPlan(located, plan);
+    await applyPlan(cluster, plan);
     terminal.progress(`Done. To undo: ${polderCommand()} heal`);
   };
-  const command = (nameAndArguments: string): Command =>
+  const addLinkCommand = (nameAndArguments: string): Command =>
     clusterCommand(program, nameAndArguments)
       .option('--peer <name>', 'affect only the link to this member', '*')
       .option('--one-way', 'affect only the messages that the member sends');
-  command('slow <member>')
+  addLinkCommand('slow <member>')
     .description("delay a member's messages")
     .requiredOption('--delay-ms <n>', 'delay in milliseconds', integer(0, 60_000))
     .action((name: string, options: LinkOptions) =>
       degrade(name, options, { mode: 'delay', delayMs: options.delayMs ?? 0 }),
     );
-  command('lossy <member>')
+  addLinkCommand('lossy <member>')
     .description("drop a fraction of a member's messages")
     .requiredOption('--rate <rate>', 'fraction of messages to drop, from 0 to 1', parseRate)
     .action((name: string, options: LinkOptions) =>
@@ -156,11 +156,11 @@ function addByzantineFaults(program: Command, terminal: Terminal): void {
     .addOption(new Option('--mode <mode>', 'Byzantine behaviour').choices(BYZANTINE_FAULTS).default('equivocate'))
     .addHelpText('after', BYZANTINE_MODES_HELP)
     .action(async (name: string, options: ClusterFlags & { mode: ByzantineFault }) => {
-      const located = locate(options);
-      const names = located.members.map((member) => member.name);
+      const cluster = locateCluster(options);
+      const names = cluster.members.map((member) => member.name);
       parseGroup(name, names);
       const fault: LinkFault = { peer: '*', direction: 'out', mode: 'lie', lie: options.mode };
-      await applyPlan(located, new Map([[name, [fault]]]));
+      await applyPlan(cluster, new Map([[name, [fault]]]));
       terminal.progress(`${name} is now Byzantine (${options.mode}). To undo: ${polderCommand()} heal`);
     });
 }

@@ -7,10 +7,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { sendMembershipRequest } from '../member/membership-call.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
 import type { Terminal } from '../terminal.ts';
-import { type LocatedCluster, locate } from './locate.ts';
+import { type LocatedCluster, locateCluster } from './locate.ts';
 
 const STATUS = { name: 'm1', id: 1, role: 'follower', leader: null, peersReachable: [], members: [] };
-const QUIET: Terminal = {
+const SILENT_TERMINAL: Terminal = {
   data: () => undefined,
   bytes: () => undefined,
   progress: () => undefined,
@@ -21,7 +21,7 @@ let member: Server;
 let cannedResponse: { status: number; body: unknown };
 let paths: string[];
 let directory: string;
-let located: LocatedCluster;
+let cluster: LocatedCluster;
 
 beforeEach(async () => {
   paths = [];
@@ -33,7 +33,7 @@ beforeEach(async () => {
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(body));
   });
   await new Promise<void>((resolve) => member.listen(0, '127.0.0.1', resolve));
-  located = locate({ endpoints: `127.0.0.1:${(member.address() as AddressInfo).port}` }, {});
+  cluster = locateCluster({ endpoints: `127.0.0.1:${(member.address() as AddressInfo).port}` }, {});
 });
 
 afterEach(async () => {
@@ -46,18 +46,18 @@ test('requests a backup from the named member, even if only endpoints are known'
     body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } },
   };
   const file = join(directory, 'backup');
-  await expect(saveSnapshot(located, file, 'm1', QUIET)).rejects.toThrow(
+  await expect(saveSnapshot(cluster, file, 'm1', SILENT_TERMINAL)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,
   );
   expect([paths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot', false]);
-  await expect(saveSnapshot(located, file, 'm2', QUIET)).rejects.toThrow(
+  await expect(saveSnapshot(cluster, file, 'm2', SILENT_TERMINAL)).rejects.toThrow(
     'There is no member "m2". The members are m1.',
   );
 });
 
 test('a membership change without a leader is rejected, and the error says what the cluster needs', async () => {
   cannedResponse = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
-  await expect(sendMembershipRequest(located, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
+  await expect(sendMembershipRequest(cluster, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
     code: 'NoLeader',
     message: expect.stringMatching(
       /^No leader, so nothing was changed\. More than half of the members must be running/,

@@ -26,16 +26,16 @@ afterAll(async () => {
 });
 
 async function run(...args: string[]): Promise<{ code: number; out: string; stderr: string }> {
-  const written: Uint8Array[] = [];
+  const stdoutChunks: Uint8Array[] = [];
   const stderr: string[] = [];
   const terminal: Terminal = {
-    data: (text) => void written.push(Buffer.from(`${text}\n`)),
-    bytes: (bytes) => void written.push(bytes),
+    data: (text) => void stdoutChunks.push(Buffer.from(`${text}\n`)),
+    bytes: (bytes) => void stdoutChunks.push(bytes),
     progress: (text) => void stderr.push(text),
     style: (_, text) => text,
   };
   const code = await runProgram(args, terminal);
-  return { code, out: Buffer.concat(written).toString(), stderr: stderr.join('\n') };
+  return { code, out: Buffer.concat(stdoutChunks).toString(), stderr: stderr.join('\n') };
 }
 
 const httpsUrl = (): string => member.clientUrl ?? '';

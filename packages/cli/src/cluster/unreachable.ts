@@ -1,7 +1,7 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { isSupervisorRunning } from './control.ts';
-import { type LocalCluster, startCommand } from './local-cluster.ts';
+import { formatStartCommand, type LocalCluster } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
 import { explainStatusFailure } from './member-http.ts';
 
@@ -28,7 +28,7 @@ export async function unreachableError({ local, members }: LocatedCluster, reaso
 }
 
 async function startAdvice(local: LocalCluster, member: string): Promise<string> {
-  if (!(await isSupervisorRunning(local.file))) return `Start the cluster: ${startCommand(local)}`;
+  if (!(await isSupervisorRunning(local.file))) return `Start the cluster: ${formatStartCommand(local)}`;
   // `polder up` still runs, so the members were killed, or have failed.
   if (local.file.breakable) return `Start a stopped member: ${polderCommand()} recover ${shellWord(member)}`;
   return `Check the logs in ${local.directory}, then restart "polder up".`;

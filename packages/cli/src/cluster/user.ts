@@ -15,15 +15,15 @@ export interface User {
   readonly password: string;
 }
 
-let current: User | null = null;
+let activeUser: User | null = null;
 
 /** Returns null if no user was given. */
 export function currentUser(): User | null {
-  return current;
+  return activeUser;
 }
 
-export function useUser(options: UserOptions, environment: NodeJS.ProcessEnv): void {
-  current = resolveUser(options, environment);
+export function setUser(options: UserOptions, environment: NodeJS.ProcessEnv): void {
+  activeUser = resolveUser(options, environment);
 }
 
 /** Reads the user from the flags, or else from the environment. Never prompts for a password. */
@@ -52,8 +52,8 @@ function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | 
   const password =
     options.passwordFile === undefined ? environment['POLDER_PASSWORD'] : readPasswordFile(options.passwordFile);
   if (password !== undefined) return { name: text, password };
-  const missing = `The password of ${text} is missing. Set --password-file or POLDER_PASSWORD.`;
-  throw new CommandError(ExitCode.unknown, missing);
+  const message = `The password of ${text} is missing. Set --password-file or POLDER_PASSWORD.`;
+  throw new CommandError(ExitCode.unknown, message);
 }
 
 function readPasswordFile(file: string): string {

@@ -16,12 +16,12 @@ export interface FirstValueFlags extends FirstValues {
   readonly shouldInfer?: boolean;
 }
 
-const SEEN = 'seen';
+const INFER_KEYWORD = 'seen';
 const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` flag, and merges it with the earlier flags. */
 export function addFirstValue(text: string, previous: FirstValueFlags = {}): FirstValueFlags {
-  if (text === SEEN) return { ...previous, shouldInfer: true };
+  if (text === INFER_KEYWORD) return { ...previous, shouldInfer: true };
   const valueForAllKeys = tryParseJson(text);
   if (valueForAllKeys !== undefined) return { ...previous, firstValue: valueForAllKeys };
   // Keys and values may themselves contain `=`.
@@ -30,7 +30,9 @@ export function addFirstValue(text: string, previous: FirstValueFlags = {}): Fir
     if (value === undefined) continue;
     return { ...previous, firstValues: new Map(previous.firstValues).set(text.slice(0, equalsIndex), value) };
   }
-  throw new InvalidArgumentError(`It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${SEEN}".`);
+  throw new InvalidArgumentError(
+    `It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${INFER_KEYWORD}".`,
+  );
 }
 
 /** Returns undefined if the text is not JSON. */
@@ -78,15 +80,15 @@ export function describeAssumption(
 ): string[] {
   if (assumed === undefined || violation === undefined) return [];
   const { key, prefixLength } = violation;
-  const flag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;
+  const formatFlag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;
   const keyEvents = events.slice(0, prefixLength).filter((event) => event.key === key);
   const inferredValue = firstValuesSeen(keyEvents).get(key) ?? null;
   const isExplained =
     inferredValue !== null && checkLinearizable(keyEvents, { model, firstValue: inferredValue }).result === 'valid';
-  if (!isExplained) return [`this assumes that ${assumed}; if not, add ${flag('VALUE')}`];
-  const others = keys > 1 ? `, or --first-value ${SEEN} if other keys held values, too` : '';
+  if (!isExplained) return [`this assumes that ${assumed}; if not, add ${formatFlag('VALUE')}`];
+  const otherKeysHint = keys > 1 ? `, or --first-value ${INFER_KEYWORD} if other keys held values, too` : '';
   return [
-    `this assumes that ${assumed}; if it held ${toJson(inferredValue)}, add ${flag(toJson(inferredValue))}${others}`,
+    `this assumes that ${assumed}; if it held ${toJson(inferredValue)}, add ${formatFlag(toJson(inferredValue))}${otherKeysHint}`,
   ];
 }
 

@@ -46,15 +46,15 @@ export function formatTransactionVerdict(verdict: TransactionVerdict): string {
   const { model, transactions, violations, tolerated } = verdict;
   const { ok, fail, info } = transactions;
   const lines = [`${model}: transactions: ${ok} ok, ${fail} failed, ${info} unknown`, formatResult(verdict)];
-  const kinds = [...new Set(tolerated.map(({ anomaly }) => anomaly))];
+  const toleratedKinds = [...new Set(tolerated.map(({ anomaly }) => anomaly))];
   if (verdict.result === 'invalid') {
     lines.push(...violations.slice(0, SHOWN_VIOLATIONS).map(({ anomaly, sentence }) => `  ${anomaly}: ${sentence}`));
-    const more = countViolations(verdict) - SHOWN_VIOLATIONS;
-    if (more > 0) lines.push(`  … and ${more} more`);
+    const omittedCount = countViolations(verdict) - SHOWN_VIOLATIONS;
+    if (omittedCount > 0) lines.push(`  … and ${omittedCount} more`);
     if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_KEYS_ADVICE);
   }
   if (verdict.caveat !== undefined) lines.push(`this is not a proof: ${verdict.caveat}`);
-  if (kinds.length > 0) lines.push(`also found, but ${model} allows it: ${kinds.join(', ')}`);
+  if (toleratedKinds.length > 0) lines.push(`also found, but ${model} allows it: ${toleratedKinds.join(', ')}`);
   return lines.join('\n');
 }
 

@@ -108,7 +108,7 @@ const event = (process: number | string, type: string, f: string, value?: unknow
   JSON.stringify({ process, type, f, value });
 
 test('checks transactions with their default model, or with --model', async () => {
-  const skew = [
+  const writeSkew = [
     event(0, 'invoke', 'txn', [
       ['r', 'x', null],
       ['append', 'y', 1],
@@ -126,24 +126,24 @@ test('checks transactions with their default model, or with --model', async () =
       ['append', 'x', 2],
     ]),
   ].join('\n');
-  const { code, out } = await check(skew);
+  const { code, out } = await check(writeSkew);
   expect(code).toBe(1);
   expect(out).toMatch(
     /^serializable: transactions: 2 ok, 0 failed, 0 unknown\nNOT serializable: one anomaly\n {2}G2-item: /,
   );
-  const weaker = await check(skew, '--model', 'snapshot-isolation');
-  expect(weaker.code).toBe(0);
-  expect(weaker.out).toContain('also found, but snapshot-isolation allows it: G2-item');
+  const snapshotResult = await check(writeSkew, '--model', 'snapshot-isolation');
+  expect(snapshotResult.code).toBe(0);
+  expect(snapshotResult.out).toContain('also found, but snapshot-isolation allows it: G2-item');
   // A write outside of the transactions may explain their reads.
-  expect((await check(`${skew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
+  expect((await check(`${writeSkew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
 });
 
 test('initial values for transactions are given as a first transaction', async () => {
   const read = event(0, 'invoke', 'txn', [['r', 'x', null]]);
   const response = event(0, 'ok', 'txn', [['r', 'x', 100]]);
   expect((await check(`${read}\n${response}`)).out).toContain('start the file with a transaction that writes');
-  const first = ['invoke', 'ok'].map((type) => event(1, type, 'txn', [['w', 'x', 100]])).join('\n');
-  expect((await check(`${first}\n${read}\n${response}`)).code).toBe(0);
+  const initialWrite = ['invoke', 'ok'].map((type) => event(1, type, 'txn', [['w', 'x', 100]])).join('\n');
+  expect((await check(`${initialWrite}\n${read}\n${response}`)).code).toBe(0);
   expect((await check(`${read}\n${response}`, '--first-value', '100')).progress).toContain('Start the file with');
 });
 
@@ -151,9 +151,9 @@ test('reports ignored lines, and is undecided if one may have been an operation'
   const { code, out } = await check(`${LOG.replace('VALUE', '1')}INFO jepsen.core - Everything looks good\n`);
   expect(code).toBe(0);
   expect(out).toContain('left out: lines without an operation (1, the first in line 5)');
-  const damaged = await check(`${LOG.replace('VALUE', '2')}2\tinvoke\t:write\t2\n`);
-  expect(damaged.code).toBe(2);
-  expect(damaged.out).toContain('unknown: line 5 looks like an operation but cannot be read');
+  const damagedResult = await check(`${LOG.replace('VALUE', '2')}2\tinvoke\t:write\t2\n`);
+  expect(damagedResult.code).toBe(2);
+  expect(damagedResult.out).toContain('unknown: line 5 looks like an operation but cannot be read');
   const json = JSON.parse(
     (await check(`${event('nemesis', 'info', 'start')}\n${event(0, 'invoke', 'read')}`, '--json')).out,
   );

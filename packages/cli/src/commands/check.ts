@@ -158,20 +158,22 @@ function formatViolation({ key, prefixLength, order }: Violation, { reason, keys
   const lines = [formatInvalidPrefix(prefixLength, reason)];
   if (order.length === 0) return lines;
   const scope = keys > 1 ? ` at key ${JSON.stringify(key)}` : '';
-  const omitted = order.length - SHOWN_OPERATIONS;
+  const omittedCount = order.length - SHOWN_OPERATIONS;
   lines.push(
-    `an order that explains everything${scope} before that${omitted > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
+    `an order that explains everything${scope} before that${omittedCount > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
   );
   for (const operation of order.slice(-SHOWN_OPERATIONS)) {
     const { f, value, outcome } = operation;
-    const unknown = outcome === 'ok' ? '' : ' (outcome unknown)';
-    lines.push(`  process ${clientOf(operation)} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${unknown}`);
+    const outcomeNote = outcome === 'ok' ? '' : ' (outcome unknown)';
+    lines.push(
+      `  process ${clientOf(operation)} ${f}${value === null ? '' : ` ${JSON.stringify(value)}`}${outcomeNote}`,
+    );
   }
   return lines;
 }
 
 /** `reason` says why a shorter prefix may also be invalid, or is null. */
 function formatInvalidPrefix(length: number, reason: string | null): string {
-  const shorter = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
-  return `the first ${length} events cannot be explained${shorter}`;
+  const shorterPrefixNote = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
+  return `the first ${length} events cannot be explained${shorterPrefixNote}`;
 }

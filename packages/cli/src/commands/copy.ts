@@ -3,7 +3,7 @@ import { ClientError, type ConnectOptions, connect } from '@polder/client';
 import { type CopyProgress, copy } from '@polder/client/migration';
 import type { Command } from 'commander';
 import { isUserNameWithColon, toCommandError } from '../cluster/clients.ts';
-import { type CredentialFiles, credentialsFor, useCredentials } from '../cluster/credentials.ts';
+import { type CredentialFiles, credentialsFor, setCredentials } from '../cluster/credentials.ts';
 import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -102,9 +102,9 @@ async function connectOptions(
     ...(user === undefined ? {} : { user }),
     ...(passwordFile === undefined ? {} : { passwordFile }),
   };
-  const isWhole = await isUserNameWithColon({ ...files, ...loginFlags, endpoints });
-  const login = resolveUser({ ...loginFlags, isWholeName: isWhole }, process.env);
-  useCredentials(files);
+  const isWholeName = await isUserNameWithColon({ ...files, ...loginFlags, endpoints });
+  const login = resolveUser({ ...loginFlags, isWholeName }, process.env);
+  setCredentials(files);
   return { tls: endpoints.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
 
@@ -119,7 +119,7 @@ class PhaseTracker {
   #isFollowing = false;
   /** The number of source keys in the last comparison. */
   #comparedKeys = 0;
-  #reportedMs = performance.now();
+  #lastReportMs = performance.now();
 
   constructor(terminal: Terminal, interruptSignal: AbortSignal) {
     this.#terminal = terminal;
@@ -139,18 +139,18 @@ class PhaseTracker {
 
   report({ phase, keys, written, revision }: CopyProgress): void {
     if (phase === 'copying') this.#comparedKeys = keys;
-    const compared = `Compared ${this.#comparedKeys} keys, and wrote ${written}.`;
+    const comparisonSummary = `Compared ${this.#comparedKeys} keys, and wrote ${written}.`;
     if (phase === 'following' && !this.#isFollowing) {
       this.#isFollowing = true;
-      this.#reportedMs = performance.now();
-      const next = 'Stop the programs that write to the source, then press Ctrl-C to finish.';
-      const text = `The target has all changes up to revision ${revision}, and follows new ones. ${next}`;
-      return this.#terminal.progress(`${compared} ${text}`);
+      this.#lastReportMs = performance.now();
+      const nextStep = 'Stop the programs that write to the source, then press Ctrl-C to finish.';
+      const text = `The target has all changes up to revision ${revision}, and follows new ones. ${nextStep}`;
+      return this.#terminal.progress(`${comparisonSummary} ${text}`);
     }
-    if (performance.now() - this.#reportedMs < REPORT_INTERVAL_MS) return;
-    this.#reportedMs = performance.now();
+    if (performance.now() - this.#lastReportMs < REPORT_INTERVAL_MS) return;
+    this.#lastReportMs = performance.now();
     const messages = {
-      copying: compared,
+      copying: comparisonSummary,
       raising: `Raising the target's revision, now ${revision}.`,
       following: `Wrote ${written} changes, up to revision ${revision} of the source.`,
     };

@@ -15,15 +15,15 @@ beforeAll(async () => {
 afterAll(() => member.close());
 
 async function runForOutput(...args: string[]): Promise<Buffer> {
-  const written: Uint8Array[] = [];
+  const stdoutChunks: Uint8Array[] = [];
   const terminal: Terminal = {
-    data: (text) => void written.push(Buffer.from(`${text}\n`)),
-    bytes: (bytes) => void written.push(bytes),
+    data: (text) => void stdoutChunks.push(Buffer.from(`${text}\n`)),
+    bytes: (bytes) => void stdoutChunks.push(bytes),
     progress: () => undefined,
     style: (_style, text) => text,
   };
   expect(await runProgram([...args, '--endpoints', member.clientUrl ?? ''], terminal)).toBe(0);
-  return Buffer.concat(written);
+  return Buffer.concat(stdoutChunks);
 }
 
 test('prints binary values unchanged, including in transaction results', async () => {

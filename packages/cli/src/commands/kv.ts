@@ -34,7 +34,7 @@ export interface KvOptions {
 }
 
 export async function get(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   key: string,
   end: string | undefined,
   options: KvOptions,
@@ -50,7 +50,7 @@ export async function get(
     keysOnly,
     countOnly,
   };
-  const result = await callCluster(located, 'read', 'range', range, { timeoutMs, needsLeader: !serializable });
+  const result = await callCluster(cluster, 'read', 'range', range, { timeoutMs, needsLeader: !serializable });
   if (options.json) {
     const body = {
       ...headerJson(result.header),
@@ -67,37 +67,37 @@ export async function get(
     if (!options.keysOnly) writeLine(terminal, kv.value);
   }
   const isOneKey = end === undefined && options.prefix !== true && !options.countOnly;
-  if (isOneKey && result.kvs.length === 0) terminal.progress(await notFoundMessage(located, key, rev));
+  if (isOneKey && result.kvs.length === 0) terminal.progress(await notFoundMessage(cluster, key, rev));
 }
 
 /** Returns the message for a missing key, with a hint if a register has that name. */
-async function notFoundMessage(located: LocatedCluster, key: string, revision: number): Promise<string> {
+async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
-  if (!(await isRegister(await membersByPreference(located), key))) return `Key "${key}" not found.`;
+  if (!(await isRegister(await membersByPreference(cluster), key))) return `Key "${key}" not found.`;
   return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellWord(key)}`;
 }
 
 export async function put(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   key: string,
   value: string,
   options: KvOptions & { readonly lease?: bigint },
   terminal: Terminal,
 ) {
   const request = { key: encoder.encode(key), value: encoder.encode(value), lease: options.lease ?? 0n };
-  const result = await callCluster(located, 'write', 'put', request, options);
+  const result = await callCluster(cluster, 'write', 'put', request, options);
   terminal.data(options.json ? JSON.stringify(headerJson(result.header)) : 'OK');
 }
 
 export async function del(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   key: string,
   end: string | undefined,
   options: KvOptions,
   terminal: Terminal,
 ) {
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
-  const result = await callCluster(located, 'write', 'deleteRange', range, options);
+  const result = await callCluster(cluster, 'write', 'deleteRange', range, options);
   const deleted = Number(result.deleted);
   terminal.data(options.json ? JSON.stringify({ ...headerJson(result.header), deleted }) : String(deleted));
 }
@@ -108,7 +108,7 @@ export interface TxnOptions extends KvOptions {
   readonly else?: readonly string[];
 }
 
-export async function txn(located: LocatedCluster, options: TxnOptions, terminal: Terminal) {
+export async function txn(cluster: LocatedCluster, options: TxnOptions, terminal: Terminal) {
   const request: rpc.TxnRequest = {
     compare: (options.if ?? []).map(parseCompare),
     success: (options.then ?? []).map(parseOperation),
@@ -122,7 +122,7 @@ export async function txn(located: LocatedCluster, options: TxnOptions, terminal
   }
   const isReadOnly = [...request.success, ...request.failure].every((each) => each.request?.$case === 'requestRange');
   const kind = isReadOnly ? 'read' : 'write';
-  const result = await callCluster(located, kind, 'txn', request, options);
+  const result = await callCluster(cluster, kind, 'txn', request, options);
   if (options.json) {
     const responses = result.responses.map(operationJson);
     terminal.data(JSON.stringify({ ...headerJson(result.header), succeeded: result.succeeded, responses }));
@@ -133,18 +133,18 @@ export async function txn(located: LocatedCluster, options: TxnOptions, terminal
 }
 
 export async function compact(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   revision: number,
   options: KvOptions & { physical?: boolean },
   terminal: Terminal,
 ) {
   const request = { revision: BigInt(revision), physical: options.physical ?? false };
-  const result = await callCluster(located, 'write', 'compact', request, options);
+  const result = await callCluster(cluster, 'write', 'compact', request, options);
   terminal.data(options.json ? JSON.stringify(headerJson(result.header)) : `compacted revision ${revision}`);
 }
 
-export async function memberList(located: LocatedCluster, options: KvOptions, terminal: Terminal) {
-  const result = await listMembers(located, options.timeoutMs);
+export async function memberList(cluster: LocatedCluster, options: KvOptions, terminal: Terminal) {
+  const result = await listMembers(cluster, options.timeoutMs);
   const members = result.members.map((member) => ({
     id: member.ID.toString(16),
     name: member.name,
@@ -167,14 +167,14 @@ export async function memberList(located: LocatedCluster, options: KvOptions, te
 }
 
 /** Without a leader, falls back to any member's local list, because the list helps to repair the cluster. */
-async function listMembers(located: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
+async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
   const limits = { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) };
   try {
-    return await callCluster(located, 'read', 'memberList', { linearizable: true }, limits);
+    return await callCluster(cluster, 'read', 'memberList', { linearizable: true }, limits);
   } catch (error) {
     const { code } = ((error as Error).cause ?? {}) as { readonly code?: unknown };
     if (code !== 'NoLeader' && code !== 'Timeout') throw error;
-    return callCluster(located, 'read', 'memberList', {}, { timeoutMs, needsLeader: false });
+    return callCluster(cluster, 'read', 'memberList', {}, { timeoutMs, needsLeader: false });
   }
 }
 

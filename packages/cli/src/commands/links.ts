@@ -40,8 +40,8 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
   return plan;
 }
 
-export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promise<void> {
-  const affectedMembers = located.members.filter((member) => plan.has(member.name));
+export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promise<void> {
+  const affectedMembers = cluster.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.
   const statuses = await Promise.all(affectedMembers.map(({ url }) => fetchStatus(url)));
   const unreachable = affectedMembers.filter((_, index) => statuses[index] === null).map(({ name }) => name);
@@ -49,21 +49,21 @@ export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promis
     const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
     throw new CommandError(ExitCode.failure, text);
   }
-  await Promise.all(affectedMembers.map((member) => postLinks(member, plan.get(member.name) ?? [], located.local)));
+  await Promise.all(affectedMembers.map((member) => postLinks(member, plan.get(member.name) ?? [], cluster.local)));
 }
 
 /** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */
-export async function heal(located: LocatedCluster): Promise<string[]> {
-  const healed: string[] = [];
+export async function heal(cluster: LocatedCluster): Promise<string[]> {
+  const healedMembers: string[] = [];
   await Promise.all(
-    located.members.map(async (member) => {
+    cluster.members.map(async (member) => {
       if ((await fetchStatus(member.url)) === null) return;
-      await postLinks(member, [{ peer: '*', direction: 'both', mode: 'clear' }], located.local);
-      healed.push(member.name);
+      await postLinks(member, [{ peer: '*', direction: 'both', mode: 'clear' }], cluster.local);
+      healedMembers.push(member.name);
     }),
   );
-  if (healed.length === 0) throw await unreachableError(located);
-  return healed.toSorted();
+  if (healedMembers.length === 0) throw await unreachableError(cluster);
+  return healedMembers.toSorted();
 }
 
 function usageError(message: string): CommandError {

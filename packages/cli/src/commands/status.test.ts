@@ -23,7 +23,7 @@ const leader: MemberStatus = {
   members: memberNames(5).map((name, index) => ({ id: index + 1, name, isLearner: false, peerUrl: '', clientUrl: '' })),
   configuration: { index: 0, joint: false, nextMember: 6 },
 };
-const cutOff: MemberStatus = {
+const partitionedFollower: MemberStatus = {
   ...leader,
   name: 'm5',
   id: 5,
@@ -40,7 +40,7 @@ const memberEntry = (name: string, pid: number | null) => ({
 const rows = [
   toStatusRow(memberEntry('m1', 100), leader, voters(5)),
   toStatusRow(memberEntry('m2', null), null, voters(5)),
-  toStatusRow(memberEntry('m5', 105), cutOff, voters(5)),
+  toStatusRow(memberEntry('m5', 105), partitionedFollower, voters(5)),
 ];
 
 test('status --json has exactly the documented fields, even for stopped members', () => {
@@ -106,7 +106,7 @@ test('learners do not count toward a majority, and a member waiting to be added 
 });
 
 test('explains a missing leader only for a new cluster', () => {
-  const newMember = toStatusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
+  const newMember = toStatusRow(memberEntry('m5', 105), { ...partitionedFollower, commit: 0 }, voters(5));
   expect(explainMissingLeader([newMember, toStatusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
     /The first start needs/,
   );

@@ -35,10 +35,10 @@ export interface StatusRow {
   readonly rulesVersion: number | null;
 }
 
-export async function collectStatus(located: LocatedCluster): Promise<StatusRow[]> {
-  const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url)));
+export async function collectStatus(cluster: LocatedCluster): Promise<StatusRow[]> {
+  const statuses = await Promise.all(cluster.members.map(({ url }) => fetchStatus(url)));
   const voters = findVoters(statuses);
-  return located.members.map((member, index) => toStatusRow(member, statuses[index] ?? null, voters));
+  return cluster.members.map((member, index) => toStatusRow(member, statuses[index] ?? null, voters));
 }
 
 /** Returns the voters' names, from the newest configuration that any member knows. */
@@ -92,8 +92,9 @@ export function toStatusRow(
 
 /** Explains why a new cluster has no leader yet. Returns null if the cluster has ever elected a leader. */
 export function explainMissingLeader(rows: readonly StatusRow[]): string | null {
-  const founders = rows.filter(({ state }) => state !== 'failed' && state !== 'joining');
-  const isNew = founders.length > 0 && founders.every(({ commit, role }) => commit === 0 && role !== 'leader');
+  const initialMembers = rows.filter(({ state }) => state !== 'failed' && state !== 'joining');
+  const isNew =
+    initialMembers.length > 0 && initialMembers.every(({ commit, role }) => commit === 0 && role !== 'leader');
   if (!isNew) return null;
   return 'No leader yet. The first start needs 3 of 3 members, or 4 of 5. Start the missing members.';
 }
@@ -103,8 +104,8 @@ export function formatStatusJson(rows: readonly StatusRow[]): string {
 }
 
 export function formatStatusTable(rows: readonly StatusRow[]): string {
-  const progress = ['TERM', 'COMMIT', 'APPLIED', 'LAST INDEX', 'KEYS', 'RULES'];
-  const headers = ['MEMBER', 'STATE', 'ROLE', ...progress, 'CONNECTED TO', 'CLIENT URL', 'PID'];
+  const logHeaders = ['TERM', 'COMMIT', 'APPLIED', 'LAST INDEX', 'KEYS', 'RULES'];
+  const headers = ['MEMBER', 'STATE', 'ROLE', ...logHeaders, 'CONNECTED TO', 'CLIENT URL', 'PID'];
   const cell = (value: string | number | null): string => (value === null ? '-' : String(value));
   const table = formatTable(
     headers,

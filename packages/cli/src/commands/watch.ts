@@ -2,7 +2,7 @@
 
 import type { Change, Entry } from '@polder/client';
 import { ClientError } from '@polder/client/etcd';
-import { clientFor } from '../cluster/clients.ts';
+import { createEtcdClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
@@ -26,7 +26,7 @@ interface Range {
 }
 
 export async function watch(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   key: string,
   end: string | undefined,
   options: WatchOptions,
@@ -34,13 +34,13 @@ export async function watch(
   signal: AbortSignal,
 ): Promise<void> {
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
-  const nextRevision = 1 + (await readRevision(located, range));
+  const nextRevision = 1 + (await readRevision(cluster, range));
   const firstRevision = options.rev ?? nextRevision;
   if (firstRevision > nextRevision)
     terminal.progress(`Waiting for revision ${firstRevision}. The store is at ${nextRevision - 1}.`);
   let isDisconnected = false;
-  const client = clientFor(
-    located.members.map(({ url }) => url),
+  const client = createEtcdClient(
+    cluster.members.map(({ url }) => url),
     {
       waitForReady: true,
       onConnection: ({ type, endpoint, reason }) => {
@@ -68,10 +68,10 @@ export async function watch(
 }
 
 /** Returns the store's current revision. Unlike a running watch, which waits for a leader, this fails without one. */
-async function readRevision(located: LocatedCluster, { key }: Range): Promise<number> {
+async function readRevision(cluster: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };
-    const response = await callCluster(located, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });
+    const response = await callCluster(cluster, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });
     return Number(response.header?.revision ?? 0);
   } catch (error) {
     const { code } = ((error as CommandError).cause ?? {}) as Partial<ClientError>;

@@ -11,48 +11,50 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function file(content: string | Uint8Array): string {
+function writeTempFile(content: string | Uint8Array): string {
   const path = join(directory, 'file');
   writeFileSync(path, content);
   return path;
 }
 
 test('decodes a complete file, even if it is longer than a chunk', () => {
-  expect(readTextFile(file(Buffer.from('\ufeffcafé\r\n', 'utf16le')))).toBe('café\n');
-  expect(readTextFile(file(''))).toBe('');
+  expect(readTextFile(writeTempFile(Buffer.from('\ufeffcafé\r\n', 'utf16le')))).toBe('café\n');
+  expect(readTextFile(writeTempFile(''))).toBe('');
   const long = 'é\n'.repeat(1_000_000);
-  expect(readTextFile(file(long))).toBe(long);
+  expect(readTextFile(writeTempFile(long))).toBe(long);
 });
 
 test('decompresses a gzip file, up to the size limit', () => {
   const compressed = gzipSync('café\n'.repeat(100_000));
-  expect(readTextFile(file(compressed))).toBe('café\n'.repeat(100_000));
-  expect(() => readTextFile(file(compressed), 'Read a part.', 1 << 17)).toThrow(
+  expect(readTextFile(writeTempFile(compressed))).toBe('café\n'.repeat(100_000));
+  expect(() => readTextFile(writeTempFile(compressed), 'Read a part.', 1 << 17)).toThrow(
     /^At most 0 MiB can be read, but the file is larger/,
   );
-  expect(() => readTextFile(file(compressed.subarray(0, 100)))).toThrow(/^The gzip file is damaged or cut short: /);
+  expect(() => readTextFile(writeTempFile(compressed.subarray(0, 100)))).toThrow(
+    /^The gzip file is damaged or cut short: /,
+  );
 });
 
 test('rejects a file that is too large before reading it, and explains the limit', () => {
   const megabyte = 1 << 20;
-  expect(() => readTextFile(file('x'.repeat(2 * megabyte)), 'Read a part.', megabyte)).toThrow(
+  expect(() => readTextFile(writeTempFile('x'.repeat(2 * megabyte)), 'Read a part.', megabyte)).toThrow(
     /^At most 1 MiB can be read, but the file is 2 MiB\. Read a part\.\nOr raise the limit.*NODE_OPTIONS=--max-old-space-size=\d+$/,
   );
 });
 
 test('reads the end of a log, even if it is damaged', () => {
-  expect(readLogEnd(file(Buffer.from([0x61, 0xe9, 0x62, 0x63])), 3)).toBe('\ufffdbc');
-  expect(readLogEnd(file('short'), 100)).toBe('short');
+  expect(readLogEnd(writeTempFile(Buffer.from([0x61, 0xe9, 0x62, 0x63])), 3)).toBe('\ufffdbc');
+  expect(readLogEnd(writeTempFile('short'), 100)).toBe('short');
 });
 
 test('no other module of the CLI decodes files', () => {
   const source = new URL('../', import.meta.url);
   const files = readdirSync(source, { recursive: true, encoding: 'utf8' });
-  const others = files
+  const directReaders = files
     .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
     .filter((name) => readFileSync(new URL(name, source), 'utf8').includes('readFileSync('));
   // These read files of Polder itself or of /proc, serve files as they are, or generate code that reads files.
-  expect(others.toSorted()).toEqual([
+  expect(directReaders.toSorted()).toEqual([
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
     'chaos/workload/workload-load.ts',

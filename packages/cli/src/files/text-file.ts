@@ -15,9 +15,9 @@ const PIPE_POLL_MS = 5;
 /** V8 does not support longer strings. */
 const MAX_STRING_BYTES = 511 * MIB;
 /** Bytes of heap that a history needs per byte of its file. Measured: 11, for events of 40 bytes. */
-const MEMORY_PER_BYTE = 11.5;
+const HEAP_BYTES_PER_FILE_BYTE = 11.5;
 /** The part of V8's heap limit that is reserved for the young generation. */
-const YOUNG_BYTES = 192 * MIB;
+const YOUNG_GENERATION_BYTES = 192 * MIB;
 
 /**
  * Reads a file in any encoding that `decodeText` supports, gzipped or not. Throws if the text would not fit in memory;
@@ -88,8 +88,8 @@ function readChunk(file: number, chunk: Buffer): number {
 }
 
 function maxFileBytes(): number {
-  const usable = Math.max(0, getHeapStatistics().heap_size_limit - YOUNG_BYTES);
-  return Math.min(MAX_STRING_BYTES, Math.floor(usable / MEMORY_PER_BYTE));
+  const usableBytes = Math.max(0, getHeapStatistics().heap_size_limit - YOUNG_GENERATION_BYTES);
+  return Math.min(MAX_STRING_BYTES, Math.floor(usableBytes / HEAP_BYTES_PER_FILE_BYTE));
 }
 
 /** `size` is null if the total size is unknown, as for a pipe. */
@@ -97,7 +97,7 @@ function tooLargeError(size: number | null, maxBytes: number, advice: string): C
   const sizeText = size === null ? 'is larger' : `is ${Math.ceil(size / MIB)} MiB`;
   const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, but the file ${sizeText}`;
   const mayFit = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;
-  const memory = Math.ceil((MAX_STRING_BYTES / MIB) * MEMORY_PER_BYTE);
-  const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${memory}`;
+  const requiredHeapMib = Math.ceil((MAX_STRING_BYTES / MIB) * HEAP_BYTES_PER_FILE_BYTE);
+  const raiseLimitAdvice = `Or raise the limit to ${MAX_STRING_BYTES / MIB} MiB: NODE_OPTIONS=--max-old-space-size=${requiredHeapMib}`;
   return new CommandError(ExitCode.unknown, [`${limit}. ${advice}`, ...(mayFit ? [raiseLimitAdvice] : [])].join('\n'));
 }

@@ -13,7 +13,7 @@ import { makeCertificates } from '../up/certificates.ts';
 import { makeSigningKeys } from '../up/signing-keys.ts';
 import { makeDirectory } from './make-directory.ts';
 
-const SILENT: Terminal = { data: () => {}, bytes: () => {}, progress: () => {}, style: (_, text) => text };
+const SILENT_TERMINAL: Terminal = { data: () => {}, bytes: () => {}, progress: () => {}, style: (_, text) => text };
 const readMode = (path: string): number => statSync(path).mode & 0o777;
 
 test('a saved snapshot survives a power loss, and is private', async () => {
@@ -21,8 +21,8 @@ test('a saved snapshot survives a power loss, and is private', async () => {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   try {
     await member.put('key', 'value');
-    const located = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
-    const save = () => saveSnapshot(located, join(directory, 'backup'), 'm1', SILENT);
+    const cluster = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
+    const save = () => saveSnapshot(cluster, join(directory, 'backup'), 'm1', SILENT_TERMINAL);
     expect(await unsyncedAfter(directory, save)).toEqual([]);
     expect(readdirSync(directory)).toEqual(['backup']);
     expect(exposedFiles(directory)).toEqual([]);

@@ -6,7 +6,7 @@ import {
   type EtcdRequest,
   type EtcdResponse,
 } from '@polder/client/etcd';
-import { clientFor } from '../cluster/clients.ts';
+import { createEtcdClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -34,21 +34,21 @@ export interface CallOptions extends Pick<EtcdClientOptions, 'needsLeader'> {
 
 /** Throws a `CommandError` on failure. A `read` may be retried at another member even if it took effect. */
 export async function callCluster<Name extends EtcdMethod>(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   type: 'read' | 'write',
   method: Name,
   request: Partial<EtcdRequest<Name>>,
   { timeoutMs, needsLeader }: CallOptions,
 ): Promise<EtcdResponse<Name>> {
-  const client = clientFor(
-    located.members.map(({ url }) => url),
+  const client = createEtcdClient(
+    cluster.members.map(({ url }) => url),
     { needsLeader },
   );
   try {
     return await client.call(type, method, request, { timeout: timeoutMs });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    throw wasNeverSent(error) ? await unreachableError(located, serverMessage(error)) : asCommandError(type, error);
+    throw wasNeverSent(error) ? await unreachableError(cluster, serverMessage(error)) : asCommandError(type, error);
   } finally {
     client.close();
   }

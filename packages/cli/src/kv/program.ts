@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { compact, del, get, type KvOptions, put, type TxnOptions, txn } from '../commands/kv.ts';
 import { type WatchOptions, watch } from '../commands/watch.ts';
@@ -24,26 +24,26 @@ export function addKv(program: Command, terminal: Terminal): void {
     .option('--count-only', 'print only the number of keys')
     .option('--print-value-only', 'print only the values')
     .action((key: string, end: string | undefined, options: ClusterFlags & KvOptions) =>
-      get(locate(options), key, end, options, terminal),
+      get(locateCluster(options), key, end, options, terminal),
     );
   withExitCodes(kvCommand(program, 'put <key> <value>'), WRITE_EXIT_CODES)
     .description('write a key')
     .option('--lease <id>', 'delete the key when this lease ends', parseLeaseId)
     .action((key: string, value: string, options: ClusterFlags & KvOptions & { lease?: bigint }) =>
-      put(locate(options), key, value, options, terminal),
+      put(locateCluster(options), key, value, options, terminal),
     );
   withExitCodes(kvCommand(program, 'del <key> [end]'), WRITE_EXIT_CODES)
     .description('delete a key or a range of keys, and print the number of deleted keys')
     .option('--prefix', 'delete all keys with this prefix')
     .action((key: string, end: string | undefined, options: ClusterFlags & KvOptions) =>
-      del(locate(options), key, end, options, terminal),
+      del(locateCluster(options), key, end, options, terminal),
     );
   withExitCodes(kvCommand(program, 'txn'), WRITE_EXIT_CODES)
     .description('run the --then operations atomically if every --if holds; otherwise the --else operations')
     .option('--if <compare>', 'comparison: value|version|create|mod("key") =|!=|<|> "operand"; repeatable', collect)
     .option('--then <operation>', 'operation: put key value, get key, or del key; repeatable', collect)
     .option('--else <operation>', 'operation to run if a comparison fails; repeatable', collect)
-    .action((options: ClusterFlags & TxnOptions) => txn(locate(options), options, terminal));
+    .action((options: ClusterFlags & TxnOptions) => txn(locateCluster(options), options, terminal));
   clusterCommand(program, 'watch <key> [end]')
     .description('print each change of a key or a range of keys, until Ctrl-C')
     .option('--prefix', 'watch all keys with this prefix')
@@ -51,14 +51,14 @@ export function addKv(program: Command, terminal: Terminal): void {
     .option('--prev-kv', 'also print the previous value')
     .option('--json', 'print each change as a line of JSON')
     .action((key: string, end: string | undefined, options: ClusterFlags & WatchOptions) =>
-      interruptible((signal) => watch(locate(options), key, end, options, terminal, signal)),
+      interruptible((signal) => watch(locateCluster(options), key, end, options, terminal, signal)),
     );
   withExitCodes(kvCommand(program, 'compact'), WRITE_EXIT_CODES)
     .description('delete the history before a revision')
     .argument('<revision>', 'oldest revision to keep', integer(1, Number.MAX_SAFE_INTEGER))
     .option('--physical', 'wait until the old data is deleted')
     .action((revision: number, options: ClusterFlags & KvOptions & { physical?: boolean }) =>
-      compact(locate(options), revision, options, terminal),
+      compact(locateCluster(options), revision, options, terminal),
     );
 }
 

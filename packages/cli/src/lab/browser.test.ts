@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hasScreen, type ProcessInfo } from './browser.ts';
+import { isInteractiveDesktop, type ProcessInfo } from './browser.ts';
 
 const DESKTOP: ProcessInfo = { env: { DISPLAY: ':0' }, platform: 'linux', stdout: { isTTY: true } };
 
@@ -9,7 +9,7 @@ test.each<[string, Partial<ProcessInfo>]>([
   ['on macOS', { env: {}, platform: 'darwin' }],
   ['on Windows', { env: {}, platform: 'win32' }],
 ])('a browser opens from a terminal %s', (_, overrides) => {
-  expect(hasScreen({ ...DESKTOP, ...overrides })).toBe(true);
+  expect(isInteractiveDesktop({ ...DESKTOP, ...overrides })).toBe(true);
 });
 
 test.each<[string, Partial<ProcessInfo>]>([
@@ -19,5 +19,5 @@ test.each<[string, Partial<ProcessInfo>]>([
   ['through ssh', { env: { SSH_CONNECTION: '::1 50000 ::1 22' }, platform: 'darwin' }],
   ['in this test, even with a terminal', { env: { ...process.env, DISPLAY: ':0' } }],
 ])('no browser opens %s', (_, overrides) => {
-  expect(hasScreen({ ...DESKTOP, ...overrides })).toBe(false);
+  expect(isInteractiveDesktop({ ...DESKTOP, ...overrides })).toBe(false);
 });

@@ -7,7 +7,7 @@ export interface ProcessInfo {
 }
 
 /** Whether this is an interactive desktop session. Scripts, tests and remote shells must not open windows. */
-export function hasScreen({ env, platform, stdout }: ProcessInfo): boolean {
+export function isInteractiveDesktop({ env, platform, stdout }: ProcessInfo): boolean {
   const hasAny = (...names: string[]): boolean => names.some((name) => (env[name] ?? '') !== '');
   if (stdout.isTTY !== true || env['NODE_ENV'] === 'test') return false;
   if (hasAny('CI', 'VITEST', 'NODE_TEST_CONTEXT', 'SSH_CONNECTION')) return false;

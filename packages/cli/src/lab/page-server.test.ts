@@ -57,9 +57,9 @@ test('the one-time URL contains no secret, and redirects to the secret URL only 
   const live = new LiveView(() => ({ local: null, members: [] }));
   const server = await servePage(0, { live });
   try {
-    const invitation = server.invite('#runs?view=file-1');
-    expect(invitation).not.toMatch(new RegExp(`${live.secret}|file-1`));
-    const follow = async () => (await fetch(invitation, { redirect: 'manual' })).headers.get('location');
+    const oneTimeUrl = server.createOneTimeUrl('#runs?view=file-1');
+    expect(oneTimeUrl).not.toMatch(new RegExp(`${live.secret}|file-1`));
+    const follow = async () => (await fetch(oneTimeUrl, { redirect: 'manual' })).headers.get('location');
     expect(await follow()).toBe(`/?secret=${live.secret}#runs?view=file-1`);
     expect(await follow()).toBe('/');
   } finally {

@@ -40,12 +40,12 @@ const HEADERS = {
 export interface PageServer {
   readonly url: string;
   /** The URL to show to the user, with the secret that the page needs to watch a real cluster. */
-  readonly address: string;
+  readonly urlWithSecret: string;
   /**
    * Returns a single-use URL that redirects to `urlWithSecret` with this fragment. Every user of the machine can read a
    * browser's command line, so secrets must not appear there.
    */
-  invite(fragment: string): string;
+  createOneTimeUrl(fragment: string): string;
   close(): void;
 }
 
@@ -56,7 +56,7 @@ const MAX_CONNECTIONS = 256;
 const DEFAULT_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
 
 /** Whether the request is cross-origin, or uses a foreign host name that resolves to this machine (DNS rebinding). */
-function isForeign({ headers: { host = '', origin } }: IncomingMessage): boolean {
+function isCrossOrigin({ headers: { host = '', origin } }: IncomingMessage): boolean {
   return !LOOPBACK_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
 }
 
@@ -83,13 +83,13 @@ export async function servePage(
   port?: number,
   { live = null, extraFiles = new Map() }: ServeOptions = {},
 ): Promise<PageServer> {
-  const invitations = new Map<string, string>();
+  const oneTimeRedirects = new Map<string, string>();
   const files = new Map(readPageFiles());
   for (const [path, content] of extraFiles)
     files.set(path, { type: CONTENT_TYPES[extname(path)] ?? 'application/octet-stream', content });
   const server = createServer((request, response) => {
     toOriginForm(request);
-    if (isForeign(request)) {
+    if (isCrossOrigin(request)) {
       response.writeHead(403, HEADERS).end('Open this page at the address that the command printed.\n');
       return;
     }
@@ -99,8 +99,8 @@ export async function servePage(
       return;
     }
     if (path.startsWith('/open/')) {
-      const location = invitations.get(path) ?? '/';
-      invitations.delete(path);
+      const location = oneTimeRedirects.get(path) ?? '/';
+      oneTimeRedirects.delete(path);
       response.writeHead(303, { ...HEADERS, location, 'cache-control': 'no-store' }).end();
       return;
     }
@@ -122,10 +122,10 @@ export async function servePage(
   const query = live === null ? '' : `?secret=${live.secret}`;
   return {
     url,
-    address: url + query,
-    invite: (fragment) => {
+    urlWithSecret: url + query,
+    createOneTimeUrl: (fragment) => {
       const path = `/open/${randomUUID()}`;
-      invitations.set(path, `/${query}${fragment}`);
+      oneTimeRedirects.set(path, `/${query}${fragment}`);
       return new URL(path, url).href;
     },
     close: () => {

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { isSupervisorRunning } from '../cluster/control.ts';
-import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { ScenarioFlags } from '../simulate/scenarios.ts';
 import type { Terminal } from '../terminal.ts';
-import { hasScreen, openBrowser } from './browser.ts';
+import { isInteractiveDesktop, openBrowser } from './browser.ts';
 import { LiveView } from './live/live-view.ts';
 import { servePage } from './page-server.ts';
 import type { ServedScenario } from './scenario-code.ts';
@@ -37,9 +37,9 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
       const { fragment, files } = prepareFiles(file ?? null, userScenario);
       const locateCluster = await findCluster(flags, terminal);
       const server = await servePage(port, { live: locateCluster && new LiveView(locateCluster), extraFiles: files });
-      terminal.data(server.address + fragment);
-      const shouldOpen = open && hasScreen(process);
-      if (shouldOpen) void openBrowser(server.invite(fragment));
+      terminal.data(server.urlWithSecret + fragment);
+      const shouldOpen = open && isInteractiveDesktop(process);
+      if (shouldOpen) void openBrowser(server.createOneTimeUrl(fragment));
       const advice = shouldOpen
         ? 'If no browser opens, open this address yourself.'
         : 'Open this address in a browser.';
@@ -75,16 +75,16 @@ async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | 
  * recently started cluster is not running. Only the Live view needs a cluster.
  */
 async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
-  const isNamed = flags.endpoints !== undefined || flags.data !== undefined;
+  const hasClusterFlag = flags.endpoints !== undefined || flags.data !== undefined;
   try {
-    const located = locate(flags);
-    const usesLastCluster = !isNamed && (process.env['POLDER_DATA'] ?? '') === '';
-    if (usesLastCluster && located.local !== null && !(await isSupervisorRunning(located.local.file))) return null;
-    const data = located.local?.directory;
+    const cluster = locateCluster(flags);
+    const usesLastCluster = !hasClusterFlag && (process.env['POLDER_DATA'] ?? '') === '';
+    if (usesLastCluster && cluster.local !== null && !(await isSupervisorRunning(cluster.local.file))) return null;
+    const data = cluster.local?.directory;
     // Pin the data directory, so that the page keeps showing this cluster if another is started later.
-    return data === undefined ? () => located : () => locate({ ...flags, data });
+    return data === undefined ? () => cluster : () => locateCluster({ ...flags, data });
   } catch (error) {
-    if (isNamed || !(error instanceof CommandError)) throw error;
+    if (hasClusterFlag || !(error instanceof CommandError)) throw error;
     if (error.exitCode !== ExitCode.noCluster) terminal.progress(`The page shows no real cluster. ${error.message}`);
     return null;
   }

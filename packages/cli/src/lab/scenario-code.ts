@@ -29,7 +29,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
     const problem = `The lab cannot run ${source.path}, because its members use promises or are whole programs.`;
     const reason = 'The lab rewinds by copying the state of the members, and a pending promise cannot be copied.';
     const advice = 'writes a page for each violation, in which you can move through time';
-    const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exported === 'default' ? '' : ` --export ${shellWord(source.exported)}`}`;
+    const command = `${polderCommand()} hunt --scenario ${shellWord(source.path)}${source.exportName === 'default' ? '' : ` --export ${shellWord(source.exportName)}`}`;
     throw new CommandError(ExitCode.unknown, `${problem} ${reason} Instead, this command ${advice}: ${command}`);
   }
   return { name: emptyReport.scenario, members, code: await bundle(source) };
@@ -37,7 +37,7 @@ export async function bundleScenario(source: ScenarioFile, signal: AbortSignal):
 
 const ENTRY = '\0scenario';
 
-async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
+async function bundle({ path, exportName }: ScenarioFile): Promise<Buffer> {
   const { rolldown } = await import('rolldown').catch((cause) => {
     const advice = 'Install it, and try again: npm install --save-dev rolldown';
     throw new CommandError(
@@ -46,7 +46,7 @@ async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
       { cause },
     );
   });
-  const name = exported === 'default' ? exported : JSON.stringify(exported);
+  const name = exportName === 'default' ? exportName : JSON.stringify(exportName);
   const entry = `export { ${name} as scenario } from ${JSON.stringify(path)};`;
   const plugin = {
     name: 'scenario',

@@ -11,14 +11,14 @@ test('keep-alive continues after an outage', async () => {
   let member = await start(0);
   const clientUrl = member.clientUrl ?? '';
   await member.propose({ type: 'leaseGrant', id: 7n, ttlSeconds: 4 }, {});
-  const renewals: (() => void)[] = [];
-  const nextRenewal = (): Promise<void> => new Promise((resolve) => renewals.push(resolve));
+  const renewalWaiters: (() => void)[] = [];
+  const nextRenewal = (): Promise<void> => new Promise((resolve) => renewalWaiters.push(resolve));
   let onRetry = (): void => undefined;
-  const retried = new Promise<void>((resolve) => {
+  const firstRetry = new Promise<void>((resolve) => {
     onRetry = resolve;
   });
   const terminal: Terminal = {
-    data: () => renewals.shift()?.(),
+    data: () => renewalWaiters.shift()?.(),
     bytes: () => undefined,
     progress: () => onRetry(),
     style: (_style, text) => text,
@@ -27,7 +27,7 @@ test('keep-alive continues after an outage', async () => {
   const exitCode = runProgram(['lease', 'keep-alive', '7', '--endpoints', clientUrl], terminal);
   await firstRenewal;
   await member.close();
-  await retried;
+  await firstRetry;
   member = await start(Number(new URL(clientUrl).port));
   await nextRenewal();
   await member.propose({ type: 'leaseRevoke', id: 7n }, {});

@@ -16,8 +16,8 @@ const RENEWALS_PER_TTL = 3;
 const MAX_SLEEP_MS = 2 ** 31 - 1;
 const RETRY_DELAY_MS = 500;
 
-export async function grant(located: LocatedCluster, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
-  const response = await callCluster(located, 'write', 'leaseGrant', { TTL: BigInt(ttlSeconds) }, options);
+export async function grant(cluster: LocatedCluster, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
+  const response = await callCluster(cluster, 'write', 'leaseGrant', { TTL: BigInt(ttlSeconds) }, options);
   const [id, seconds] = [formatLeaseId(response.ID), Number(response.TTL)];
   terminal.data(options.json ? JSON.stringify({ id, ttlSeconds: seconds }) : id);
   if (seconds !== ttlSeconds)
@@ -26,8 +26,8 @@ export async function grant(located: LocatedCluster, ttlSeconds: number, options
     );
 }
 
-export async function revoke(located: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
-  await callCluster(located, 'write', 'leaseRevoke', { ID: id }, options);
+export async function revoke(cluster: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
+  await callCluster(cluster, 'write', 'leaseRevoke', { ID: id }, options);
   terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id) }) : 'OK');
 }
 
@@ -36,36 +36,36 @@ export async function revoke(located: LocatedCluster, id: bigint, options: Lease
  * do not expire without a leader.
  */
 export async function keepAlive(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   id: bigint,
   options: LeaseOptions & { readonly once?: boolean },
   terminal: Terminal,
 ) {
-  let ttlSeconds = await renew(located, id, options);
+  let ttlSeconds = await renew(cluster, id, options);
   for (;;) {
     if (ttlSeconds === 0) throw leaseNotFoundError(id);
     const text = `lives for ${ttlSeconds} s`;
     terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id), ttlSeconds }) : text);
     if (options.once === true) return;
     await sleep(Math.min((ttlSeconds * 1_000) / RENEWALS_PER_TTL, MAX_SLEEP_MS));
-    ttlSeconds = await renewWithRetries(located, id, options, terminal);
+    ttlSeconds = await renewWithRetries(cluster, id, options, terminal);
   }
 }
 
 /** Renews the lease once. It counts as a read, because it is idempotent and may be retried at another member. */
-async function renew(located: LocatedCluster, id: bigint, options: LeaseOptions): Promise<number> {
-  return Number((await callCluster(located, 'read', 'leaseKeepAlive', { ID: id }, options)).TTL);
+async function renew(cluster: LocatedCluster, id: bigint, options: LeaseOptions): Promise<number> {
+  return Number((await callCluster(cluster, 'read', 'leaseKeepAlive', { ID: id }, options)).TTL);
 }
 
 async function renewWithRetries(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   id: bigint,
   options: LeaseOptions,
   terminal: Terminal,
 ): Promise<number> {
   for (let isReported = false; ; isReported = true) {
     try {
-      return await renew(located, id, options);
+      return await renew(cluster, id, options);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       if (!isReported) terminal.progress(`Retrying. ${error.message}`);
@@ -74,15 +74,15 @@ async function renewWithRetries(
   }
 }
 
-export async function list(located: LocatedCluster, options: LeaseOptions, terminal: Terminal) {
-  const response = await callCluster(located, 'read', 'leaseLeases', {}, options);
+export async function list(cluster: LocatedCluster, options: LeaseOptions, terminal: Terminal) {
+  const response = await callCluster(cluster, 'read', 'leaseLeases', {}, options);
   const ids = response.leases.map(({ ID }) => formatLeaseId(ID));
   if (options.json) terminal.data(JSON.stringify({ leases: ids }));
   else for (const id of ids) terminal.data(id);
 }
 
-export async function show(located: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
-  const response = await callCluster(located, 'read', 'leaseTimeToLive', { ID: id, keys: true }, options);
+export async function show(cluster: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
+  const response = await callCluster(cluster, 'read', 'leaseTimeToLive', { ID: id, keys: true }, options);
   if (response.TTL < 0n) throw leaseNotFoundError(id);
   const [ttlSeconds, leftSeconds] = [Number(response.grantedTTL), Number(response.TTL)];
   const keys = response.keys.map((key) => decoder.decode(key));

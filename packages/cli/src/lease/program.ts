@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
@@ -16,23 +16,25 @@ export function addLeases(program: Command, terminal: Terminal): void {
     .description('create a lease, and print its ID')
     .argument('<seconds>', 'time from the last renewal until the lease expires', integer(1, MAX_TTL_SECONDS))
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
-      grant(locate(options), seconds, options, terminal),
+      grant(locateCluster(options), seconds, options, terminal),
     );
   withExitCodes(leaseIdCommand(lease, 'revoke'), WRITE_EXIT_CODES)
     .description('end a lease, and delete its keys')
-    .action((id: bigint, options: ClusterFlags & LeaseOptions) => revoke(locate(options), id, options, terminal));
+    .action((id: bigint, options: ClusterFlags & LeaseOptions) =>
+      revoke(locateCluster(options), id, options, terminal),
+    );
   leaseIdCommand(lease, 'keep-alive')
     .description('renew a lease until Ctrl-C')
     .option('--once', 'renew it once')
     .action((id: bigint, options: ClusterFlags & LeaseOptions & { once?: boolean }) =>
-      keepAlive(locate(options), id, options, terminal),
+      keepAlive(locateCluster(options), id, options, terminal),
     );
   leaseCommand(lease, 'list')
     .description('list the IDs of all leases')
-    .action((options: ClusterFlags & LeaseOptions) => list(locate(options), options, terminal));
+    .action((options: ClusterFlags & LeaseOptions) => list(locateCluster(options), options, terminal));
   leaseIdCommand(lease, 'show')
     .description('show the remaining time of a lease, and its keys')
-    .action((id: bigint, options: ClusterFlags & LeaseOptions) => show(locate(options), id, options, terminal));
+    .action((id: bigint, options: ClusterFlags & LeaseOptions) => show(locateCluster(options), id, options, terminal));
 }
 
 function leaseIdCommand(parent: Command, name: string): Command {

@@ -39,7 +39,7 @@ interface Holder {
 
 /** Holds the lock while `commandLine` runs or, if that is empty, until a signal arrives. Returns the exit code. */
 export function lock(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   name: string,
   commandLine: readonly string[],
   options: LockOptions,
@@ -49,14 +49,14 @@ export function lock(
   const ttlMs = options.ttl * 1_000;
   const isSingleAttempt = options.timeoutMs === 0;
   const timeoutMs = isSingleAttempt ? undefined : options.timeoutMs;
-  return withSession(located, { waitingFor: subject, timeoutMs, terminal }, async (session) => {
+  return withSession(cluster, { waitingFor: subject, timeoutMs, terminal }, async (session) => {
     const handle = await session.store.lock(name, {
       ttl: ttlMs,
       signal: session.waitSignal,
       timeout: isSingleAttempt ? 0 : undefined,
     });
     const [file, ...args] = commandLine;
-    return hold(session, handle, { name, subject, terminal }, async (holder) => {
+    return runWhileHeld(session, handle, { name, subject, terminal }, async (holder) => {
       if (file === undefined) return printAndWait(holder, handle, session.stopSignal, options, terminal);
       // As in etcdctl, the revision is one at which this process held the lock. `handle.token` is older, and may be
       // lower than the ETCD_LOCK_REV of an etcdctl process that held the lock earlier.
@@ -65,9 +65,9 @@ export function lock(
       const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
       return runGuarded(file, args, {
         env,
-        stop: session.stopSignal,
+        stopSignal: session.stopSignal,
         graceMs,
-        lost: handle.signal,
+        lossSignal: handle.signal,
         lossGraceMs,
         terminal,
       });
@@ -77,14 +77,14 @@ export function lock(
 
 /** Waits to be elected, then leads until a signal arrives. */
 export function campaign(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   name: string,
   proposal: string,
   options: HoldOptions,
   terminal: Terminal,
 ): Promise<void> {
   const subject = `the leadership of "${name}"`;
-  return withSession(located, { waitingFor: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
+  return withSession(cluster, { waitingFor: subject, timeoutMs: options.timeoutMs, terminal }, async (session) => {
     const { store, stopSignal, waitSignal } = session;
     // Aborting the signal passed to `lead` ends the term, so `waitSignal` is forwarded to `candidacy` only until this
     // process is elected.
@@ -95,7 +95,7 @@ export function campaign(
     let outcome: Promise<unknown> | undefined;
     const serve = async (term: Held): Promise<void> => {
       waitSignal.removeEventListener('abort', withdraw);
-      outcome = hold(session, term, { name, subject, terminal }, (holder) =>
+      outcome = runWhileHeld(session, term, { name, subject, terminal }, (holder) =>
         printAndWait(holder, term, stopSignal, options, terminal),
       );
       // `lead` would campaign again after a lost term. Withdraw instead, so that the consumer of the output learns of
@@ -110,13 +110,13 @@ export function campaign(
 
 /** Prints each new leader and each change of its proposal, until a signal arrives. */
 export async function observe(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   name: string,
   options: HoldOptions,
   terminal: Terminal,
 ): Promise<void> {
   try {
-    await withSession(located, { waitingFor: `a leader of "${name}"`, terminal }, async ({ store, stopSignal }) => {
+    await withSession(cluster, { waitingFor: `a leader of "${name}"`, terminal }, async ({ store, stopSignal }) => {
       let printedRevision = 0;
       for await (const leader of store.leader(name, { signal: stopSignal })) {
         const holder = leader === null ? null : await readHolder(store, name, leader.token, stopSignal);
@@ -131,7 +131,7 @@ export async function observe(
 }
 
 /** Runs `work` and then releases `handle`. Throws if the lock or leadership was lost in the meantime. */
-async function hold(
+async function runWhileHeld(
   { store, stopSignal }: Session,
   handle: Held,
   { name, subject, terminal }: { readonly name: string; readonly subject: string; readonly terminal: Terminal },

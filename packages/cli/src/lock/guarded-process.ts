@@ -25,10 +25,10 @@ const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process
 export interface GuardOptions {
   readonly env: NodeJS.ProcessEnv;
   /** Aborted to stop the command. Its reason is the signal to forward; SIGKILL follows after `graceMs`. */
-  readonly stop: AbortSignal;
+  readonly stopSignal: AbortSignal;
   readonly graceMs: number;
   /** Aborted when the lock is lost. The command gets SIGTERM, and SIGKILL after `lossGraceMs`. */
-  readonly lost: AbortSignal;
+  readonly lossSignal: AbortSignal;
   readonly lossGraceMs: number;
   readonly terminal: Terminal;
 }
@@ -40,12 +40,12 @@ export interface GuardOptions {
 export async function runGuarded(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
   // The command starts before `supervise` handles Ctrl-Z. This listener makes Node defer the signal, instead of
   // suspending only itself.
-  const defer = (): void => {};
-  if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', defer);
+  const deferSuspend = (): void => {};
+  if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', deferSuspend);
   try {
     return await startAndSupervise(file, args, options);
   } finally {
-    process.off('SIGTSTP', defer);
+    process.off('SIGTSTP', deferSuspend);
   }
 }
 
@@ -81,7 +81,7 @@ function startWatchdog({ pid }: ChildProcess): ChildProcess {
 }
 
 async function supervise(child: ChildProcess, options: GuardOptions): Promise<number> {
-  const { stop, lost, terminal } = options;
+  const { stopSignal, lossSignal, terminal } = options;
   const timers: NodeJS.Timeout[] = [];
   let isKilled = false;
   const terminate = (signal: NodeJS.Signals, graceMs: number): void => {
@@ -92,7 +92,7 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
     };
     timers.push(setTimeout(kill, graceMs));
   };
-  const onStop = (): void => terminate(stop.reason, options.graceMs);
+  const onStop = (): void => terminate(stopSignal.reason, options.graceMs);
   const onLost = (): void => {
     terminate('SIGTERM', options.lossGraceMs);
     terminal.progress('The lock is lost. Stopping the command.');
@@ -102,10 +102,10 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
     signalGroup(child, 'SIGSTOP');
     process.kill(process.pid, 'SIGSTOP');
     // Execution continues here after SIGCONT. Reading `aborted` checks the lease against the clock.
-    if (!lost.aborted) signalGroup(child, 'SIGCONT');
+    if (!lossSignal.aborted) signalGroup(child, 'SIGCONT');
   };
-  stop.addEventListener('abort', onStop);
-  lost.addEventListener('abort', onLost);
+  stopSignal.addEventListener('abort', onStop);
+  lossSignal.addEventListener('abort', onLost);
   if (HAS_PROCESS_GROUPS) process.on('SIGTSTP', onSuspend);
   try {
     const [code, signal] = (await once(child, 'exit')) as [number, null] | [null, NodeJS.Signals];
@@ -114,8 +114,8 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
     return signal === null ? code : SIGNAL_BASE + constants.signals[signal];
   } finally {
     for (const timer of timers) clearTimeout(timer);
-    stop.removeEventListener('abort', onStop);
-    lost.removeEventListener('abort', onLost);
+    stopSignal.removeEventListener('abort', onStop);
+    lossSignal.removeEventListener('abort', onLost);
     process.off('SIGTSTP', onSuspend);
   }
 }

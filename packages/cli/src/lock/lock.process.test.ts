@@ -20,12 +20,12 @@ let member: Member;
 let store: Store;
 let endpoint: string;
 
-function startSingle(): Promise<Member> {
+function startSingleMember(): Promise<Member> {
   return startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
 }
 
 beforeAll(async () => {
-  member = await startSingle();
+  member = await startSingleMember();
   endpoint = member.clientUrl ?? '';
   store = await connect([endpoint], { timeout: '60s' });
 });
@@ -47,12 +47,12 @@ describe('lock with a command', () => {
     const run = polder('lock', 'pass', ...LONG_TTL, '--', 'sh', '-c', script, 'sh', ...args);
     run.child.stdin.end('input\n');
     expect(await run.closed).toBe(42);
-    expect(run.out.split('\n')).toEqual([
+    expect(run.stdout.split('\n')).toEqual([
       `${args.map((word) => `[${word}]`).join('')}input`,
       expect.stringMatching(/^pass\/[0-9a-f]+ \d+$/),
       '',
     ]);
-    expect([run.err, await countKeys('pass')]).toEqual(['', 0]);
+    expect([run.stderr, await countKeys('pass')]).toEqual(['', 0]);
   });
 
   test.each([
@@ -62,14 +62,14 @@ describe('lock with a command', () => {
   ])('exits with %i as a shell does, and releases the lock', async (code, message, args) => {
     const run = polder('lock', 'codes', ...LONG_TTL, '--', ...args);
     expect(await run.closed).toBe(code);
-    expect(run.err).toContain(message);
+    expect(run.stderr).toContain(message);
     expect(await countKeys('codes')).toBe(0);
   });
 
   test.each(['--version', '-h', '--json', '-c'])('rejects %s after a command without --', async (flag) => {
     const run = polder('lock', 'flags', 'echo', flag);
-    expect([await run.closed, run.out]).toEqual([2, '']);
-    expect(run.err).toContain('Put -- before');
+    expect([await run.closed, run.stdout]).toEqual([2, '']);
+    expect(run.stderr).toContain('Put -- before');
   });
 
   test('contenders never overlap, and see increasing revisions', async () => {
@@ -127,11 +127,11 @@ describe('lock with a command', () => {
     const run = polder('lock', 'suspend', '--ttl', '2', '--', 'sh', '-c', 'echo $$; read line; echo resumed');
     await run.waitForOutput('\n');
     run.child.kill('SIGTSTP');
-    await expect.poll(() => readProcessState(Number(run.out))).toBe('T');
+    await expect.poll(() => readProcessState(Number(run.stdout))).toBe('T');
     run.child.stdin.end('\n');
     await waitForKeys('suspend', 0);
     expect(await run.stop('SIGCONT')).toBe(1);
-    expect(run.out).not.toContain('resumed');
+    expect(run.stdout).not.toContain('resumed');
   });
 
   test('stops the command and fails when the key is deleted', async () => {
@@ -139,7 +139,7 @@ describe('lock with a command', () => {
     await run.waitForOutput('started');
     await store.delete({ prefix: 'lost/' });
     expect(await run.closed).toBe(1);
-    expect(run.err).toContain('Lost the lock "lost"');
+    expect(run.stderr).toContain('Lost the lock "lost"');
   });
 
   test('keeps the exit code when stdout and stderr are closed', async () => {
@@ -157,18 +157,18 @@ function readProcessState(pid: number | undefined): string {
 describe.each([
   ['lock', []],
   ['elect', ['me']],
-])('%s', (command, rest) => {
-  const value = rest.join('');
+])('%s', (command, extraArgs) => {
+  const value = extraArgs.join('');
 
   test('waits until the client releases, prints its key, and releases on a signal', async () => {
     const name = `${command}-hold`;
     const lock = await store.lock(name);
-    const run = polder(command, name, ...rest, ...LONG_TTL, '--json');
+    const run = polder(command, name, ...extraArgs, ...LONG_TTL, '--json');
     await waitForKeys(name, 2);
-    expect(run.out).toBe('');
+    expect(run.stdout).toBe('');
     await lock.release();
     await run.waitForOutput('\n');
-    expect(JSON.parse(run.out).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
+    expect(JSON.parse(run.stdout).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
     await expect(store.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
     expect(await run.stop('SIGINT')).toBe(0);
     await waitForKeys(name, 0);
@@ -177,49 +177,57 @@ describe.each([
   test('fails and leaves the queue when the wait is interrupted or times out', async () => {
     const name = `${command}-wait`;
     await using _lock = await store.lock(name);
-    const interrupted = polder(command, name, ...rest, ...LONG_TTL);
+    const interrupted = polder(command, name, ...extraArgs, ...LONG_TTL);
     await waitForKeys(name, 2);
     expect(await interrupted.stop('SIGTERM')).toBe(1);
-    expect(interrupted.err).toContain('Interrupted while waiting');
-    const timedOutRun = polder(command, name, ...rest, ...LONG_TTL, '--timeout-ms', '2000');
+    expect(interrupted.stderr).toContain('Interrupted while waiting');
+    const timedOutRun = polder(command, name, ...extraArgs, ...LONG_TTL, '--timeout-ms', '2000');
     expect(await timedOutRun.closed).toBe(1);
-    expect(timedOutRun.err).toContain('Timed out after 2000 ms');
+    expect(timedOutRun.stderr).toContain('Timed out after 2000 ms');
     expect(await countKeys(name)).toBe(1);
   });
 
   test('fails when its key is deleted', async () => {
-    const run = polder(command, `${command}-lost`, ...rest);
+    const run = polder(command, `${command}-lost`, ...extraArgs);
     await run.waitForOutput('\n');
     await store.delete({ prefix: `${command}-lost/` });
     expect(await run.closed).toBe(1);
-    expect(run.err).toContain('error: Lost the');
+    expect(run.stderr).toContain('error: Lost the');
   });
 
   test('releases when stdout is closed', async () => {
-    const run = polder(command, `${command}-pipe`, ...rest, ...LONG_TTL);
+    const run = polder(command, `${command}-pipe`, ...extraArgs, ...LONG_TTL);
     run.child.stdout.destroy();
     expect(await run.closed).toBe(0);
     expect(await countKeys(`${command}-pipe`)).toBe(0);
   });
 
   test('exits with 3 when no member answers', async () => {
-    const run = startPolder([command, 'down', ...rest, '--timeout-ms', '200', '--endpoints', await unusedAddress()]);
+    const run = startPolder([
+      command,
+      'down',
+      ...extraArgs,
+      '--timeout-ms',
+      '200',
+      '--endpoints',
+      await unusedAddress(),
+    ]);
     expect(await run.closed).toBe(3);
   });
 
   test.skipIf(!hasEtcdctl)('hands over to and from etcdctl, and prints the same output', async () => {
     const name = `${command}-etcdctl`;
     const output = new RegExp(`^${name}/[0-9a-f]+\\n${value}\\n$`);
-    const first = etcdctl(command, name, ...rest);
+    const first = etcdctl(command, name, ...extraArgs);
     await first.waitForOutput(output);
-    const second = polder(command, name, ...rest);
+    const second = polder(command, name, ...extraArgs);
     await waitForKeys(name, 2);
-    const third = etcdctl(command, name, ...rest);
+    const third = etcdctl(command, name, ...extraArgs);
     await waitForKeys(name, 3);
-    expect(second.out).toBe('');
+    expect(second.stdout).toBe('');
     await first.stop('SIGINT');
     await second.waitForOutput(output);
-    expect(third.out).toBe('');
+    expect(third.stdout).toBe('');
     await second.stop('SIGINT');
     await third.waitForOutput(output);
   });
@@ -246,17 +254,17 @@ test('elect --listen prints each leader and each new proposal, as etcdctl does',
   await waitForAllToPrint('three\n');
   for (const listener of listeners) {
     expect(await listener.stop('SIGINT')).toBe(0);
-    expect(listener.out).toBe(`${first.out}listen/abc\ntwo\nlisten/abc\nthree\n`);
+    expect(listener.stdout).toBe(`${first.stdout}listen/abc\ntwo\nlisten/abc\nthree\n`);
   }
 });
 
 test('stops the command when the cluster stays down', async () => {
-  const onlyMember = await startSingle();
+  const onlyMember = await startSingleMember();
   const run = startPolder(['lock', 'outage', '--ttl', '2', '--endpoints', onlyMember.clientUrl ?? '', ...WITH_CHILD]);
   await run.waitForOutput('started');
   await onlyMember.close();
   expect(await run.closed).toBe(1);
-  expect(run.err).toContain('no member renewed it in time');
+  expect(run.stderr).toContain('no member renewed it in time');
 });
 
 test('holder and waiter keep their order when the leader of the cluster is killed', async () => {
@@ -264,11 +272,11 @@ test('holder and waiter keep their order when the leader of the cluster is kille
   const dataFlags = ['--data', join(directory, 'data')];
   const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
   const cluster = startPolder(up, { XDG_STATE_HOME: directory });
-  await expect.poll(() => cluster.err).toContain('The cluster stays up');
+  await expect.poll(() => cluster.stderr).toContain('The cluster stays up');
   const runForOutput = async (...args: string[]): Promise<string> => {
     const run = startPolder([...args, ...dataFlags]);
     await run.closed;
-    return run.out;
+    return run.stdout;
   };
   const holder = startPolder(['lock', 'failover', ...dataFlags, '--', 'sh', '-c', 'echo started; read line']);
   await holder.waitForOutput('started');
@@ -281,7 +289,7 @@ test('holder and waiter keep their order when the leader of the cluster is kille
   await runForOutput('fail', members.find(({ role }) => role === 'leader')?.name ?? '');
   expect(await runForOutput('status')).toContain('unreachable');
   await expect.poll(count).toBe('2\n');
-  expect(waiter.out).toBe('');
+  expect(waiter.stdout).toBe('');
   holder.child.stdin.end('\n');
-  expect([await holder.closed, await waiter.closed, waiter.out]).toEqual([0, 0, 'next\n']);
+  expect([await holder.closed, await waiter.closed, waiter.stdout]).toEqual([0, 0, 'next\n']);
 });

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
@@ -20,14 +20,14 @@ ETCD_LOCK_KEY and ETCD_LOCK_REV (a fencing token) in its environment, and is sto
 exit code becomes that of polder: 128+N after signal N, 127 if it is not found, 126 if it cannot be executed.
 It inherits stdin, but cannot open /dev/tty, so sudo and ssh cannot prompt for a password.`;
 
-export function addLocks(program: Command, terminal: Terminal, setExit: (code: number) => void): void {
+export function addLockCommands(program: Command, terminal: Terminal, setExitCode: (code: number) => void): void {
   // Otherwise the top-level --version would match in `polder lock NAME node --version`.
   program.enablePositionalOptions();
-  addLock(program, terminal, setExit);
+  addLock(program, terminal, setExitCode);
   addElect(program, terminal);
 }
 
-function addLock(program: Command, terminal: Terminal, setExit: (code: number) => void): void {
+function addLock(program: Command, terminal: Terminal, setExitCode: (code: number) => void): void {
   const command = sessionCommand(program, 'lock')
     .description('acquire a lock, and hold it while a command runs or until Ctrl-C')
     .argument('<name>', 'name of the lock')
@@ -40,7 +40,7 @@ function addLock(program: Command, terminal: Terminal, setExit: (code: number) =
       checkName(name);
       if (commandLine[0] === '')
         throw new CommandError(ExitCode.unknown, 'The command is empty. Name a program to run.');
-      setExit(await lock(locate(options), name, commandLine, options, terminal));
+      setExitCode(await lock(locateCluster(options), name, commandLine, options, terminal));
     });
   rejectAmbiguousFlags(command);
   withExitCodes(command, {
@@ -63,8 +63,8 @@ function addElect(program: Command, terminal: Terminal): void {
         throw new CommandError(ExitCode.unknown, 'Give either a proposal, to campaign, or --listen, to observe.');
       }
       return proposal === undefined
-        ? observe(locate(options), name, options, terminal)
-        : campaign(locate(options), name, proposal, options, terminal);
+        ? observe(locateCluster(options), name, options, terminal)
+        : campaign(locateCluster(options), name, proposal, options, terminal);
     });
   withExitCodes(command, {
     0: 'stopped as requested',

@@ -38,7 +38,7 @@ export class WaitInterrupted extends CommandError {
  * the terminal's Ctrl-C, so it arrives twice, and the lock must still be released.
  */
 export async function withSession<T>(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   { waitingFor, timeoutMs, terminal }: SessionOptions,
   body: (session: Session) => Promise<T>,
 ): Promise<T> {
@@ -55,12 +55,12 @@ export async function withSession<T>(
   const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS);
   let store: Store | undefined;
   try {
-    store = await connectStore(located, { signal: waitSignal, onConnection: connectionReporter(terminal) });
+    store = await connectStore(cluster, { signal: waitSignal, onConnection: connectionReporter(terminal) });
     return await body({ store, stopSignal: stop.signal, waitSignal });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (stop.signal.aborted) throw new WaitInterrupted(waitingFor);
-    if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(located);
+    if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(cluster);
     if (error.code !== 'Aborted' || !waitSignal.aborted) throw toCommandError(error);
     if (store === undefined) {
       throw new CommandError(ExitCode.noCluster, `No member with a leader answered within ${timeoutMs} ms.`);

@@ -10,25 +10,25 @@ interface Body {
 type Reply = Record<string, unknown> | null;
 type Behaviour = (body: Body, src: string) => Reply;
 
-let id = '';
-let ids: readonly string[] = [];
+let nodeId = '';
+let nodeIds: readonly string[] = [];
 let count = 0;
-const seen = new Set<unknown>();
+const seenMessages = new Set<unknown>();
 const store = new Map<unknown, unknown>();
 const logs = new Map<string, unknown[]>();
 
 const send = (dest: string, body: object): void => {
-  process.stdout.write(`${JSON.stringify({ src: id, dest, body })}\n`);
+  process.stdout.write(`${JSON.stringify({ src: nodeId, dest, body })}\n`);
 };
 
 const BEHAVIOURS: Readonly<Record<string, Behaviour>> = {
   'changes-echo': ({ echo }) => ({ type: 'echo_ok', echo: ++count % 10 === 0 ? `${String(echo)}!` : echo }),
   'repeats-ids': () => ({ type: 'generate_ok', id: ++count }),
   'gossips-once': ({ type, message }) => {
-    if (type === 'broadcast') for (const peer of ids) if (peer !== id) send(peer, { type: 'share', message });
-    if (type === 'broadcast' || type === 'share') seen.add(message);
+    if (type === 'broadcast') for (const peer of nodeIds) if (peer !== nodeId) send(peer, { type: 'share', message });
+    if (type === 'broadcast' || type === 'share') seenMessages.add(message);
     if (type === 'share') return null;
-    return type === 'read' ? { type: 'read_ok', messages: [...seen] } : { type: `${type}_ok` };
+    return type === 'read' ? { type: 'read_ok', messages: [...seenMessages] } : { type: `${type}_ok` };
   },
   'counts-alone': ({ type, delta }) => {
     if (type === 'add') count += Number(delta);
@@ -88,8 +88,8 @@ if (process.argv[2] === 'tells-pid') process.stderr.write(`pid ${process.pid}\n`
 createInterface({ input: process.stdin }).on('line', (line) => {
   const { src, body } = JSON.parse(line) as { src: string; body: Body };
   if (body.type === 'init') {
-    id = String(body['node_id']);
-    ids = body['node_ids'] as string[];
+    nodeId = String(body['node_id']);
+    nodeIds = body['node_ids'] as string[];
   }
   const reply = body.type === 'init' ? { type: 'init_ok' } : behaviour(body, src);
   if (reply !== null) send(src, { ...reply, in_reply_to: body.msg_id });

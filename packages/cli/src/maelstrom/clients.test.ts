@@ -11,8 +11,8 @@ function setUp(): { client: RpcClient; network: Network; problems: string[]; rep
   const network = new Network({ journal: new Journal(), latencyMs: () => 0, schedule: () => undefined });
   network.attach('n1', () => undefined);
   const problems: string[] = [];
-  const onWrongMessage = (node: string, problem: string): void => void problems.push(`${node} ${problem}`);
-  const client = new RpcClient({ id: 'c1', network, timeoutMs: 1_000, onWrongMessage });
+  const onUnexpectedMessage = (node: string, problem: string): void => void problems.push(`${node} ${problem}`);
+  const client = new RpcClient({ id: 'c1', network, timeoutMs: 1_000, onUnexpectedMessage });
   return {
     client,
     network,

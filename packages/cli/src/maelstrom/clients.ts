@@ -21,7 +21,7 @@ export interface WorkersOptions {
   /** The random stream that chooses among the free workers. */
   readonly stream: SeededStream;
   readonly connect: () => RpcClient;
-  readonly onWrongReply: (node: string, problem: string) => void;
+  readonly onInvalidReply: (node: string, problem: string) => void;
 }
 
 interface Worker {
@@ -54,12 +54,12 @@ export class Workers {
   startNext(): boolean {
     const [worker] = this.#freeWorkers.splice(this.#options.stream.nextInt(this.#freeWorkers.length), 1);
     if (worker === undefined) return false;
-    const done = this.#perform(worker, this.#options.workload.next(worker.index), false).then(() => {
-      this.#inFlight.delete(done);
+    const completion = this.#perform(worker, this.#options.workload.nextInvocation(worker.index), false).then(() => {
+      this.#inFlight.delete(completion);
       this.#freeWorkers.push(worker);
       this.#wakeOnFree?.();
     });
-    this.#inFlight.add(done);
+    this.#inFlight.add(completion);
     return true;
   }
 
@@ -93,7 +93,7 @@ export class Workers {
       );
     } catch (error) {
       if (!(error instanceof InvalidReplyError)) throw error;
-      this.#options.onWrongReply(node, error.message);
+      this.#options.onInvalidReply(node, error.message);
     }
     // An operation with an unknown outcome may still be running, so the worker continues under a new process ID.
     if (operation?.outcome === 'info' || operation === null) {
@@ -105,7 +105,7 @@ export class Workers {
 
   #connect(node: string): { client: RpcClient; session: Session } {
     const client = this.#options.connect();
-    return { client, session: this.#options.workload.session(createCall(client, node)) };
+    return { client, session: this.#options.workload.createSession(createCall(client, node)) };
   }
 }
 
@@ -128,7 +128,7 @@ export interface RpcClientOptions {
   readonly network: Network;
   readonly timeoutMs: number;
   /** Called for a response that belongs to no request of this client. */
-  readonly onWrongMessage: (node: string, problem: string) => void;
+  readonly onUnexpectedMessage: (node: string, problem: string) => void;
 }
 
 interface PendingRequest {
@@ -182,11 +182,14 @@ export class RpcClient {
     const id = body.in_reply_to;
     if (id === undefined) {
       const expected = 'expected in_reply_to with the msg_id of the request';
-      this.#options.onWrongMessage(src, `sent ${body.type} to client ${this.id} without naming a request; ${expected}`);
+      this.#options.onUnexpectedMessage(
+        src,
+        `sent ${body.type} to client ${this.id} without naming a request; ${expected}`,
+      );
       return;
     }
     if (id < 1 || id > this.#lastId) {
-      this.#options.onWrongMessage(src, `answered request ${id} of client ${this.id}, which never made it`);
+      this.#options.onUnexpectedMessage(src, `answered request ${id} of client ${this.id}, which never made it`);
       return;
     }
     const pending = this.#pending.get(id);

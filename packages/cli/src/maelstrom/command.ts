@@ -43,14 +43,14 @@ interface Flags {
 /** `10` clients in total, or `2n` for two on each node. */
 interface Concurrency {
   readonly count: number;
-  readonly perNode: boolean;
+  readonly isPerNode: boolean;
 }
 
 const NOTES = `
 <file> may be any executable; .js, .mjs and .ts files run with this Node. The test runs in real time, so --seed repeats
 the random choices, but not their timing, and another run may have another result.`;
 
-export function addMaelstrom(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program
     .command('maelstrom')
     .description('test a program that implements a Maelstrom node')
@@ -62,7 +62,7 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
     .addOption(
       new Option('--concurrency <n>', 'number of clients; 2n means two for each node')
         .argParser(parseConcurrency)
-        .default({ count: 1, perNode: true }, '1n'),
+        .default({ count: 1, isPerNode: true }, '1n'),
     )
     .option('--latency <ms>', 'mean latency between nodes; clients have none', numberParser(0, 60_000), 0)
     .addOption(
@@ -102,11 +102,11 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
     .option('--json', 'print the complete report as JSON', false)
     .argument('[args...]', 'arguments for the nodes, after --')
     .addHelpText('after', NOTES)
-    .action(async (args: string[], flags: Flags) => setExit(await maelstrom(args, flags, terminal)));
+    .action(async (args: string[], flags: Flags) => setExitCode(await runMaelstrom(args, flags, terminal)));
   withExitCodes(command, { 0: 'valid', 1: 'invalid', 2: 'undecided, or wrong usage' });
 }
 
-async function maelstrom(args: readonly string[], flags: Flags, terminal: Terminal): Promise<ExitCode> {
+async function runMaelstrom(args: readonly string[], flags: Flags, terminal: Terminal): Promise<ExitCode> {
   const options = toRunOptions(args, flags);
   const logs = flags.logDir === undefined ? null : openLogs(flags.logDir);
   const interrupt = new AbortController();
@@ -137,7 +137,12 @@ async function maelstrom(args: readonly string[], flags: Flags, terminal: Termin
   }
 }
 
-function createHooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null, interrupt: AbortSignal): RunHooks {
+function createHooks(
+  flags: Flags,
+  terminal: Terminal,
+  logs: LogDirectory | null,
+  interruptSignal: AbortSignal,
+): RunHooks {
   const startedMs = performance.now();
   return {
     progress: (text) => terminal.progress(text),
@@ -147,22 +152,22 @@ function createHooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null
       logs?.appendStderr(node, line);
       if (flags.logStderr) terminal.progress(`${node}: ${line}`);
     },
-    interrupt,
+    interruptSignal,
   };
 }
 
 function toRunOptions(args: readonly string[], flags: Flags): RunOptions {
-  const { concurrency: requested, nodeCount } = flags;
+  const { concurrency: requestedConcurrency, nodeCount } = flags;
   return {
     workload: flags.workload,
     program: resolveProgram(flags.bin, args),
     nodeCount,
     timeLimitMs: flags.timeLimit * 1000,
     ratePerSecond: flags.rate,
-    concurrency: requested.perNode ? requested.count * nodeCount : requested.count,
+    concurrency: requestedConcurrency.isPerNode ? requestedConcurrency.count * nodeCount : requestedConcurrency.count,
     latency: { distribution: flags.latencyDist, meanMs: flags.latency },
     partitionIntervalMs: flags.nemesis === undefined ? null : flags.nemesisInterval * 1000,
-    recoveryMs: flags.recovery * 1000,
+    recoveryTimeoutMs: flags.recovery * 1000,
     timeoutMs: flags.timeout,
     topology: flags.topology,
     availability: flags.availability ?? null,
@@ -198,7 +203,7 @@ function parseConcurrency(text: string): Concurrency {
   const count = Number(digits);
   if (digits === undefined || count < 1)
     throw new InvalidArgumentError('It must be a number such as 10, or 2n for two per node.');
-  return { count, perNode: perNode === 'n' };
+  return { count, isPerNode: perNode === 'n' };
 }
 
 function parseAvailability(text: string): number {

@@ -3,7 +3,7 @@ import { linksBetween } from '../chaos/links.ts';
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import { Journal, LATENCY_DISTRIBUTIONS, Network, randomPartition, ringPartition, sampleLatencyMs } from './network.ts';
 import type { Message } from './protocol.ts';
-import { TOPOLOGIES, topology } from './workloads/sets.ts';
+import { buildTopology, TOPOLOGIES } from './workloads/sets.ts';
 
 const ids = (count: number): string[] => Array.from({ length: count }, (_, index) => `n${index + 1}`);
 const message = (src: string, dest: string): Message => ({ src, dest, body: { type: 'hello' } });
@@ -96,7 +96,7 @@ test.each(LATENCY_DISTRIBUTIONS)('%s latencies have the requested mean', (distri
 describe('topologies', () => {
   test.each(TOPOLOGIES)('%s connects all nodes, both ways', (name) => {
     for (let count = 1; count <= 26; count++) {
-      const links = topology(name, ids(count));
+      const links = buildTopology(name, ids(count));
       const reached = new Set(['n1']);
       for (const id of reached) for (const next of links[id] ?? []) reached.add(next);
       expect(reached.size).toBe(count);
@@ -109,10 +109,10 @@ describe('topologies', () => {
 
   test('a node has at most four neighbours in a grid, five in tree4, and two in a line', () => {
     const maxDegree = (name: 'grid' | 'tree4' | 'line'): number =>
-      Math.max(...Object.values(topology(name, ids(25))).map((neighbours) => neighbours.length));
+      Math.max(...Object.values(buildTopology(name, ids(25))).map((neighbours) => neighbours.length));
     expect([maxDegree('grid'), maxDegree('tree4'), maxDegree('line')]).toEqual([4, 5, 2]);
     // The last node of a row is not a neighbour of the first node of the next row.
-    expect(topology('grid', ids(25))['n5']).toEqual(['n4', 'n10']);
+    expect(buildTopology('grid', ids(25))['n5']).toEqual(['n4', 'n10']);
   });
 });
 

@@ -85,35 +85,35 @@ export type JournalEvent = 'send' | 'receive' | 'lose';
 
 /** Counts all messages, and passes each event to `onEvent`. */
 export class Journal {
-  readonly #record: (event: JournalEvent, message: Message) => void;
+  readonly #onEvent: (event: JournalEvent, message: Message) => void;
   readonly #clients = { sent: 0, received: 0 };
   readonly #servers = { sent: 0, received: 0 };
-  #lost = 0;
+  #lostCount = 0;
 
-  constructor(record: (event: JournalEvent, message: Message) => void = () => undefined) {
-    this.#record = record;
+  constructor(onEvent: (event: JournalEvent, message: Message) => void = () => undefined) {
+    this.#onEvent = onEvent;
   }
 
   /** `sender` has the same meaning as in `Network.send`. */
   recordSent(message: Message, sender: string): void {
     this.#countersFor(message, sender).sent++;
-    this.#record('send', message);
+    this.#onEvent('send', message);
   }
 
   recordReceived(message: Message, sender: string): void {
     this.#countersFor(message, sender).received++;
-    this.#record('receive', message);
+    this.#onEvent('receive', message);
   }
 
   recordLost(message: Message): void {
-    this.#lost++;
-    this.#record('lose', message);
+    this.#lostCount++;
+    this.#onEvent('lose', message);
   }
 
   counts(): JournalCounts {
     const [clients, servers] = [{ ...this.#clients }, { ...this.#servers }];
     const all = { sent: clients.sent + servers.sent, received: clients.received + servers.received };
-    return { all, clients, servers, lostToPartitions: this.#lost };
+    return { all, clients, servers, lostToPartitions: this.#lostCount };
   }
 
   #countersFor({ dest }: Message, sender: string): { sent: number; received: number } {
@@ -158,8 +158,8 @@ export interface Partition {
 /** Gives every node a different majority: its neighbours on a ring. */
 export function ringPartition(ring: readonly string[]): Partition {
   const majority = Math.floor(ring.length / 2) + 1;
-  const reach = Math.ceil((majority - 1) / 2);
-  const isFar = (distance: number): boolean => Math.min(distance, ring.length - distance) > reach;
+  const maxDistance = Math.ceil((majority - 1) / 2);
+  const isFar = (distance: number): boolean => Math.min(distance, ring.length - distance) > maxDistance;
   return {
     description: `majorities on the ring ${ring.join(',')}`,
     links: ring.flatMap((from, i) => ring.filter((_, j) => isFar(Math.abs(i - j))).map((to) => [from, to] as const)),
@@ -168,11 +168,11 @@ export function ringPartition(ring: readonly string[]): Partition {
 
 /** Chooses one isolated node, two halves, or a majorities ring. Needs at least two nodes. */
 export function randomPartition(nodes: readonly string[], stream: SeededStream): Partition {
-  const order = stream.shuffle(nodes);
+  const shuffledNodes = stream.shuffle(nodes);
   const kind = stream.nextInt(nodes.length >= 4 ? 3 : 2);
-  if (kind === 2) return ringPartition(order);
-  const size = kind === 0 ? 1 : Math.floor(order.length / 2);
-  const [smaller, larger] = [order.slice(0, size), order.slice(size)];
+  if (kind === 2) return ringPartition(shuffledNodes);
+  const size = kind === 0 ? 1 : Math.floor(shuffledNodes.length / 2);
+  const [smaller, larger] = [shuffledNodes.slice(0, size), shuffledNodes.slice(size)];
   return { description: `${smaller.join(',')} | ${larger.join(',')}`, links: linksBetween(smaller, larger) };
 }
 
@@ -188,7 +188,7 @@ export function* nemesis(
   for (;;) {
     const afterMs = 2 * intervalMs * stream.nextFloat();
     const partition = randomPartition(nodes, stream);
-    yield { description: `partition: ${partition.description}`, afterMs, do: () => [partition] };
-    yield { description: 'healed', afterMs: 2 * intervalMs * stream.nextFloat(), do: () => [null] };
+    yield { description: `partition: ${partition.description}`, afterMs, getFaults: () => [partition] };
+    yield { description: 'healed', afterMs: 2 * intervalMs * stream.nextFloat(), getFaults: () => [null] };
   }
 }

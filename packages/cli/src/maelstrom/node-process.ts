@@ -54,10 +54,10 @@ export function resolveProgram(file: string, args: readonly string[]): Program {
 export class NodeProcess {
   readonly #options: NodeProcessOptions;
   readonly #child: ChildProcess;
-  readonly #ended: Promise<void>;
+  readonly #exitPromise: Promise<void>;
   readonly #stderrTail: string[] = [];
-  #stderrLines = 0;
-  #lineNumber = 0;
+  #stderrLineCount = 0;
+  #stdoutLineNumber = 0;
   #isStopped = false;
 
   constructor(options: NodeProcessOptions) {
@@ -66,7 +66,7 @@ export class NodeProcess {
     // Use a separate process group, so that the node does not receive the runner's Ctrl-C and can be killed together
     // with its children.
     this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
-    this.#ended = new Promise((end) => {
+    this.#exitPromise = new Promise((end) => {
       this.#child.once('error', (error) => {
         this.#fail(`could not be started: ${error.message}`);
         end();
@@ -85,8 +85,8 @@ export class NodeProcess {
     return this.#child.pid;
   }
 
-  get stderrLines(): number {
-    return this.#stderrLines;
+  get stderrLineCount(): number {
+    return this.#stderrLineCount;
   }
 
   send(message: Message): void {
@@ -99,7 +99,7 @@ export class NodeProcess {
   /** Kills the node with SIGKILL, as Maelstrom does. */
   async killAndWait(): Promise<void> {
     this.kill();
-    await this.#ended;
+    await this.#exitPromise;
   }
 
   kill(): void {
@@ -115,7 +115,7 @@ export class NodeProcess {
   }
 
   #onStdoutLine(bytes: Buffer | null): void {
-    this.#lineNumber++;
+    this.#stdoutLineNumber++;
     if (this.#isStopped) return;
     if (bytes === null) {
       this.#fail(`wrote a line longer than ${MAX_LINE_BYTES} bytes`);
@@ -125,7 +125,7 @@ export class NodeProcess {
     const line = bytes.toString('utf8').replace(/^\ufeff/, '');
     if (line.trim() === '') return;
     if (!isUtf8(bytes)) {
-      this.#fail(`wrote line ${this.#lineNumber}, which is not UTF-8: ${truncate(line)}`);
+      this.#fail(`wrote line ${this.#stdoutLineNumber}, which is not UTF-8: ${truncate(line)}`);
       return;
     }
     const parsed = parseLine(line, this.#options.id);
@@ -134,13 +134,13 @@ export class NodeProcess {
         this.#options.onMessage(parsed.message);
         return;
       case 'garbage':
-        this.#fail(`wrote line ${this.#lineNumber}, which ${parsed.problem}: ${truncate(line)}`);
+        this.#fail(`wrote line ${this.#stdoutLineNumber}, which ${parsed.problem}: ${truncate(line)}`);
     }
   }
 
   #onStderrLine(line: string | null): void {
     if (line === null) return;
-    this.#stderrLines++;
+    this.#stderrLineCount++;
     this.#stderrTail.push(truncate(line));
     if (this.#stderrTail.length > STDERR_TAIL_LINES) this.#stderrTail.shift();
     this.#options.onStderr(line);

@@ -34,8 +34,8 @@ test('JSON values are equal regardless of the order of their keys', () => {
 
 test('64-bit IDs keep all digits', () => {
   const line = '{"src":"n1","dest":"c1","body":{"type":"generate_ok","id":9007199254740993}}';
-  const [first, second] = [line, line.replace('993}', '992}')].map((each) => {
-    const parsed = parseLine(each, 'n1');
+  const [first, second] = [line, line.replace('993}', '992}')].map((json) => {
+    const parsed = parseLine(json, 'n1');
     return parsed.type === 'message' ? parsed.message : null;
   });
   expect(JSON.stringify(first)).toBe(line);

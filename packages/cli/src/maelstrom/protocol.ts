@@ -38,7 +38,7 @@ export type ParsedLine =
   /** `problem` completes the sentence "The node wrote a line that …". */
   | { readonly type: 'garbage'; readonly problem: string };
 
-const SHAPE = '{"src": ..., "dest": ..., "body": {"type": ...}}';
+const MESSAGE_SHAPE = '{"src": ..., "dest": ..., "body": {"type": ...}}';
 
 /**
  * Parses a line written by the node `writer`. The `src` may be a client, because nodes may forward a client's message
@@ -49,19 +49,19 @@ export function parseLine(line: string, writer: string): ParsedLine {
   try {
     value = parseExactJson(line);
   } catch {
-    return garbage(`is not JSON; expected one message ${SHAPE} per line, and logs on standard error`);
+    return invalidLine(`is not JSON; expected one message ${MESSAGE_SHAPE} per line, and logs on standard error`);
   }
-  if (!isObject(value)) return garbage(`is not an object; expected ${SHAPE}`);
+  if (!isObject(value)) return invalidLine(`is not an object; expected ${MESSAGE_SHAPE}`);
   const { src, dest, body } = value;
   if (typeof src !== 'string' || (src !== writer && !isClient(src))) {
-    return garbage(`has the src ${JSON.stringify(src)}; expected its own id "${writer}", or that of a client`);
+    return invalidLine(`has the src ${JSON.stringify(src)}; expected its own id "${writer}", or that of a client`);
   }
-  if (typeof dest !== 'string') return garbage('has no dest; expected the id of a node, client or service');
-  if (!isObject(body)) return garbage(`has no body; expected ${SHAPE}`);
-  if (typeof body['type'] !== 'string') return garbage('has a body without a type; expected a string');
+  if (typeof dest !== 'string') return invalidLine('has no dest; expected the id of a node, client or service');
+  if (!isObject(body)) return invalidLine(`has no body; expected ${MESSAGE_SHAPE}`);
+  if (typeof body['type'] !== 'string') return invalidLine('has a body without a type; expected a string');
   for (const field of ['msg_id', 'in_reply_to']) {
     const id = body[field];
-    if (id !== undefined && !Number.isSafeInteger(id)) return garbage(`has a ${field} that is not an integer`);
+    if (id !== undefined && !Number.isSafeInteger(id)) return invalidLine(`has a ${field} that is not an integer`);
   }
   return { type: 'message', message: { src, dest, body: body as Body } };
 }
@@ -75,7 +75,7 @@ export function isClient(id: string): boolean {
   return /^c\d+$/.test(id);
 }
 
-function garbage(problem: string): ParsedLine {
+function invalidLine(problem: string): ParsedLine {
   return { type: 'garbage', problem };
 }
 

@@ -13,7 +13,7 @@ const options: RunOptions = {
   concurrency: 1,
   latency: { distribution: 'constant', meanMs: 0 },
   partitionIntervalMs: null,
-  recoveryMs: 0,
+  recoveryTimeoutMs: 0,
   timeoutMs: 1_000,
   topology: 'grid',
   availability: null,
@@ -38,7 +38,7 @@ function outcome(overrides: Partial<RunOutcome>): RunOutcome {
     },
     mainOperationCount: 2,
     faults: [],
-    interrupted: false,
+    wasInterrupted: false,
     convergedMs: null,
     stderrLines: {},
     ...overrides,
@@ -52,7 +52,7 @@ test('a run with a failed node, a violation or too little availability is invali
     reasons: ['n2 ended by itself'],
   });
   const findings = { result: 'invalid' as const, reasons: ['it changed'], figures: {} };
-  expect(buildReport(options, outcome({ findings, interrupted: true }))).toMatchObject({ result: 'invalid' });
+  expect(buildReport(options, outcome({ findings, wasInterrupted: true }))).toMatchObject({ result: 'invalid' });
   const halfTimedOut = outcome({ history: history(echo, timeout) });
   expect(buildReport({ ...options, availability: 0.5 }, halfTimedOut).result).toBe('valid');
   expect(buildReport({ ...options, availability: 1 }, halfTimedOut)).toMatchObject({
@@ -63,9 +63,9 @@ test('a run with a failed node, a violation or too little availability is invali
 
 test('an interrupted run, or one without successful operations, is undecided', () => {
   expect(buildReport(options, outcome({ history: [] })).result).toBe('unknown');
-  expect(buildReport(options, outcome({ interrupted: true })).result).toBe('unknown');
-  const silent = buildReport(options, outcome({ history: history(timeout, timeout) }));
-  expect(silent.reasons.at(-1)).toContain('n1 answered none of its 2 requests');
+  expect(buildReport(options, outcome({ wasInterrupted: true })).result).toBe('unknown');
+  const silentNodeReport = buildReport(options, outcome({ history: history(timeout, timeout) }));
+  expect(silentNodeReport.reasons.at(-1)).toContain('n1 answered none of its 2 requests');
 });
 
 test('the number of messages per operation excludes the final reads', () => {

@@ -61,7 +61,7 @@ export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
 }
 
 function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, 'result' | 'reasons'> {
-  const { findings, history, faults, interrupted } = outcome;
+  const { findings, history, faults, wasInterrupted } = outcome;
   const violations = faults.map(({ node, problem }) => `${node} ${problem}`);
   if (findings.result === 'invalid') violations.push(...findings.reasons);
   const availability = computeAvailability(history);
@@ -71,7 +71,7 @@ function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, '
   }
   if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...findSilentNodes(history)] };
   const undecidedReasons: string[] = [...findings.reasons];
-  if (interrupted) undecidedReasons.push('interrupted before the end');
+  if (wasInterrupted) undecidedReasons.push('interrupted before the end');
   if (!history.some(({ outcome: operationOutcome }) => operationOutcome === 'ok')) {
     undecidedReasons.push(
       'no operation succeeded: run for longer, or look at what the nodes write to stderr (--log-stderr)',
@@ -87,8 +87,8 @@ function findSilentNodes(history: readonly Operation[]): string[] {
   const nodes = [...new Set(history.map(({ node }) => node))];
   return nodes.flatMap((node) => {
     const nodeOperations = history.filter((operation) => operation.node === node);
-    const unanswered = nodeOperations.filter(({ error }) => error?.code === 0).length;
-    if (unanswered < nodeOperations.length) return [];
+    const timeoutCount = nodeOperations.filter(({ error }) => error?.code === 0).length;
+    if (timeoutCount < nodeOperations.length) return [];
     return [
       `${node} answered none of its ${nodeOperations.length} requests: it hangs, or does not reply with in_reply_to`,
     ];

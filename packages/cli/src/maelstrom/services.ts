@@ -147,7 +147,7 @@ export class SequentialKeyValue implements Service {
 
 // ── lww-kv ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const REPLICAS = 5;
+const REPLICA_COUNT = 5;
 
 interface TimestampedCell {
   readonly timestamp: number;
@@ -165,7 +165,10 @@ interface Replica {
  */
 export class LastWriteWinsKeyValue implements Service {
   readonly #stream: SeededStream;
-  readonly #replicas: readonly Replica[] = Array.from({ length: REPLICAS }, () => ({ clock: 0, cells: new Map() }));
+  readonly #replicas: readonly Replica[] = Array.from({ length: REPLICA_COUNT }, () => ({
+    clock: 0,
+    cells: new Map(),
+  }));
 
   constructor(stream: SeededStream) {
     this.#stream = stream;
@@ -187,9 +190,9 @@ export class LastWriteWinsKeyValue implements Service {
 
 function merge(source: Replica, target: Replica): void {
   target.clock = Math.max(target.clock, source.clock);
-  for (const [key, theirs] of source.cells) {
-    const ours = target.cells.get(key);
-    if (ours === undefined || isNewer(theirs, ours)) target.cells.set(key, theirs);
+  for (const [key, sourceCell] of source.cells) {
+    const targetCell = target.cells.get(key);
+    if (targetCell === undefined || isNewer(sourceCell, targetCell)) target.cells.set(key, sourceCell);
   }
 }
 
@@ -203,10 +206,10 @@ function isNewer(a: TimestampedCell, b: TimestampedCell): boolean {
 
 /** lin-tso: returns the next integer, from 0, for each `ts` request. */
 export class TimestampOracle implements Service {
-  #next = 0;
+  #nextTimestamp = 0;
 
   handle(_client: string, request: Body): Body {
     if (request.type !== 'ts') return errorBody(10, `the timestamp oracle supports only ts, not "${request.type}"`);
-    return { type: 'ts_ok', ts: this.#next++ };
+    return { type: 'ts_ok', ts: this.#nextTimestamp++ };
   }
 }

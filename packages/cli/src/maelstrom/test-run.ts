@@ -44,7 +44,7 @@ export interface RunOptions {
   /** Mean time from the start of a partition to its end, or null for no partitions. */
   readonly partitionIntervalMs: number | null;
   /** Time limit for the final reads to become correct. */
-  readonly recoveryMs: number;
+  readonly recoveryTimeoutMs: number;
   readonly timeoutMs: number;
   readonly topology: TopologyName;
   /** Minimum fraction of successful operations. null for no minimum. */
@@ -65,7 +65,7 @@ export interface RunHooks {
   readonly onOperation: (event: object) => void;
   readonly onStderr: (node: string, line: string) => void;
   /** Ends the run early, with the results so far. */
-  readonly interrupt: AbortSignal;
+  readonly interruptSignal: AbortSignal;
 }
 
 export interface RunOutcome {
@@ -75,7 +75,7 @@ export interface RunOutcome {
   /** The number of operations before the final reads, used to compute messages per operation. */
   readonly mainOperationCount: number;
   readonly faults: readonly NodeFault[];
-  readonly interrupted: boolean;
+  readonly wasInterrupted: boolean;
   /** How long it took until the final reads were correct. null if they never were, or if there are none. */
   readonly convergedMs: number | null;
   readonly stderrLines: Readonly<Record<string, number>>;
@@ -107,17 +107,17 @@ export class TestRun {
     this.#hooks = hooks;
     this.#nodeIds = Array.from({ length: options.nodeCount }, (_, index) => `n${index + 1}`);
     this.#journal = new Journal(hooks.onMessage);
-    const latencies = new SeededStream(options.seed, StreamPurpose.latency);
+    const latencyStream = new SeededStream(options.seed, StreamPurpose.latency);
     this.#network = new Network({
       journal: this.#journal,
-      latencyMs: () => sampleLatencyMs(options.latency, latencies),
+      latencyMs: () => sampleLatencyMs(options.latency, latencyStream),
       schedule: (delayMs, action) => void setTimeout(action, delayMs).unref(),
     });
     this.#recorder = new Recorder(() => this.#nowMs(), hooks.onOperation);
     const stream = new SeededStream(options.seed, StreamPurpose.operations);
     this.#workload = createWorkload(options.workload, { ...options, stream });
-    if (hooks.interrupt.aborted) this.#stopController.abort();
-    hooks.interrupt.addEventListener('abort', () => this.#stopController.abort());
+    if (hooks.interruptSignal.aborted) this.#stopController.abort();
+    hooks.interruptSignal.addEventListener('abort', () => this.#stopController.abort());
   }
 
   async run(): Promise<RunOutcome> {
@@ -153,14 +153,14 @@ export class TestRun {
       recorder: this.#recorder,
       stream: new SeededStream(this.#options.seed, StreamPurpose.workers),
       connect: () => this.#connect(timeoutMs),
-      onWrongReply: (node, problem) => this.#failNode(node, problem),
+      onInvalidReply: (node, problem) => this.#failNode(node, problem),
     });
     // Fails all pending requests when the run is stopped, so that the code below does not wait for them.
     void stopped.then(() => workers.close());
     await this.#runMainPhase(workers);
     await workers.waitUntilIdle();
     this.#mainOperationCount = this.#recorder.history.length;
-    if (this.#workload.final !== undefined) await this.#runFinalPhase(workers, this.#workload.final);
+    if (this.#workload.finalRead !== undefined) await this.#runFinalPhase(workers, this.#workload.finalRead);
     workers.close();
   }
 
@@ -225,18 +225,18 @@ export class TestRun {
   }
 
   /** Retries the final reads until the check passes or the time limit is reached. */
-  async #runFinalPhase(workers: Workers, final: NonNullable<Workload['final']>): Promise<void> {
+  async #runFinalPhase(workers: Workers, finalRead: NonNullable<Workload['finalRead']>): Promise<void> {
     const startedMs = this.#nowMs();
     const { signal } = this.#stopController;
     while (!signal.aborted) {
       this.#recorder.demoteFinalReads();
-      await workers.runOnAll(final);
+      await workers.runOnAll(finalRead);
       if (signal.aborted) return;
       if (this.#workload.check(this.#recorder.history).result === 'valid') {
         this.#convergedMs = this.#nowMs() - startedMs;
         return;
       }
-      if (this.#nowMs() - startedMs >= this.#options.recoveryMs) return;
+      if (this.#nowMs() - startedMs >= this.#options.recoveryTimeoutMs) return;
       await this.#sleepUntil(this.#nowMs() + FINAL_ROUND_INTERVAL_MS);
     }
   }
@@ -281,7 +281,7 @@ export class TestRun {
       id: `c${this.#clientCount++}`,
       network: this.#network,
       timeoutMs,
-      onWrongMessage: (node, problem) => this.#failNode(node, problem),
+      onUnexpectedMessage: (node, problem) => this.#failNode(node, problem),
     });
   }
 
@@ -304,9 +304,9 @@ export class TestRun {
       messages: this.#journal.counts(),
       mainOperationCount: this.#mainOperationCount,
       faults: this.#faults,
-      interrupted: this.#hooks.interrupt.aborted,
+      wasInterrupted: this.#hooks.interruptSignal.aborted,
       convergedMs: this.#convergedMs,
-      stderrLines: Object.fromEntries([...this.#nodes].map(([id, node]) => [id, node.stderrLines])),
+      stderrLines: Object.fromEntries([...this.#nodes].map(([id, node]) => [id, node.stderrLineCount])),
     };
   }
 

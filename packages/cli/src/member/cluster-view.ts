@@ -16,19 +16,19 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 export interface ClusterView {
   readonly members: readonly ConfiguredMember[];
   /** The ID that the next new member will get. */
-  readonly nextMember: number;
+  readonly nextMemberId: number;
   /** The leader's name or ID, or null if none is known. */
   readonly leader: string | number | null;
-  readonly commit: number;
+  readonly commitIndex: number;
 }
 
-export async function fetchClusterView(located: LocatedCluster): Promise<ClusterView> {
-  const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
+export async function fetchClusterView(cluster: LocatedCluster): Promise<ClusterView> {
+  const statuses = await Promise.all(cluster.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
   const memberStatuses = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
   const bestStatus = memberStatuses.toSorted(
     (a, b) => leaderRank(b) - leaderRank(a) || b.configuration.index - a.configuration.index,
   )[0];
-  if (bestStatus === undefined) throw await unreachableError(located);
+  if (bestStatus === undefined) throw await unreachableError(cluster);
   const { members, configuration, leader, commit } = bestStatus;
   if (members[0]?.clientUrl === undefined) {
     throw new CommandError(
@@ -36,7 +36,7 @@ export async function fetchClusterView(located: LocatedCluster): Promise<Cluster
       'This cluster requires a login to show the addresses of its members. Add --user NAME --password-file FILE.',
     );
   }
-  return { members, nextMember: configuration.nextMember, leader, commit };
+  return { members, nextMemberId: configuration.nextMember, leader, commitIndex: commit };
 }
 
 function leaderRank(status: MemberStatus): number {

@@ -2,7 +2,7 @@
 import type { NumberedChange } from '@polder/client/polder';
 import { readClusterFile } from '../cluster/cluster-file.ts';
 import { sendControlRequest } from '../cluster/control.ts';
-import { type ClusterFlags, type LocatedCluster, locate, parseEndpoint } from '../cluster/locate.ts';
+import { type ClusterFlags, type LocatedCluster, locateCluster, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
@@ -31,70 +31,71 @@ export async function addMember(
   const member = await joinAsLearner(name, { ...options, keepsPlaceFor }, terminal);
   if (!hasStarted(member)) return printNotStarted(name ?? `m${member.id}`, member, options, terminal);
   if (member.isLearner && !options.learner) {
-    await promote(locate(options), member, options, terminal);
+    await promote(locateCluster(options), member, options, terminal);
     terminal.progress(`${member.name} is now a voter.`);
   }
   await printMember(member.name, options, terminal);
 }
 
 export async function promoteMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const located = locate(options);
-  const member = findMember(await fetchClusterView(located), name);
+  const cluster = locateCluster(options);
+  const member = findMember(await fetchClusterView(cluster), name);
   if (!member.isLearner) throw new CommandError(ExitCode.failure, `${name} is already a voter.`);
-  await promote(located, member, options, terminal);
+  await promote(cluster, member, options, terminal);
   await printMember(name, options, terminal);
 }
 
-function promote(located: LocatedCluster, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
-  return changeWhenReady(located, [{ type: 'promote', member: learner.id }], { learner, timeoutMs }, terminal);
+function promote(cluster: LocatedCluster, learner: ConfiguredMember, { timeoutMs }: MemberOptions, terminal: Terminal) {
+  return changeWhenReady(cluster, [{ type: 'promote', member: learner.id }], { learner, timeoutMs }, terminal);
 }
 
 export async function removeMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const located = locate(options);
-  const view = await fetchClusterView(located);
-  const hasLocalProcess = located.local?.file.members.some((entry) => entry.name === name) === true;
+  const cluster = locateCluster(options);
+  const view = await fetchClusterView(cluster);
+  const hasLocalProcess = cluster.local?.file.members.some((entry) => entry.name === name) === true;
   if (hasLocalProcess && !view.members.some((member) => member.name === name)) {
     // The process was never added, or an interrupted run has removed the member but not the process.
-    await waitForExit(located, name, terminal);
+    await waitForExit(cluster, name, terminal);
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
     return;
   }
   const member = findMember(view, name);
   const { id } = member;
-  await changeWhenReady(located, [{ type: 'remove', member: id }], { timeoutMs: options.timeoutMs }, terminal);
+  await changeWhenReady(cluster, [{ type: 'remove', member: id }], { timeoutMs: options.timeoutMs }, terminal);
   terminal.progress(`${name} is no longer a member.`);
-  if (hasStarted(member)) await waitForExit(located, name, terminal);
+  if (hasStarted(member)) await waitForExit(cluster, name, terminal);
   terminal.data(options.json === true ? JSON.stringify({ removed: name, id }) : `${name} removed`);
 }
 
 /** Promotes the new member and removes the old one in a single change, so the number of voters stays the same. */
 export async function replaceMember(
   oldName: string,
-  name: string | undefined,
+  newName: string | undefined,
   options: MemberOptions & JoinOptions,
   terminal: Terminal,
 ): Promise<void> {
-  if (name === oldName) {
+  if (newName === oldName) {
     const advice = `To keep the name and the address, start ${oldName} once with "polder serve --replace"`;
     throw new CommandError(ExitCode.unknown, `${advice}, or its cluster with "polder up --auto-replace".`);
   }
-  const located = locate(options);
-  const view = await fetchClusterView(located);
+  const cluster = locateCluster(options);
+  const view = await fetchClusterView(cluster);
   const oldMember = view.members.find((member) => member.name === oldName);
-  const isDone = oldMember === undefined && view.members.some((member) => member.name === name && !member.isLearner);
-  if (!isDone) {
+  const isAlreadyReplaced =
+    oldMember === undefined && view.members.some((member) => member.name === newName && !member.isLearner);
+  if (!isAlreadyReplaced) {
     const { id } = findMember(view, oldName);
-    const learner = await joinAsLearner(name, options, terminal);
+    const learner = await joinAsLearner(newName, options, terminal);
     const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
     // Locate the cluster again: its file now lists the new member, which may become the next leader.
-    await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
+    await changeWhenReady(locateCluster(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${oldName} as a voter.`);
-    await waitForExit(located, oldName, terminal);
+    await waitForExit(cluster, oldName, terminal);
     return printMember(learner.name, options, terminal);
   }
-  await waitForExit(located, oldName, terminal);
-  await printMember(name ?? '', options, terminal);
+  await waitForExit(cluster, oldName, terminal);
+  await printMember(newName ?? '', options, terminal);
 }
 
 /** Changes a member's peer address. The member may already listen there, or move later. */
@@ -103,10 +104,10 @@ export async function updateMember(
   options: MemberOptions & { readonly peerUrl: string },
   terminal: Terminal,
 ): Promise<void> {
-  const located = locate(options);
-  const { id } = findMember(await fetchClusterView(located), name);
+  const cluster = locateCluster(options);
+  const { id } = findMember(await fetchClusterView(cluster), name);
   const request = { type: 'readdress', member: id, ...parseAddress(parseEndpoint(options.peerUrl)) } as const;
-  await sendMembershipRequest(located, request, CALL_TIMEOUT_MS);
+  await sendMembershipRequest(cluster, request, CALL_TIMEOUT_MS);
   await printMember(name, options, terminal);
 }
 
@@ -115,10 +116,10 @@ export async function transferLeadership(
   options: MemberOptions,
   terminal: Terminal,
 ): Promise<void> {
-  const located = locate(options);
-  const view = await fetchClusterView(located);
+  const cluster = locateCluster(options);
+  const view = await fetchClusterView(cluster);
   const to = name === undefined ? 0 : findMember(view, name).id;
-  const id = await sendMembershipRequest(located, { type: 'transfer', to }, options.timeoutMs);
+  const id = await sendMembershipRequest(cluster, { type: 'transfer', to }, options.timeoutMs);
   const leader = view.members.find((member) => member.id === id)?.name ?? String(id);
   if (name !== undefined && leader !== name) {
     throw new CommandError(ExitCode.failure, `${leader} became leader instead of ${name}. Run the command again.`);
@@ -131,7 +132,7 @@ export async function transferLeadership(
  * progress, the register store has not applied that change yet, or `learner` has not caught up with the leader.
  */
 async function changeWhenReady(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   changes: readonly NumberedChange[],
   { learner, timeoutMs }: { readonly learner?: ConfiguredMember; readonly timeoutMs: number },
   terminal: Terminal,
@@ -140,21 +141,21 @@ async function changeWhenReady(
   const remainingMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
   const request = { type: 'change', changes, waits: learner !== undefined } as const;
   const attemptMs = learner === undefined ? CALL_TIMEOUT_MS : ATTEMPT_TIMEOUT_MS;
-  let mayBeApplied = false;
+  let mayHaveBeenApplied = false;
   for (;;) {
     try {
-      await sendMembershipRequest(located, request, Math.min(attemptMs, remainingMs()));
+      await sendMembershipRequest(cluster, request, Math.min(attemptMs, remainingMs()));
       return;
     } catch (error) {
       // A learner may catch up just before an attempt times out. Retrying is safe, because the change names members by ID.
       const isOutcomeUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
-      mayBeApplied ||= isOutcomeUnknown;
+      mayHaveBeenApplied ||= isOutcomeUnknown;
       if (isOutcomeUnknown && learner !== undefined && remainingMs() >= MIN_ATTEMPT_MS) continue;
-      if (mayBeApplied && !isOutcomeUnknown && isApplied(changes, await fetchClusterView(located))) return;
+      if (mayHaveBeenApplied && !isOutcomeUnknown && isApplied(changes, await fetchClusterView(cluster))) return;
       const code = error instanceof MembershipRejection ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
-        const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), fetchClusterView(located)]);
-        const progress = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
+        const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), fetchClusterView(cluster)]);
+        const progress = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commitIndex} entries`;
         if (remainingMs() < MIN_ATTEMPT_MS) {
           const text = `${learner.name} is still a learner and ${progress}. Run the command again to continue.`;
           throw new CommandError(ExitCode.failure, text);
@@ -214,7 +215,7 @@ function printNotStarted(
 }
 
 async function printMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const { id, isLearner, peerUrl, clientUrl } = findMember(await fetchClusterView(locate(options)), name);
+  const { id, isLearner, peerUrl, clientUrl } = findMember(await fetchClusterView(locateCluster(options)), name);
   const role = isLearner ? 'learner' : 'voter';
   terminal.data(
     options.json === true

@@ -1,7 +1,7 @@
 /** Adds a new member as a learner, and starts its process if necessary. Each step is idempotent. */
 import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
 import { sendControlRequest } from '../cluster/control.ts';
-import { type ClusterFlags, type LocatedCluster, locate, parseEndpoint } from '../cluster/locate.ts';
+import { type ClusterFlags, type LocatedCluster, locateCluster, parseEndpoint } from '../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -30,9 +30,9 @@ export async function joinAsLearner(
   options: JoinOptions,
   terminal: Terminal,
 ): Promise<ConfiguredMember> {
-  const located = locate(options);
-  const view = await fetchClusterView(located);
-  const memberName = name ?? (options.peerUrl === undefined ? `m${view.nextMember}` : undefined);
+  const cluster = locateCluster(options);
+  const view = await fetchClusterView(cluster);
+  const memberName = name ?? (options.peerUrl === undefined ? `m${view.nextMemberId}` : undefined);
   const existing = view.members.find((member) => member.name === memberName);
   if (existing !== undefined) {
     terminal.progress(`${existing.name} is already a ${existing.isLearner ? 'learner' : 'member'}.`);
@@ -40,12 +40,12 @@ export async function joinAsLearner(
   }
   const { host, port } =
     options.peerUrl === undefined
-      ? await startJoiner(located, memberName ?? '', view, terminal)
+      ? await startJoiner(cluster, memberName ?? '', view, terminal)
       : parseAddress(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
   const request = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
-  const id = await sendMembershipRequest(located, request, CALL_TIMEOUT_MS);
-  const learner = (await fetchClusterView(locate(options))).members.find((member) => member.id === id);
+  const id = await sendMembershipRequest(cluster, request, CALL_TIMEOUT_MS);
+  const learner = (await fetchClusterView(locateCluster(options))).members.find((member) => member.id === id);
   if (learner === undefined)
     throw new CommandError(
       ExitCode.unknown,
@@ -61,18 +61,18 @@ export function hasStarted({ name }: ConfiguredMember): boolean {
 }
 
 /** Asks `polder up` to start a process, or reuses the one that an interrupted run started. */
-async function startJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
-  const { local } = located;
+async function startJoiner(cluster: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
+  const { local } = cluster;
   if (local === null) {
     const advice = 'Start the member with "polder serve --join", then add it with --peer-url.';
     throw new CommandError(ExitCode.unknown, `With --endpoints, this command does not start processes. ${advice}`);
   }
   const { file, directory } = local;
-  const leftover = file.members.find((member) => member.name === name);
+  const leftoverProcess = file.members.find((member) => member.name === name);
   // Another member has since taken the leftover process's ID, so that process must start from scratch.
-  if (leftover !== undefined && leftover.id !== view.nextMember)
+  if (leftoverProcess !== undefined && leftoverProcess.id !== view.nextMemberId)
     await sendControlRequest(local, { type: 'forget' }, name);
-  await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);
+  await sendControlRequest(local, { type: 'join', id: view.nextMemberId }, name);
   const entry = readClusterFile(directory)?.members.find((member) => member.name === name);
   if (entry === undefined)
     throw new CommandError(ExitCode.failure, `"polder up" did not start ${name}. See the output of "polder up".`);

@@ -1,5 +1,5 @@
 import { ClientError, type MembershipRequest, type Reply } from '@polder/client/polder';
-import { memberClientFor } from '../cluster/clients.ts';
+import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
@@ -21,15 +21,15 @@ export class MembershipRejection extends CommandError {
  * Throws a `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
  */
 export async function sendMembershipRequest(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   request: MembershipRequest,
   timeoutMs: number,
 ): Promise<number> {
   let lastError: string | undefined;
-  for (const url of await membersByPreference(located)) {
+  for (const url of await membersByPreference(cluster)) {
     let reply: Reply<number>;
     try {
-      reply = await memberClientFor(url).changeMembership(request, timeoutMs);
+      reply = await createMemberClient(url).changeMembership(request, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       lastError = error.message;
@@ -43,7 +43,7 @@ export async function sendMembershipRequest(
       throw new MembershipRejection(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
     throw outcome === 'unknown' ? unknownOutcomeError(message) : new MembershipRejection(code, message);
   }
-  throw await unreachableError(located, lastError);
+  throw await unreachableError(cluster, lastError);
 }
 
 function unknownOutcomeError(reason: string): CommandError {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { type KvOptions, memberList } from '../commands/kv.ts';
 import { integer } from '../integer-flag.ts';
@@ -22,13 +22,13 @@ const MAX_TIMEOUT_MS = 24 * 3_600_000;
 
 const RESUME_HELP = '\nIf this command is interrupted, run it again: it continues where it stopped.';
 
-export function addMembers(program: Command, rawTerminal: Terminal): void {
+export function addMemberCommands(program: Command, rawTerminal: Terminal): void {
   // Escapes control characters in the output, because member names and addresses come from the cluster.
   const terminal = withEscaping(rawTerminal);
   const member = program.command('member').description('list, add, remove and replace members');
   withExitCodes(memberCommand(member, 'list', 5_000), { 1: 'failed', 2: 'wrong usage' })
     .description('list the members with their IDs and addresses')
-    .action((options: ClusterFlags & KvOptions) => memberList(locate(options), options, terminal));
+    .action((options: ClusterFlags & KvOptions) => memberList(locateCluster(options), options, terminal));
   memberCommand(member, 'add [name]')
     .description('start a new member, add it as a learner, and make it a voter when it has caught up')
     .option('--peer-url <url>', 'add the member with this peer address, which you start with "polder serve --join"')

@@ -3,21 +3,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
 import { type OperationOutcome, RecordedClient, Recorder } from '../chaos/recorded-client.ts';
-import { clientFor } from '../cluster/clients.ts';
+import { createEtcdClient } from '../cluster/clients.ts';
 import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
 
-const CLIENTS = 4;
+const CLIENT_COUNT = 4;
 const THINK_TIME_MS = 15;
 const OPERATION_TIMEOUT_MS = 2_000;
-const ACTIVE_KEYS = 3;
+const ACTIVE_KEY_COUNT = 3;
 /** Clients switch to new keys after this many operations, which keeps histories short. */
-const OPERATIONS_PER_GROUP = 150;
+const OPERATIONS_PER_KEY_SET = 150;
 
 export class SteadyLoad {
   readonly recorder = new Recorder();
   readonly #directory: string;
   readonly #acknowledgedWrites = new Map<string, string>();
-  #loops: Promise<void>[] = [];
+  #clientLoops: Promise<void>[] = [];
   #isRunning = true;
   #valueCount = 0;
 
@@ -31,18 +31,18 @@ export class SteadyLoad {
   }
 
   start(): void {
-    this.#loops = Array.from({ length: CLIENTS }, (_, clientIndex) => this.#runClient(clientIndex));
+    this.#clientLoops = Array.from({ length: CLIENT_COUNT }, (_, clientIndex) => this.#runClient(clientIndex));
   }
 
   async stop(): Promise<void> {
     this.#isRunning = false;
-    await Promise.all(this.#loops);
+    await Promise.all(this.#clientLoops);
   }
 
   /** Stops the clients, then reads all acknowledged keys from a remaining member. */
   async stopAndReadBack(): Promise<void> {
     await this.stop();
-    const member = clientFor([this.#memberUrl(0)]);
+    const member = createEtcdClient([this.#memberUrl(0)]);
     const client = new RecordedClient(this.recorder);
     for (const key of this.#acknowledgedWrites.keys()) await client.read(member, key, OPERATION_TIMEOUT_MS);
     member.close();
@@ -51,21 +51,21 @@ export class SteadyLoad {
   /** Runs a client. After an error it fails over to another current member. */
   async #runClient(clientIndex: number): Promise<void> {
     const client = new RecordedClient(this.recorder);
-    let index = clientIndex;
-    let member = clientFor([this.#memberUrl(index)]);
+    let memberIndex = clientIndex;
+    let member = createEtcdClient([this.#memberUrl(memberIndex)]);
     while (this.#isRunning) {
       const outcome = await (clientIndex === 0
-        ? this.#writeOnce(client, member)
+        ? this.#writeUniqueKey(client, member)
         : this.#accessRegister(client, member));
       await sleep(THINK_TIME_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
       member.close();
-      member = clientFor([this.#memberUrl(++index)]);
+      member = createEtcdClient([this.#memberUrl(++memberIndex)]);
     }
     member.close();
   }
 
-  async #writeOnce(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
+  async #writeUniqueKey(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
     const value = `v${++this.#valueCount}`;
     const key = `once/${value}`;
     const outcome = await client.write(member, key, value, OPERATION_TIMEOUT_MS);
@@ -74,9 +74,9 @@ export class SteadyLoad {
   }
 
   #accessRegister(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
-    const group = Math.floor(this.recorder.events.length / 2 / OPERATIONS_PER_GROUP);
+    const keySet = Math.floor(this.recorder.events.length / 2 / OPERATIONS_PER_KEY_SET);
     const sequence = ++this.#valueCount;
-    const key = `register/${group}/${sequence % ACTIVE_KEYS}`;
+    const key = `register/${keySet}/${sequence % ACTIVE_KEY_COUNT}`;
     return sequence % 2 === 0
       ? client.read(member, key, OPERATION_TIMEOUT_MS)
       : client.write(member, key, `v${sequence}`, OPERATION_TIMEOUT_MS);

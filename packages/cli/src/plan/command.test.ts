@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, test } from 'vitest';
 import { ExitCode } from '../exit-code.ts';
 import { runProgram } from '../program.ts';
-import { EXAMPLE } from './example.ts';
+import { EXAMPLE_PLAN } from './example.ts';
 
 let directory: string;
 let file: string;
@@ -12,7 +12,7 @@ let file: string;
 beforeAll(() => {
   directory = temporaryDirectory();
   file = join(directory, 'plan.json');
-  writeFileSync(file, JSON.stringify({ ...EXAMPLE, requests: 500, probes: 10, perSecond: 100 }));
+  writeFileSync(file, JSON.stringify({ ...EXAMPLE_PLAN, requests: 500, probes: 10, perSecond: 100 }));
 });
 
 async function polder(...args: string[]): Promise<{ code: number; data: string; progress: string }> {
@@ -66,7 +66,7 @@ test('--svg draws all levels, without external resources', async () => {
 
 test('--example prints a valid plan', async () => {
   const { data } = await polder('plan', '--example');
-  expect(JSON.parse(data)).toEqual(EXAMPLE);
+  expect(JSON.parse(data)).toEqual(EXAMPLE_PLAN);
 });
 
 test('a missing or invalid plan exits with 2, and the error explains what to do', async () => {

@@ -10,10 +10,10 @@ import { integer } from '../integer-flag.ts';
 import { interruptible } from '../simulate/interruption.ts';
 import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
-import { EXAMPLE } from './example.ts';
+import { EXAMPLE_PLAN } from './example.ts';
 import { compareWithPbs } from './pbs-comparison.ts';
 import { drawPlanChart } from './plan-chart.ts';
-import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
+import { checkDuration, parsePlan, parsePlanText } from './plan-file.ts';
 import { formatPlan } from './plan-text.ts';
 
 interface PlanFlags {
@@ -25,7 +25,7 @@ interface PlanFlags {
 }
 
 /** The simulation yields to the event loop after this many events, to handle signals and update the progress line. */
-const SLICE_EVENTS = 5_000;
+const EVENTS_PER_SLICE = 5_000;
 
 export function addPlan(program: Command, terminal: Terminal): void {
   const command = program
@@ -42,9 +42,9 @@ export function addPlan(program: Command, terminal: Terminal): void {
     .option('--json', 'print JSON')
     .option('--example', 'print the example plan, to start your own')
     .action(async (path: string | undefined, flags: PlanFlags) => {
-      if (flags.example) return terminal.data(JSON.stringify(EXAMPLE, null, 2));
+      if (flags.example) return terminal.data(JSON.stringify(EXAMPLE_PLAN, null, 2));
       const { seed, requests } = flags;
-      const basePlan = path === undefined ? parsePlan(EXAMPLE) : readPlan(readPlanText(path), path);
+      const basePlan = path === undefined ? parsePlan(EXAMPLE_PLAN) : parsePlanText(readPlanText(path), path);
       const spec = { ...basePlan, seed: seed ?? basePlan.seed, requests: requests ?? basePlan.requests };
       checkDuration(spec);
       if (path === undefined)
@@ -68,7 +68,7 @@ export async function runPlan(spec: PlanSpec, terminal: Terminal, signal: AbortS
   const progress = new ProgressLine(terminal, () => `planning: ${Math.floor(plan.progress * 100)} %`);
   try {
     while (!plan.finished) {
-      plan.advance(SLICE_EVENTS);
+      plan.advance(EVENTS_PER_SLICE);
       await setImmediate();
       if (signal.aborted)
         throw new CommandError(ExitCode.failure, 'Interrupted. For a shorter run, use: --requests 2000');

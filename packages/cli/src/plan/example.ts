@@ -1,5 +1,5 @@
 /** The plan for `polder plan` without a file: three regions with one member each. */
-export const EXAMPLE = {
+export const EXAMPLE_PLAN = {
   regions: [
     { name: 'ireland', members: 1, load: 5 },
     { name: 'virginia', members: 1, load: 3 },

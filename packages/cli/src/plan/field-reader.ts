@@ -66,7 +66,7 @@ export class FieldReader {
     throw planError(this.pathOf(name), `must be an integer, not ${value}`);
   }
 
-  text(name: string): string {
+  string(name: string): string {
     const value = this.get(name);
     if (typeof value === 'string' && value.length > 0 && value.length <= 100 && !UNPRINTABLE.test(value)) return value;
     throw planError(this.pathOf(name), `must be a string of 1 to 100 printable characters, not ${formatValue(value)}`);

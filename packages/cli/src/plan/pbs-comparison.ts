@@ -15,7 +15,7 @@ import {
 const TRIALS_PER_PAIR = 10_000;
 const MAX_TOTAL_TRIALS = 200_000;
 /** The report shows the probability that a read returns one of the last 1, 2 and 3 versions. */
-const VERSIONS = [1, 2, 3];
+const STALENESS_BOUNDS = [1, 2, 3];
 
 export interface PbsLatency {
   readonly region: string;
@@ -54,7 +54,7 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
     return members === 0 || trials === undefined ? [] : [{ region: name, trials }];
   });
   return {
-    withinVersions: VERSIONS.map((k) => withinVersions({ n, r: 1, w: 1 }, k)),
+    withinVersions: STALENESS_BOUNDS.map((k) => withinVersions({ n, r: 1, w: 1 }, k)),
     strongReads: localTrials.map(({ region, trials }) => ({
       region,
       p50Us: trials.readUs(majority, 0.5),

@@ -28,9 +28,9 @@ interface Panel {
 const WIDTH_PX = 920;
 const HEIGHT_PX = 430;
 const PLOT = { topPx: 96, bottomPx: 350, widthPx: 340 };
-const LEFT_PX = [74, 524] as const;
+const PANEL_LEFT_PX = [74, 524] as const;
 /** Dots that are closer than this overlap. The ones underneath are drawn larger, to stay visible. */
-const DOT_PX = 10;
+const DOT_OVERLAP_PX = 10;
 /** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS: Readonly<Record<Level, string>> = {
   weak: '#b8960f',
@@ -45,9 +45,9 @@ const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size
 export function drawPlanChart(report: PlanReport): string {
   const panels = [buildReadsPanel(report), buildWritesPanel(report)];
   const timesUs = panels.flatMap(({ points }) => points.flatMap(({ p50Us, p99Us }) => [p50Us, p99Us]));
-  const from = 10 ** Math.floor(Math.log10(Math.max(1, Math.min(...timesUs))));
-  const to = Math.max(10 ** Math.ceil(Math.log10(Math.max(1, ...timesUs))), from * 10);
-  const panelSvgs = panels.map((panel, i) => drawPanel(panel, LEFT_PX[i] ?? 0, from, to));
+  const fromUs = 10 ** Math.floor(Math.log10(Math.max(1, Math.min(...timesUs))));
+  const toUs = Math.max(10 ** Math.ceil(Math.log10(Math.max(1, ...timesUs))), fromUs * 10);
+  const panelSvgs = panels.map((panel, i) => drawPanel(panel, PANEL_LEFT_PX[i] ?? 0, fromUs, toUs));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH_PX} ${HEIGHT_PX}" width="${WIDTH_PX}" height="${HEIGHT_PX}" role="img" aria-labelledby="title">
 <title id="title">Latency against staleness, by level</title>
 <style>${STYLE}</style>
@@ -64,13 +64,21 @@ function buildReadsPanel({ requests }: PlanReport): Panel {
   const reads = requests.filter(({ kind }) => kind === 'read');
   const staleFraction = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
   const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleFraction(withinVersions)));
-  const top = roundUpNicely(max);
+  const axisMax = roundUpNicely(max);
   const points = reads.flatMap(({ level, region, latency, withinVersions }) =>
     latency === null
       ? []
-      : [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height: staleFraction(withinVersions) / top }],
+      : [
+          {
+            level,
+            region,
+            p50Us: latency.p50Us,
+            p99Us: latency.p99Us,
+            height: staleFraction(withinVersions) / axisMax,
+          },
+        ],
   );
-  const ticks = [0, 0.25, 0.5, 0.75, 1].map((height) => ({ height, text: `${round(height * top * 100)} %` }));
+  const ticks = [0, 0.25, 0.5, 0.75, 1].map((height) => ({ height, text: `${round(height * axisMax * 100)} %` }));
   return { title: 'Reads: how many did not return the newest version', points, ticks };
 }
 
@@ -130,7 +138,7 @@ function drawPanel({ title, points, ticks }: Panel, leftPx: number, fromUs: numb
 }
 
 function overlaps(first: PixelPoint, second: PixelPoint): boolean {
-  return Math.abs(first.x - second.x) < DOT_PX && Math.abs(first.y - second.y) < DOT_PX;
+  return Math.abs(first.x - second.x) < DOT_OVERLAP_PX && Math.abs(first.y - second.y) < DOT_OVERLAP_PX;
 }
 
 function drawLegend(): string {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ExitCode } from '../exit-code.ts';
-import { EXAMPLE } from './example.ts';
-import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
+import { EXAMPLE_PLAN } from './example.ts';
+import { checkDuration, parsePlan, parsePlanText } from './plan-file.ts';
 
 const REGIONS = [{ name: 'ireland' }, { name: 'virginia', members: 2, load: 3 }];
 const planWith = (overrides: object = {}) => parsePlan({ regions: REGIONS, ...overrides });
@@ -59,7 +59,7 @@ test('a link can have its own samples, distribution or mixture, by default in bo
 });
 
 test('the example is a valid plan', () => {
-  expect(readPlan(JSON.stringify(EXAMPLE), 'plan.json').regions).toHaveLength(3);
+  expect(parsePlanText(JSON.stringify(EXAMPLE_PLAN), 'plan.json').regions).toHaveLength(3);
 });
 
 test.each<[string, unknown, string]>([
@@ -139,7 +139,7 @@ test.each<[string, unknown, string]>([
 });
 
 test('rejects invalid JSON, and refers to the example', () => {
-  expect(() => readPlan('{ "regions": [', 'plan.json')).toThrow(
+  expect(() => parsePlanText('{ "regions": [', 'plan.json')).toThrow(
     expect.objectContaining({
       exitCode: ExitCode.unknown,
       message: expect.stringMatching(/^plan\.json is not JSON: .*--example/),

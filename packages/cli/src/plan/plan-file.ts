@@ -14,8 +14,8 @@ import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { FieldReader, parseList, parseNumber, planError } from './field-reader.ts';
 import { oneWayLatency, parseLatency, toUs } from './plan-latency.ts';
 
-const FRACTION = { min: 0, max: 1 };
-const MILLISECONDS = { min: 0, max: 60_000 };
+const FRACTION_BOUNDS = { min: 0, max: 1 };
+const MS_BOUNDS = { min: 0, max: 60_000 };
 const MAX_REGIONS = 12;
 const MILLION = 1_000_000;
 const MAX_SIMULATED_SECONDS = 1_000_000;
@@ -41,7 +41,7 @@ const FIELDS = [
 ];
 
 /** Parses a plan. Errors name the field and the expected value. */
-export function readPlan(text: string, path: string): PlanSpec {
+export function parsePlanText(text: string, path: string): PlanSpec {
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -62,8 +62,8 @@ export function checkDuration({ requests, requestsPerSecond }: PlanSpec): void {
   throw planError('requests', `divided by perSecond must be ${expectation}; use fewer requests, or more per second`);
 }
 
-export function parsePlan(parsed: unknown): PlanSpec {
-  const fields = new FieldReader(parsed, '', FIELDS);
+export function parsePlan(json: unknown): PlanSpec {
+  const fields = new FieldReader(json, '', FIELDS);
   const regions = parseRegions(fields);
   const levels = fields.object('levels', ['reads', 'writes']);
   const keys = fields.object('keys', ['count', 'skew']);
@@ -82,12 +82,12 @@ export function parsePlan(parsed: unknown): PlanSpec {
     },
     requests,
     requestsPerSecond: fields.number('perSecond', { min: 0.001, max: 100_000 }, DEFAULTS.perSecond),
-    readsPerMillion: perMillion(fields.number('reads', FRACTION, 0.8)),
+    readsPerMillion: toPerMillion(fields.number('reads', FRACTION_BOUNDS, 0.8)),
     readLevels: parseWeights(levels.object('reads', LEVELS)),
     writeLevels: parseWeights(levels.object('writes', LEVELS)),
     keys: keys.integer('count', { min: 1, max: 1_000_000 }, 1_000),
     keySkewThousandths: Math.round(keys.number('skew', { min: 0, max: 3 }, 0) * 1_000),
-    roamingPerMillion: perMillion(fields.number('roaming', FRACTION, 0)),
+    roamingPerMillion: toPerMillion(fields.number('roaming', FRACTION_BOUNDS, 0)),
     timeoutUs: toUs(fields.number('timeoutMs', { min: 1, max: 600_000 }, 5_000)),
     faults: parseFaults(fields.object('faults', FAULT_FIELDS)),
     probes: fields.integer('probes', { min: 0, max: 100_000 }, DEFAULTS.probes),
@@ -99,7 +99,7 @@ function parseRegions(fields: FieldReader): PlanRegion[] {
     (value, i): PlanRegion => {
       const region = new FieldReader(value, `regions[${i}]`, ['name', 'members', 'load', 'sessions']);
       return {
-        name: region.text('name'),
+        name: region.string('name'),
         members: region.integer('members', { min: 0, max: MAX_MEMBERS }, 1),
         load: region.number('load', { min: 0, max: 1_000_000 }, 1),
         sessions: region.integer('sessions', { min: 1, max: 100_000 }, 10),
@@ -109,9 +109,9 @@ function parseRegions(fields: FieldReader): PlanRegion[] {
   const duplicate = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
   if (duplicate !== undefined)
     throw planError('regions', `must have unique names, but ${duplicate.name} appears twice`);
-  const members = regions.reduce((sum, region) => sum + region.members, 0);
-  if (members < 1 || members > MAX_MEMBERS)
-    throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in total, not ${members}`);
+  const memberCount = regions.reduce((sum, region) => sum + region.members, 0);
+  if (memberCount < 1 || memberCount > MAX_MEMBERS)
+    throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in total, not ${memberCount}`);
   if (regions.every(({ load }) => load === 0)) throw planError('regions', 'must include one with a load above 0');
   return regions;
 }
@@ -121,10 +121,10 @@ function parseRegions(fields: FieldReader): PlanRegion[] {
  * `links` override single entries.
  */
 function parseLatencies(fields: FieldReader, regions: readonly PlanRegion[]): Latency[][] {
-  const jitter = fields.number('jitter', FRACTION, 0.1);
+  const jitter = fields.number('jitter', FRACTION_BOUNDS, 0.1);
   const roundTrips = fields.has('roundTripMs')
     ? parseMatrix(fields.get('roundTripMs'), regions.length)
-    : buildKnownMatrix(regions);
+    : lookUpRoundTrips(regions);
   const latencies = roundTrips.map((row) => row.map((ms) => oneWayLatency(ms, jitter)));
   const links = fields.has('links') ? parseList(fields.get('links'), 'links', { min: 0, max: MAX_REGIONS ** 2 }) : [];
   for (const [i, value] of links.entries()) {
@@ -141,7 +141,7 @@ function parseMatrix(value: unknown, size: number): number[][] {
   const sizeBounds = { min: size, max: size };
   const rows = parseList(value, 'roundTripMs', sizeBounds).map((row, i) =>
     parseList(row, `roundTripMs[${i}]`, sizeBounds).map((ms, j) =>
-      parseNumber(ms, `roundTripMs[${i}][${j}]`, MILLISECONDS),
+      parseNumber(ms, `roundTripMs[${i}][${j}]`, MS_BOUNDS),
     ),
   );
   for (const [i, row] of rows.entries()) {
@@ -153,7 +153,7 @@ function parseMatrix(value: unknown, size: number): number[][] {
   return rows;
 }
 
-function buildKnownMatrix(regions: readonly PlanRegion[]): number[][] {
+function lookUpRoundTrips(regions: readonly PlanRegion[]): number[][] {
   const names = regions.map(({ name }) => {
     const knownRegion = REGIONS.find((region) => region === name);
     if (knownRegion !== undefined) return knownRegion;
@@ -166,7 +166,7 @@ function buildKnownMatrix(regions: readonly PlanRegion[]): number[][] {
 }
 
 function parseRegionIndex(link: FieldReader, field: string, regions: readonly PlanRegion[]): number {
-  const name = link.text(field);
+  const name = link.string(field);
   const index = regions.findIndex((region) => region.name === name);
   if (index >= 0) return index;
   throw planError(
@@ -179,7 +179,7 @@ function parseRegionIndex(link: FieldReader, field: string, regions: readonly Pl
 function parseDisk(fields: FieldReader): PlanSpec['disk'] {
   const value = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
   const [min = 0, max = 0] = parseList(value, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
-    parseNumber(ms, 'diskWriteMs', MILLISECONDS),
+    parseNumber(ms, 'diskWriteMs', MS_BOUNDS),
   );
   if (min > max) throw planError('diskWriteMs', 'must be the minimum and the maximum, in this order');
   return { minLatencyUs: toUs(min / 2), maxLatencyUs: toUs(max / 2) };
@@ -203,19 +203,19 @@ function parseWeights(fields: FieldReader): LevelWeights {
 const FAULT_FIELDS = ['memberDown', 'outageSeconds', 'regionsCut', 'cutSeconds', 'loss', 'stall', 'stallMs'];
 
 function parseFaults(fields: FieldReader): PlanFaults {
-  const seconds = { min: 0.001, max: 86_400 };
-  const probability = { min: 0, max: 0.9 };
+  const secondsBounds = { min: 0.001, max: 86_400 };
+  const probabilityBounds = { min: 0, max: 0.9 };
   return {
-    memberDownPerMillion: perMillion(fields.number('memberDown', probability, 0)),
-    memberOutageUs: Math.round(fields.number('outageSeconds', seconds, 10) * MILLION),
-    regionsCutPerMillion: perMillion(fields.number('regionsCut', probability, 0)),
-    cutUs: Math.round(fields.number('cutSeconds', seconds, 10) * MILLION),
-    lossPerMillion: perMillion(fields.number('loss', FRACTION, 0)),
-    stallPerMillion: perMillion(fields.number('stall', FRACTION, 0)),
-    stallUs: toUs(fields.number('stallMs', MILLISECONDS, 200)),
+    memberDownPerMillion: toPerMillion(fields.number('memberDown', probabilityBounds, 0)),
+    memberOutageUs: Math.round(fields.number('outageSeconds', secondsBounds, 10) * MILLION),
+    regionsCutPerMillion: toPerMillion(fields.number('regionsCut', probabilityBounds, 0)),
+    cutUs: Math.round(fields.number('cutSeconds', secondsBounds, 10) * MILLION),
+    lossPerMillion: toPerMillion(fields.number('loss', FRACTION_BOUNDS, 0)),
+    stallPerMillion: toPerMillion(fields.number('stall', FRACTION_BOUNDS, 0)),
+    stallUs: toUs(fields.number('stallMs', MS_BOUNDS, 200)),
   };
 }
 
-function perMillion(fraction: number): number {
+function toPerMillion(fraction: number): number {
   return Math.round(fraction * MILLION);
 }

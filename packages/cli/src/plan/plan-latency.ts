@@ -4,21 +4,24 @@ import { type Bounds, FieldReader, parseList, parseNumber, planError } from './f
 
 const MS_BOUNDS: Bounds = { min: 0, max: 60_000 };
 const MAX_SAMPLES = 100_000;
-const KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture'] as const;
+const DISTRIBUTION_KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture'] as const;
 
 /** Reads a latency: a number for a constant one, or an object for a distribution. */
 export function parseLatency(value: unknown, path: string): Latency {
   if (typeof value === 'number') return constantLatency(parseNumber(value, path, MS_BOUNDS));
-  const fields = new FieldReader(value, path, KINDS);
-  const presentKinds = KINDS.filter((kind) => fields.has(kind));
+  const fields = new FieldReader(value, path, DISTRIBUTION_KINDS);
+  const presentKinds = DISTRIBUTION_KINDS.filter((kind) => fields.has(kind));
   const [kind] = presentKinds;
   if (kind === undefined || presentKinds.length > 1) {
-    throw planError(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
+    throw planError(
+      path,
+      `must be a number of milliseconds, or an object with one of ${DISTRIBUTION_KINDS.join(', ')}`,
+    );
   }
   return parseDistribution(kind, fields.get(kind), fields.pathOf(kind));
 }
 
-function parseDistribution(kind: (typeof KINDS)[number], value: unknown, path: string): Latency {
+function parseDistribution(kind: (typeof DISTRIBUTION_KINDS)[number], value: unknown, path: string): Latency {
   switch (kind) {
     case 'uniformMs': {
       const [min = 0, max = 0] = parseList(value, path, { min: 2, max: 2 }).map((ms) => parseMsAsUs(ms, path));

@@ -78,15 +78,15 @@ function formatVersions({ requests }: PlanReport, comparison: PbsComparison): st
 }
 
 function formatVisibility({ visibility, probedUs }: PlanReport, comparison: PbsComparison): string {
-  const steps = STRONG_PROBE_DELAYS_US.map((us) => probedUs.indexOf(us));
+  const delayIndexes = STRONG_PROBE_DELAYS_US.map((us) => probedUs.indexOf(us));
   const rows = visibility
     .filter(({ writer, probes }) => writer === null && probes > 0)
-    .map((each) => [
-      each.written,
-      each.read,
-      String(each.probes),
-      ...steps.map((step) => formatOptionalPercent(each.seen[step])),
-      formatTimeToVisibility(each, probedUs, 0.99),
+    .map((row) => [
+      row.written,
+      row.read,
+      String(row.probes),
+      ...delayIndexes.map((step) => formatOptionalPercent(row.seen[step])),
+      formatTimeToVisibility(row, probedUs, 0.99),
     ]);
   const pbsRow = [
     'PBS',
@@ -107,9 +107,9 @@ export function timeToVisibilityUs(
   probedUs: readonly number[],
   fraction: number,
 ): number | null {
-  const lastMissedStep = seen.findLastIndex((share) => share !== null && share < fraction);
-  const next = seen.findIndex((share, step) => step > lastMissedStep && share !== null);
-  return probedUs[next] ?? null;
+  const lastIndexBelow = seen.findLastIndex((share) => share !== null && share < fraction);
+  const firstVisibleIndex = seen.findIndex((share, step) => step > lastIndexBelow && share !== null);
+  return probedUs[firstVisibleIndex] ?? null;
 }
 
 function formatTimeToVisibility(visibility: PlannedVisibility, probedUs: readonly number[], fraction: number): string {

@@ -17,12 +17,12 @@ afterAll(async () => {
 });
 
 function startQueuesCommand(...flags: string[]) {
-  let data = (_text: string): void => undefined;
+  let onData = (_text: string): void => undefined;
   const firstPrint = new Promise<string>((resolve) => {
-    data = resolve;
+    onData = resolve;
   });
   const terminal = {
-    data,
+    data: onData,
     bytes: () => undefined,
     progress: () => undefined,
     style: (_style: unknown, text: string) => text,

@@ -8,7 +8,7 @@ import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import type { Command } from 'commander';
 import { toCommandError } from '../cluster/clients.ts';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { connectStore } from '../cluster/store.ts';
 import { withExitCodes } from '../command-help.ts';
 import { integer } from '../integer-flag.ts';
@@ -23,7 +23,7 @@ interface QueuesFlags extends ClusterFlags {
   readonly metrics?: boolean;
 }
 
-export function addQueues(program: Command, terminal: Terminal): void {
+export function addQueuesCommand(program: Command, terminal: Terminal): void {
   const command = clusterCommand(program, 'queues')
     .description('serve a web page with the job queues of a Polder or etcd cluster; Ctrl-C stops it')
     .argument('[names...]', 'queues to show (default: all)')
@@ -43,11 +43,11 @@ async function run(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  const located = locate(flags);
+  const cluster = locateCluster(flags);
   const queues = names.length === 0 ? undefined : names;
   let store: Store | undefined;
   try {
-    store = await connectStore(located, { prefix: flags.prefix, signal });
+    store = await connectStore(cluster, { prefix: flags.prefix, signal });
     if (flags.metrics) terminal.data((await queueMetrics(store, { queues })({ signal })).trimEnd());
     else await serve(store, queues, flags, terminal, signal);
   } catch (error) {
@@ -66,16 +66,16 @@ async function serve(
 ): Promise<void> {
   // Other users of this machine can reach the port. The secret is in the path, because the page's links preserve only
   // the path.
-  const path = Buffer.from(`/${randomUUID()}/`);
+  const secretPath = Buffer.from(`/${randomUUID()}/`);
   const knowsSecret = (url = ''): boolean => {
-    const urlPrefix = Buffer.from(url).subarray(0, path.length);
-    return urlPrefix.length === path.length && timingSafeEqual(urlPrefix, path);
+    const urlPrefix = Buffer.from(url).subarray(0, secretPath.length);
+    return urlPrefix.length === secretPath.length && timingSafeEqual(urlPrefix, secretPath);
   };
   const server = createServer(
     queuePage(store, { queues, allow: ({ url }, access) => knowsSecret(url) && (access === 'look' || !readOnly) }),
   );
   await listen(server, port);
-  terminal.data(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
+  terminal.data(`http://127.0.0.1:${(server.address() as AddressInfo).port}${secretPath}`);
   terminal.progress('Open this address in a browser. Whoever knows it can use the page. Ctrl-C stops the page.');
   if (!signal.aborted) await once(signal, 'abort');
   server.close();

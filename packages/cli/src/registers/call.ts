@@ -1,6 +1,6 @@
 /** Sends register requests to members, and turns failures into messages for the user. */
 import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
-import { memberClientFor } from '../cluster/clients.ts';
+import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -13,16 +13,16 @@ const HINT_TIMEOUT_MS = 1_000;
  * `CommandError` on failure.
  */
 export async function callRegisters(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   operation: RegisterOperation,
   request: object,
   timeoutMs: number,
 ): Promise<RegisterAnswer> {
   let lastError: string | undefined;
-  for (const { name, url } of located.members) {
+  for (const { name, url } of cluster.members) {
     let reply: Reply<RegisterAnswer>;
     try {
-      reply = await memberClientFor(url).askRegisters(operation, request, timeoutMs);
+      reply = await createMemberClient(url).askRegisters(operation, request, timeoutMs);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
       lastError = cause.message;
@@ -39,7 +39,7 @@ export async function callRegisters(
       `${name}: ${code}: ${message.replaceAll('degradeTo', '--degrade-to')}`,
     );
   }
-  throw await unreachableError(located, lastError);
+  throw await unreachableError(cluster, lastError);
 }
 
 /**
@@ -49,7 +49,7 @@ export async function callRegisters(
 export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
   if (url === undefined || key === '') return false;
   try {
-    const reply = await memberClientFor(url).askRegisters('read', { key }, HINT_TIMEOUT_MS);
+    const reply = await createMemberClient(url).askRegisters('read', { key }, HINT_TIMEOUT_MS);
     if (reply.type === 'refused') return false;
     const { value, valueBase64 } = reply.answer;
     return typeof value === 'string' || valueBase64 !== undefined;

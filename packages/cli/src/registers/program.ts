@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import type { RegisterAnswer, RegisterOperation } from '@polder/client/polder';
 import { type Command, Option } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, type LocatedCluster, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -29,8 +29,8 @@ interface RegisterOptions extends ClusterFlags {
   readonly json?: boolean;
 }
 
-export function addRegisters(program: Command, terminal: Terminal): void {
-  registerCommand(program, 'read <key>')
+export function addRegisterCommands(program: Command, terminal: Terminal): void {
+  addReadOrWriteCommand(program, 'read <key>')
     .description('read a register (a separate store from "polder get")')
     .option('--siblings', 'read all concurrent values of a key with siblings enabled, latest first')
     .option('--context-file <file>', 'with --siblings: save the context here, for a write that replaces these values')
@@ -40,7 +40,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
       if (options.contextFile !== undefined && context !== undefined)
         writeFileSync(options.contextFile, `${context}\n`);
       if (options.json) return terminal.data(JSON.stringify(response));
-      for (const each of siblings ?? [response]) writeValue(terminal, each);
+      for (const sibling of siblings ?? [response]) writeValue(terminal, sibling);
       terminal.progress(describeResponse(response));
       if (siblings !== undefined && siblings.length > 0) return;
       if (siblings === undefined && response.value !== null) return;
@@ -50,7 +50,7 @@ export function addRegisters(program: Command, terminal: Terminal): void {
           : '';
       throw new CommandError(ExitCode.failure, `Register "${key}" not found.${hint}`);
     });
-  withExitCodes(registerCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
+  withExitCodes(addReadOrWriteCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
     .description('write a register (a separate store from "polder put")')
     .option('--tag <tag>', 'retry a strong write whose outcome was unknown, with its tag as the idempotency key')
     .option('--siblings', 'add a concurrent value to a key with siblings enabled')
@@ -69,17 +69,17 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     .description('show the state of the registers on each member, and how many writes it is behind')
     .option('--json', 'print JSON')
     .action(async (options: ClusterFlags & { json?: boolean }) => {
-      const located = locate(options);
-      const rows = await collectRegisters(located.members);
+      const cluster = locateCluster(options);
+      const rows = await collectRegisters(cluster.members);
       terminal.data(options.json ? JSON.stringify({ members: rows }) : formatRegistersTable(rows));
       for (const { name, status } of rows) {
         if (status?.failure) terminal.progress(`The registers of ${name} have failed: ${status.failure}`);
       }
-      if (rows.every(({ status }) => status === null)) throw await unreachableError(located);
+      if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster);
     });
 }
 
-function registerCommand(program: Command, nameAndArguments: string): Command {
+function addReadOrWriteCommand(program: Command, nameAndArguments: string): Command {
   return clusterCommand(program, nameAndArguments)
     .addOption(new Option('--level <level>', 'consistency level').choices(LEVELS).default('eventual'))
     .addOption(
@@ -123,7 +123,7 @@ async function sendRequest(
 
 /** Locates the cluster. With --member, the result contains only that member. */
 function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
-  const { local, members } = locate(flags);
+  const { local, members } = locateCluster(flags);
   const targets = members.filter(({ name }) => member === undefined || name === member);
   if (targets.length > 0) return { local, members: targets };
   const names = members.map(({ name }) => name).join(', ');

@@ -1,5 +1,5 @@
 import type { RegistersStatus } from '@polder/server';
-import { memberClientFor } from '../cluster/clients.ts';
+import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
@@ -14,7 +14,7 @@ export interface RegistersRow {
 
 export async function collectRegisters(members: LocatedCluster['members']): Promise<RegistersRow[]> {
   const statuses = await Promise.all(
-    members.map(async ({ name, url }) => ({ name, status: await fetchRegisters(url) })),
+    members.map(async ({ name, url }) => ({ name, status: await fetchRegisterStatus(url) })),
   );
   return withLag(statuses);
 }
@@ -55,10 +55,10 @@ export function formatRegistersTable(rows: readonly RegistersRow[]): string {
   return formatTable(headers, cells);
 }
 
-async function fetchRegisters(url: string): Promise<RegistersStatus | null> {
+async function fetchRegisterStatus(url: string): Promise<RegistersStatus | null> {
   try {
     const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-    const response = await memberClientFor(url).fetch('/polder/registers/status', { signal });
+    const response = await createMemberClient(url).fetch('/polder/registers/status', { signal });
     return response.ok ? ((await response.json()) as RegistersStatus) : null;
   } catch {
     return null;

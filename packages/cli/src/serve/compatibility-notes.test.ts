@@ -2,10 +2,10 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { FLAGS, listNames } from '../../../../test/etcd/notes.ts';
-import { addServe } from './program.ts';
+import { addServeCommand } from './program.ts';
 
 const program = new Command();
-addServe(program, { data() {}, bytes() {}, progress() {}, style: (_, line) => line });
+addServeCommand(program, { data() {}, bytes() {}, progress() {}, style: (_, line) => line });
 const flags = (program.commands[0]?.options ?? []).map(({ long }) => long?.replace('--', '') ?? '');
 
 test('every flag of Polder has one line in test/etcd/notes.ts', () => {

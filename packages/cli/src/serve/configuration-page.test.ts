@@ -10,15 +10,15 @@ import { expect, test } from 'vitest';
 import { FLAGS } from '../../../../test/etcd/notes.ts';
 import { addMemberFlags } from './program.ts';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
-import { FIELDS } from './settings.ts';
-import { variableName } from './tls-config.ts';
+import { CONFIG_FIELDS } from './settings.ts';
+import { envVariableName } from './tls-config.ts';
 
 const MIB = 1024 * 1024;
 
 /** What the page says about a setting, in addition to its help text. */
 interface Note {
   /** The text for the column that says whether all members need the same value. Default: "no". */
-  readonly mustMatch?: string;
+  readonly sameOnAllMembers?: string;
   /** Overrides the default value that the help text states. */
   readonly default?: string;
   /** Replaces the help text. */
@@ -32,35 +32,39 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     dataDirectory: { default: 'required', meaning: '[Data directory](OPERATIONS.md#data-directory)' },
     members: {
       default: 'required',
-      mustMatch: 'at the first start',
+      sameOnAllMembers: 'at the first start',
       meaning: 'All members with their addresses',
     },
-    cluster: { mustMatch: 'must', meaning: 'Name of the cluster' },
+    cluster: { sameOnAllMembers: 'must', meaning: 'Name of the cluster' },
     join: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
     autoReplace: {
-      mustMatch: 'should',
+      sameOnAllMembers: 'should',
       meaning:
         '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
     },
     replace: { meaning: 'Rejoin as a new member once, after data loss. Never bootstraps a cluster' },
-    consensus: { mustMatch: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
+    consensus: { sameOnAllMembers: 'must', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
     signingKeyFile: {},
-    publicKeysFile: { mustMatch: 'must' },
-    timing: { mustMatch: 'should', default: '[see below](#timing)', meaning: 'Timeouts of elections and requests' },
+    publicKeysFile: { sameOnAllMembers: 'must' },
+    timing: {
+      sameOnAllMembers: 'should',
+      default: '[see below](#timing)',
+      meaning: 'Timeouts of elections and requests',
+    },
     leaseReads: {
-      mustMatch: 'must',
+      sameOnAllMembers: 'must',
       default: 'off',
       meaning:
         'The leader answers reads without asking a majority. This relies on clocks, and a crashed leader is replaced only after an election timeout',
     },
-    registers: { mustMatch: 'must', meaning: '`buckets` and `initial` of the [registers](REGISTERS.md)' },
+    registers: { sameOnAllMembers: 'must', meaning: '`buckets` and `initial` of the [registers](REGISTERS.md)' },
   },
   Data: {
     storage: { meaning: '`lmdb` keeps the data on disk. `memory` keeps it in memory, with log and snapshots on disk' },
     quotaBytes: { default: '2 GiB; 32 MiB with PBFT' },
-    autoCompactionRetention: { mustMatch: 'should' },
+    autoCompactionRetention: { sameOnAllMembers: 'should' },
     autoCompactionMode: {
-      mustMatch: 'should',
+      sameOnAllMembers: 'should',
       meaning: '`periodic`: the retention is a duration. `revision`: it is a number',
     },
   },
@@ -87,7 +91,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     maxConcurrentStreams: {},
     maxWatches: {},
     watchProgressNotifyInterval: {},
-    authToken: { mustMatch: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
+    authToken: { sameOnAllMembers: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
     authTokenTtl: { meaning: 'Seconds without use after which simple tokens expire' },
   },
   TLS: {
@@ -97,7 +101,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     clientCertAuth: {},
     clientCrlFile: {},
     clientCertAllowedHostname: {},
-    peerCertFile: { mustMatch: 'all or none have one' },
+    peerCertFile: { sameOnAllMembers: 'all or none have one' },
     peerKeyFile: {},
     peerTrustedCaFile: {},
     peerClientCertAuth: { meaning: 'No effect: members always require certificates from each other' },
@@ -150,30 +154,35 @@ function etcdEquivalent(field: string, flag = field): string {
 
 function buildRow(field: string, note: Note): string[] {
   const option = findOption(field);
-  const forms = option === undefined ? [field] : [option.long, `POLDER_${variableName(attributeName(field))}`, field];
+  const spellings =
+    option === undefined ? [field] : [option.long, `POLDER_${envVariableName(attributeName(field))}`, field];
   const help = (option?.description ?? '').replace(DEFAULT_SUFFIX, '').replace(/--[\w-]+/g, '`$&`');
   const choices = field === 'logLevel' ? `: \`${option?.argChoices?.join('`, `')}\`` : '';
   return [
-    forms.map((form) => `\`${form}\``).join('<br>'),
+    spellings.map((form) => `\`${form}\``).join('<br>'),
     (note.meaning ?? help.replace(/^./, (letter) => letter.toUpperCase())) + choices,
     note.default ?? documentedDefault(option) ?? (option?.required === false ? 'off' : 'none'),
-    note.mustMatch ?? 'no',
+    note.sameOnAllMembers ?? 'no',
     etcdEquivalent(field, option?.long),
   ];
 }
 
 test('every configuration field and every flag has exactly one row', () => {
-  expect(fields.toSorted()).toEqual(FIELDS.toSorted());
-  const others = options.filter((option) => !fields.some((field) => findOption(field) === option));
-  expect(others.map(({ long }) => long)).toEqual(['--config', '--experimental-watch-progress-notify-interval']);
+  expect(fields.toSorted()).toEqual(CONFIG_FIELDS.toSorted());
+  const optionsWithoutRow = options.filter((option) => !fields.some((field) => findOption(field) === option));
+  expect(optionsWithoutRow.map(({ long }) => long)).toEqual([
+    '--config',
+    '--experimental-watch-progress-notify-interval',
+  ]);
 });
 
 test('members accept exactly the environment variables that the page lists', () => {
-  const variables = (names: string[]) => Object.fromEntries(names.map((name) => [`POLDER_${variableName(name)}`, '1']));
+  const variables = (names: string[]) =>
+    Object.fromEntries(names.map((name) => [`POLDER_${envVariableName(name)}`, '1']));
   const documentedNames = fields.filter(findOption).map(attributeName);
   expect(findUnknownVariables(variables(documentedNames))).toEqual([]);
-  const others = variables(fields.filter((field) => !documentedNames.includes(field)));
-  expect(findUnknownVariables(others)).toEqual(Object.keys(others));
+  const undocumentedVariables = variables(fields.filter((field) => !documentedNames.includes(field)));
+  expect(findUnknownVariables(undocumentedVariables)).toEqual(Object.keys(undocumentedVariables));
 });
 
 test('the defaults in the help texts match the members’ defaults', () => {
@@ -191,10 +200,10 @@ test('the defaults in the help texts match the members’ defaults', () => {
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
-  const head = ['flag<br>variable<br>field', 'meaning', 'default', 'all the same?', 'in etcd'];
+  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'all the same?', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
-    return `### ${heading}\n\n${formatTable(head, rows)}`;
+    return `### ${heading}\n\n${formatTable(headers, rows)}`;
   });
   const timing = Object.entries(TIMING).map(([field, cells]) => [`\`${field}\``, ...cells]);
   const page = `# Configuration

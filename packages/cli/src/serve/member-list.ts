@@ -3,13 +3,13 @@ import type { MemberConfig } from '@polder/server';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-type Addresses = MemberConfig['members'][number];
+type MemberEntry = MemberConfig['members'][number];
 
 const MEMBER_SYNTAX = 'name=id@peerHost:peerPort/clientHost:clientPort';
 const FIELDS = ['name', 'id', 'peerHost', 'peerPort', 'clientHost', 'clientPort'];
 
 /** Parses `m1=1@127.0.0.1:2380/127.0.0.1:2379,...`: name, ID, address for peers, address for clients. */
-export function parseMembers(list: string): Addresses[] {
+export function parseMembers(list: string): MemberEntry[] {
   return list.split(',').map((item) => {
     const match = /^([\w.-]+)=(\d+)@(\[[^\]]+\]|[^:/]+):(\d+)\/(\[[^\]]+\]|[^:/]+):(\d+)$/.exec(item.trim());
     if (match === null) throw usageError(`Invalid member "${item}". Use ${MEMBER_SYNTAX}, separated by commas.`);
@@ -30,7 +30,7 @@ export function checkMembers(members: readonly unknown[], ownName: string): void
   if (members.length === 0) throw usageError('Missing members. Set --members, or "members" in the --config file.');
   if (members.length > MAX_MEMBERS) throw usageError(`A cluster can have at most ${MAX_MEMBERS} members.`);
   for (const member of members) checkMember(member);
-  const validMembers = members as Addresses[];
+  const validMembers = members as MemberEntry[];
   if (new Set(validMembers.map((each) => each.name)).size !== validMembers.length)
     throw usageError('Two members have the same name.');
   if (new Set(validMembers.map((each) => each.id)).size !== validMembers.length)
@@ -48,7 +48,7 @@ function checkMember(member: unknown): void {
       `members has the invalid entry ${JSON.stringify(member)}. Use a string, ${MEMBER_SYNTAX},..., or objects with ${FIELDS.join(', ')}.`,
     );
   }
-  const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<Addresses>;
+  const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<MemberEntry>;
   const isPort = (value: unknown): boolean => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
   if (typeof name !== 'string' || name === '') throw usageError('A member has no name.');
   const unknownField = Object.keys(member).find((field) => !FIELDS.includes(field));

@@ -5,9 +5,9 @@ import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { serve } from './serve.ts';
 import { resolveServeConfig, type ServeFlags } from './serve-config.ts';
-import { FIELDS, LOG_LEVELS } from './settings.ts';
+import { CONFIG_FIELDS, LOG_LEVELS } from './settings.ts';
 
-export function addServe(program: Command, terminal: Terminal): void {
+export function addServeCommand(program: Command, terminal: Terminal): void {
   const command = program.command('serve').description('run one member of a cluster');
   addMemberFlags(command)
     .option('--stop-with-stdin', 'stop when standard input ends', false)
@@ -40,7 +40,7 @@ export function addMemberFlags(command: Command): Command {
 
 function addStoreFlags(command: Command): Command {
   return command
-    .option('--config <file>', `JSON file with any of these fields: ${FIELDS.join(', ')}`)
+    .option('--config <file>', `JSON file with any of these fields: ${CONFIG_FIELDS.join(', ')}`)
     .option('--name <name>', 'name of this member')
     .option('--cluster <name>', 'name of the cluster, the same on every member (default: polder)')
     .option('--members <list>', 'all members: name=id@peerHost:peerPort/clientHost:clientPort,...')

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
-import { FIELDS } from './settings.ts';
+import { CONFIG_FIELDS } from './settings.ts';
 
 const MEMBER_LIST = 'm1=1@10.0.0.1:2380/10.0.0.1:2379,m2=2@[::1]:2380/m2.example:2379';
 const MEMBERS = [
@@ -13,28 +13,28 @@ const MEMBERS = [
 const VALID_CONFIG = { name: 'm1', dataDirectory: 'x', members: MEMBERS };
 const directory = temporaryDirectory();
 
-function fromFile(config: object, flags: object = {}, environment: NodeJS.ProcessEnv = {}) {
+function resolveWithFile(config: object, flags: object = {}, environment: NodeJS.ProcessEnv = {}) {
   const path = join(directory, 'polder.json');
   writeFileSync(path, JSON.stringify(config));
   return resolveServeConfig({ config: path, ...flags }, environment);
 }
 
 test('the file may list members as a string, as on the command line, or as objects', () => {
-  expect(fromFile({ ...VALID_CONFIG, members: MEMBER_LIST }).members).toEqual(MEMBERS);
-  expect(fromFile(VALID_CONFIG).members).toEqual(MEMBERS);
+  expect(resolveWithFile({ ...VALID_CONFIG, members: MEMBER_LIST }).members).toEqual(MEMBERS);
+  expect(resolveWithFile(VALID_CONFIG).members).toEqual(MEMBERS);
 });
 
 test('flags override the environment, which overrides the file', () => {
   const file = { ...VALID_CONFIG, quotaBytes: 1_000, maxTxnOps: 5, storage: 'memory' };
-  const config = fromFile(file, { quotaBytes: '3000' }, { POLDER_QUOTA_BYTES: '2000', POLDER_MAX_TXN_OPS: '6' });
+  const config = resolveWithFile(file, { quotaBytes: '3000' }, { POLDER_QUOTA_BYTES: '2000', POLDER_MAX_TXN_OPS: '6' });
   expect(config).toMatchObject({ quotaBytes: 3_000, maxTxnOps: 6, storage: 'memory', cluster: 'polder' });
-  expect(fromFile({ ...VALID_CONFIG, slowRequestMs: 0 }).slowRequestMs).toBeNull();
+  expect(resolveWithFile({ ...VALID_CONFIG, slowRequestMs: 0 }).slowRequestMs).toBeNull();
   expect(config).not.toHaveProperty('maxRequestBytes');
 });
 
 test('warns about unknown variables, unless Kubernetes has set them', () => {
   const fieldsWithoutVariable = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
-  const fields = FIELDS.filter((field) => !fieldsWithoutVariable.includes(field));
+  const fields = CONFIG_FIELDS.filter((field) => !fieldsWithoutVariable.includes(field));
   const settings = fields.map((field) => `POLDER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`);
   const others = ['POLDER_DATA', 'POLDER_CONFIG', 'POLDER_ENDPOINTS', 'POLDER_USER', 'POLDER_PASSWORD', 'PATH'];
   const knownVariables = {
@@ -65,16 +65,16 @@ test('warns about unknown variables, unless Kubernetes has set them', () => {
 
 test('origins are a comma-separated string, as on the command line, or an array', () => {
   const cors = ['https://a.example', 'http://b.example:8080'];
-  expect(fromFile({ ...VALID_CONFIG, cors }).cors).toEqual(cors);
-  expect(fromFile(VALID_CONFIG, { cors: cors.join(',') }).cors).toEqual(cors);
+  expect(resolveWithFile({ ...VALID_CONFIG, cors }).cors).toEqual(cors);
+  expect(resolveWithFile(VALID_CONFIG, { cors: cors.join(',') }).cors).toEqual(cors);
 });
 
 test('rejects a field of the wrong type, and names it', () => {
   // The member itself checks these fields.
   const skippedFields = ['registers', 'autoCompactionRetention'];
-  for (const field of FIELDS.filter((each) => !skippedFields.includes(each))) {
+  for (const field of CONFIG_FIELDS.filter((each) => !skippedFields.includes(each))) {
     const invalidFields = { ...VALID_CONFIG, [field]: { strange: true } };
-    expect(() => fromFile(invalidFields), field).toThrow(field);
+    expect(() => resolveWithFile(invalidFields), field).toThrow(field);
   }
   for (const [invalidFields, message] of [
     [{ quotaBytes: true }, 'quotaBytes is true. It must be a number of bytes.'],
@@ -86,6 +86,6 @@ test('rejects a field of the wrong type, and names it', () => {
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
     [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {
-    expect(() => fromFile({ ...VALID_CONFIG, ...invalidFields }), message).toThrow(message);
+    expect(() => resolveWithFile({ ...VALID_CONFIG, ...invalidFields }), message).toThrow(message);
   }
 });

@@ -3,15 +3,15 @@ import type { MemberConfig } from '@polder/server';
 import { messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { checkMembers, usageError } from './member-list.ts';
-import { FIELDS, readSetting, type Setting } from './settings.ts';
+import { CONFIG_FIELDS, readSetting, type Setting } from './settings.ts';
 import { buildSigningConfig } from './signing-config.ts';
-import { buildTlsConfig, type TlsField, variableName } from './tls-config.ts';
+import { buildTlsConfig, envVariableName, type TlsField } from './tls-config.ts';
 
 /** Settings that have neither a flag nor an environment variable. */
-const FILE_ONLY = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
-type FileOnly = (typeof FILE_ONLY)[number];
+const FILE_ONLY_SETTINGS = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
+type FileOnlySetting = (typeof FILE_ONLY_SETTINGS)[number];
 
-const PREFIX = 'POLDER_';
+const ENV_PREFIX = 'POLDER_';
 /** Environment variables of the client commands. */
 const CLIENT_VARIABLES = ['ENDPOINTS', 'CACERT', 'CERT', 'KEY', 'USER', 'PASSWORD'];
 /** Kubernetes injects variables for each service into pods: POLDER_SERVICE_HOST, POLDER_PORT_2379_TCP_ADDR, … */
@@ -19,7 +19,7 @@ const KUBERNETES_VARIABLE = /_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT_\d+_(?:TCP|U
 /** Matches the value of the POLDER_PORT variable that Kubernetes injects. */
 const KUBERNETES_ADDRESS = /^(?:tcp|udp|sctp):\/\//;
 
-export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnly | 'dataDirectory'>, unknown>> & {
+export type ServeFlags = Partial<Record<TlsField | Exclude<Setting, FileOnlySetting | 'dataDirectory'>, unknown>> & {
   readonly config?: string;
   readonly data?: unknown;
   readonly experimentalWatchProgressNotifyInterval?: string;
@@ -37,15 +37,15 @@ export function resolveServeConfig(
     warn(`warning: Unknown environment variables: ${unknownVariables.join(', ')}. ${advice}`);
   }
   const readVariable = (name: string): string | undefined => {
-    const value = environment[`${PREFIX}${name}`];
+    const value = environment[`${ENV_PREFIX}${name}`];
     return value === '' ? undefined : value;
   };
   const path = flags.config ?? readVariable('CONFIG');
   const file = path === undefined ? {} : readConfigFile(path);
-  const resolveSetting = (field: Exclude<Setting, FileOnly | 'dataDirectory'>): unknown =>
-    readSetting(field, flags[field] ?? readVariable(variableName(field)) ?? file[field]);
+  const resolveSetting = (field: Exclude<Setting, FileOnlySetting | 'dataDirectory'>): unknown =>
+    readSetting(field, flags[field] ?? readVariable(envVariableName(field)) ?? file[field]);
   const keyPath = (field: 'signingKeyFile' | 'publicKeysFile') => resolveSetting(field) as string | undefined;
-  const readFileSetting = (field: FileOnly): unknown => readSetting(field, file[field]);
+  const readFileSetting = (field: FileOnlySetting): unknown => readSetting(field, file[field]);
   const slowRequestMs = resolveSetting('slowRequestMs');
   const config = {
     name: requireSetting('name', 'member name', '--name', resolveSetting('name')),
@@ -61,7 +61,7 @@ export function resolveServeConfig(
     breakable: resolveSetting('breakable') ?? false,
     logLevel: resolveSetting('logLevel') ?? 'info',
     leaseReads: readFileSetting('leaseReads') ?? false,
-    ...buildTlsConfig((field) => flags[field] ?? readVariable(variableName(field)) ?? file[field]),
+    ...buildTlsConfig((field) => flags[field] ?? readVariable(envVariableName(field)) ?? file[field]),
     ...omitUndefined({
       // A value of 0 disables the slow-request log.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
@@ -99,11 +99,13 @@ export function resolveServeConfig(
 /** Returns the names of POLDER_ variables that match no setting. */
 export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
   // The environment variable for `dataDirectory` is named after its flag: POLDER_DATA.
-  const excluded: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
-  const settings = FIELDS.filter((field) => !excluded.includes(field)).map(variableName);
-  const knownNames = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
+  const excluded: readonly string[] = [...FILE_ONLY_SETTINGS, 'dataDirectory'];
+  const settings = CONFIG_FIELDS.filter((field) => !excluded.includes(field)).map(envVariableName);
+  const knownNames = new Set(
+    [...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${ENV_PREFIX}${name}`),
+  );
   return Object.entries(environment).flatMap(([name, value = '']) => {
-    const isKnown = !name.startsWith(PREFIX) || value === '' || knownNames.has(name);
+    const isKnown = !name.startsWith(ENV_PREFIX) || value === '' || knownNames.has(name);
     return isKnown || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
   });
 }
@@ -135,8 +137,8 @@ function readConfigFile(path: string): Record<string, unknown> {
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
     throw usageError(`${path} must contain a JSON object.`);
-  const unknownField = Object.keys(parsed).find((field) => !FIELDS.includes(field));
+  const unknownField = Object.keys(parsed).find((field) => !CONFIG_FIELDS.includes(field));
   if (unknownField !== undefined)
-    throw usageError(`${path} has the unknown field "${unknownField}". The fields are ${FIELDS.join(', ')}.`);
+    throw usageError(`${path} has the unknown field "${unknownField}". The fields are ${CONFIG_FIELDS.join(', ')}.`);
   return parsed as Record<string, unknown>;
 }

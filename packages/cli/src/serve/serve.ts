@@ -19,26 +19,26 @@ export interface ServeHooks {
  */
 export async function serve(config: MemberConfig, stopWithStdin: boolean, hooks: ServeHooks = {}): Promise<void> {
   tuneV8();
-  const stop = new StopRequest(config.name, stopWithStdin);
+  const stopRequest = new StopRequest(config.name, stopWithStdin);
   try {
-    await serveUntil(stop, config, hooks);
+    await serveUntil(stopRequest, config, hooks);
   } finally {
-    stop.release();
+    stopRequest.release();
   }
 }
 
-async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeHooks): Promise<void> {
+async function serveUntil(stopRequest: StopRequest, config: MemberConfig, hooks: ServeHooks): Promise<void> {
   const systemd = new Systemd(process.env['NOTIFY_SOCKET']);
-  const environment = { ...hooks.environment, signal: stop.signal };
+  const environment = { ...hooks.environment, signal: stopRequest.signal };
   let member = await systemd.notifyWhenReady(startOrAbort(config, environment));
   collectGarbageOnceStarted();
   for (let currentConfig = config; member !== null; member = await startOrAbort(currentConfig, environment)) {
     hooks.onStarted?.(member);
-    const outcome = await Promise.race([stop.whenRequested, member.stopped]);
+    const outcome = await Promise.race([stopRequest.whenRequested, member.stopped]);
     if (outcome === 'asked') {
       await systemd.notifyStopping();
       await member.close();
-      if (errorCode(await member.stopped) === 'CloseTimeout') stop.killProcess();
+      if (errorCode(await member.stopped) === 'CloseTimeout') stopRequest.killProcess();
       return;
     }
     if (outcome === null) return;

@@ -20,7 +20,7 @@ const BOOLEAN: SettingType = { expected: 'true or false', parse: (value) => BOOL
 const BOOLEAN_VALUES = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
 for (const value of [false, 'false', '0']) BOOLEAN_VALUES.set(value, false);
 /** Accepts any value, because the member validates it. */
-const ANYTHING: SettingType = { expected: 'anything', parse: (value) => value };
+const UNVALIDATED: SettingType = { expected: 'anything', parse: (value) => value };
 
 const MEMBERS: SettingType = {
   expected: 'name=id@peerHost:peerPort/clientHost:clientPort,... or an array of objects with these fields',
@@ -46,7 +46,7 @@ const SETTINGS = {
   breakable: BOOLEAN,
   logLevel: oneOf(LOG_LEVELS),
   slowRequestMs: integer(0, 'a number of milliseconds, or 0 for none'),
-  timing: timing(),
+  timing: timingType(),
   leaseReads: BOOLEAN,
   consensus: oneOf(Object.keys(PROTOCOLS)),
   signingKeyFile: PATH,
@@ -54,7 +54,7 @@ const SETTINGS = {
   storage: oneOf(['lmdb', 'memory']),
   quotaBytes: integer(1, 'a number of bytes'),
   autoCompactionMode: oneOf(['periodic', 'revision']),
-  autoCompactionRetention: ANYTHING,
+  autoCompactionRetention: UNVALIDATED,
   maxTxnOps: integer(1, 'a number of operations'),
   maxRequestBytes: integer(1, 'a number of bytes'),
   maxConnections: integer(1, 'a number of connections'),
@@ -68,7 +68,7 @@ const SETTINGS = {
   maxConcurrentStreams: integer(1, 'a number of calls'),
   hostWhitelist: listOf('host names such as db1.example'),
   maxWatches: integer(1, 'a number of watches'),
-  registers: ANYTHING,
+  registers: UNVALIDATED,
   eventLog: PATH,
   eventLogBytes: integer(1, 'a number of bytes'),
 } satisfies Record<string, SettingType>;
@@ -76,7 +76,7 @@ const SETTINGS = {
 export type Setting = keyof typeof SETTINGS;
 
 /** All fields that a member's configuration file may have. */
-export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELDS];
+export const CONFIG_FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELDS];
 
 /** Returns undefined if the value was not given. Throws if it is invalid. */
 export function readSetting(setting: Setting, value: unknown): unknown {
@@ -99,7 +99,7 @@ function integer(minimum: number, expected: string): SettingType {
   return { expected, parse: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
 }
 
-function timing(): SettingType {
+function timingType(): SettingType {
   const names = ['electionTimeoutUs', 'electionSpreadUs', 'heartbeatUs', 'proposalTimeoutUs'];
   const isValid = (value: unknown): boolean =>
     typeof value === 'object' &&

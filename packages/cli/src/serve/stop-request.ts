@@ -5,7 +5,7 @@ import { once } from 'node:events';
  * The shutdown deadline. The deployment examples send SIGKILL after 15 s; this expires sooner, so that the process can
  * log why it is being killed.
  */
-const STOP_LIMIT_MS = 12_000;
+const SHUTDOWN_TIMEOUT_MS = 12_000;
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
 /** Fires on SIGTERM and SIGINT, and optionally when stdin ends, which means that the parent process has ended. */
@@ -13,7 +13,7 @@ export class StopRequest {
   readonly #controller = new AbortController();
   readonly whenRequested: Promise<'asked'> = once(this.#controller.signal, 'abort').then(() => 'asked');
   readonly #memberName: string;
-  #deadline: NodeJS.Timeout | undefined;
+  #deadlineTimer: NodeJS.Timeout | undefined;
   #isReleased = false;
 
   constructor(memberName: string, stopWithStdin: boolean) {
@@ -28,7 +28,7 @@ export class StopRequest {
 
   readonly #onRequest = (): void => {
     if (this.#isReleased) return;
-    this.#deadline ??= setTimeout(() => this.killProcess(), STOP_LIMIT_MS);
+    this.#deadlineTimer ??= setTimeout(() => this.killProcess(), SHUTDOWN_TIMEOUT_MS);
     this.#controller.abort();
   };
 
@@ -44,7 +44,7 @@ export class StopRequest {
   /** Restores the default signal handling, so that a signal can still kill the process if it hangs while exiting. */
   release(): void {
     this.#isReleased = true;
-    clearTimeout(this.#deadline);
+    clearTimeout(this.#deadlineTimer);
     for (const signal of SIGNALS) process.off(signal, this.#onRequest);
   }
 }

@@ -124,7 +124,7 @@ function missingSettingError(field: TlsField, reason: string): CommandError {
 }
 
 /** The environment variable of a setting, without the prefix POLDER_. */
-export function variableName(field: string): string {
+export function envVariableName(field: string): string {
   return joinWords(field, '_').toUpperCase();
 }
 

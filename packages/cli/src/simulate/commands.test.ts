@@ -65,11 +65,11 @@ test('rejects an export that is not a scenario, and lists the module’s scenari
     'mine.mjs',
     'export default 1; export const one = { spec: 1, run: 1, record: 1, replay: 1, shrink: 1 };',
   );
-  await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow(
+  await expect(loadScenario({ type: 'file', path, exportName: 'default' })).rejects.toThrow(
     'use --export with one of: one',
   );
   const throwingModule = writeFile('broken.mjs', 'throw new Error("out of order")');
-  await expect(loadScenario({ type: 'file', path: throwingModule, exported: 'default' })).rejects.toThrow(
+  await expect(loadScenario({ type: 'file', path: throwingModule, exportName: 'default' })).rejects.toThrow(
     'out of order',
   );
 });

@@ -12,16 +12,20 @@ import { parsePartFlag } from './hunt/part.ts';
 import { type InitFlags, init } from './init/init.ts';
 import { interruptible } from './interruption.ts';
 import { type ReplayFlags, replay } from './replay/replay.ts';
-import { BUILT_INS } from './scenarios.ts';
+import { BUILT_IN_NAMES } from './scenarios.ts';
 import { type SimFlags, sim } from './sim/sim.ts';
 import { type ZooFlags, zoo } from './zoo/zoo.ts';
 
 const MAX_SEED = 1_000_000_000_000;
-const MAX_SEEDS = 1_000_000_000;
+const MAX_SEED_COUNT = 1_000_000_000;
 const MAX_THREADS = 256;
 const MAX_SIMULATED_MEMBERS = 31;
 
-export function addSimulate(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+export function addSimulationCommands(
+  program: Command,
+  terminal: Terminal,
+  setExitCode: (code: ExitCode) => void,
+): void {
   const simCommand = program
     .command('sim')
     .description('simulate a cluster once, and print its faults and elections')
@@ -32,14 +36,14 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
         .default(30_000, '30s'),
     )
     .option('--seed <n>', 'seed of the run; the same seed gives the same run (default: random)', integer(0, MAX_SEED))
-    .addOption(new Option('--protocol <name>', 'scenario to run (default: raft)').choices(BUILT_INS))
+    .addOption(new Option('--protocol <name>', 'scenario to run (default: raft)').choices(BUILT_IN_NAMES))
     .option('--json', 'print each event as a line of JSON')
     .action(async (flags: SimFlags) => {
-      setExit(await interruptible((signal) => sim(flags, terminal, signal)));
+      setExitCode(await interruptible((signal) => sim(flags, terminal, signal)));
     });
   withExitCodes(simCommand, { 0: 'no violation', 1: 'violation found', 2: 'wrong usage' });
-  addHunt(program, terminal, setExit);
-  addReplay(program, terminal, setExit);
+  addHunt(program, terminal, setExitCode);
+  addReplay(program, terminal, setExitCode);
   const zooCommand = program
     .command('zoo')
     .description('check that the simulator catches each injected bug (mutation testing)')
@@ -49,12 +53,12 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
         .argParser(parseDurationFlag)
         .default(10_000, '10s'),
     )
-    .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEEDS), 1_000)
+    .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEED_COUNT), 1_000)
     .option('--trials <n>', 'independent trials per bug, with different seeds; prints the median', integer(1, 1_000), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
     .option('--json', 'print JSON')
     .action(async (flags: ZooFlags) => {
-      setExit(await interruptible((signal) => zoo(flags, terminal, signal)));
+      setExitCode(await interruptible((signal) => zoo(flags, terminal, signal)));
     });
   addDeprecatedAlias(zooCommand, '--starts <n>', '--trials');
   withExitCodes(zooCommand, {
@@ -64,13 +68,13 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
   });
 }
 
-function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program
     .command('hunt')
     .description('simulate many runs on all cores; shrink each violation to a minimal trace, and save it');
   addScenarioFlags(command)
-    .addOption(new Option('--protocol <name>', 'built-in scenario (default: raft)').choices(BUILT_INS))
-    .option('--seeds <n>', 'number of seeds to run', integer(1, MAX_SEEDS))
+    .addOption(new Option('--protocol <name>', 'built-in scenario (default: raft)').choices(BUILT_IN_NAMES))
+    .option('--seeds <n>', 'number of seeds to run', integer(1, MAX_SEED_COUNT))
     .option('--for <duration>', 'wall-clock time to run; with --seeds, whichever limit comes first', parseDurationFlag)
     .option('--from <n>', 'first seed', integer(0, MAX_SEED), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
@@ -108,7 +112,7 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
     )
     .addHelpText('after', '\nCtrl-C ends the hunt with a summary.')
     .action(async (flags: HuntFlags | InitFlags) => {
-      setExit(
+      setExitCode(
         await interruptible((signal) =>
           'init' in flags ? init(flags, terminal, signal) : hunt(flags, terminal, signal),
         ),
@@ -124,7 +128,7 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
     .description('merge the results of all parts of a campaign')
     .option('--json', 'print the summary as JSON')
     // The parent command "hunt" also has --json, and consumes it.
-    .action((files: string[]) => setExit(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
+    .action((files: string[]) => setExitCode(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
   withExitCodes(merge, {
     0: 'no violation',
     1: 'violation found, or an event that the scenario expects never occurred',
@@ -132,14 +136,14 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
   });
 }
 
-function addReplay(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+function addReplay(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program.command('replay <trace>').description('replay a saved trace, and check for its violation');
   addScenarioFlags(command)
     .option('--shrink', 'remove the steps that the violation does not need')
     .option('--out <file>', 'file for the shrunk trace (default: next to the trace)')
     .option('--json', 'print JSON')
     .action(async (path: string, flags: ReplayFlags) => {
-      setExit(await interruptible((signal) => replay(path, flags, terminal, signal)));
+      setExitCode(await interruptible((signal) => replay(path, flags, terminal, signal)));
     });
   withExitCodes(command, {
     0: 'no violation',

@@ -22,9 +22,9 @@ export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpa
 }
 
 /** Whether `fault` ends an open span that affects `members`. `endedBy` is the fault type that closes the span. */
-export function endsFault(fault: Fault, until: string, members: readonly number[]): boolean {
+export function endsFault(fault: Fault, endedBy: string, members: readonly number[]): boolean {
   const { ends = [fault.type] } = FAULTS[fault.type];
-  return ends.includes(until) && (!('member' in fault) || members.includes(fault.member));
+  return ends.includes(endedBy) && (!('member' in fault) || members.includes(fault.member));
 }
 
 function closeSpan({ label, fromUs, members, kind }: OpenSpan, toUs: number | null): FaultSpan {

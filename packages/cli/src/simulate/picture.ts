@@ -15,7 +15,7 @@ import {
 } from '@polder/core/simulation';
 import { computeFaultSpans } from './fault-spans.ts';
 
-const MAX_FRAMES = 20;
+const MAX_FRAMES_SHOWN = 20;
 const WIDTH_COLUMNS = 120;
 const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
@@ -48,7 +48,7 @@ export function drawRun(report: DrawableRun): string {
  */
 export function formatFrames(frames: readonly TracedFrame[], story: readonly StoryStep[] = []): string[] {
   if (hasProgramActions(story)) return [];
-  const lines = frames.slice(0, MAX_FRAMES).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
+  const lines = frames.slice(0, MAX_FRAMES_SHOWN).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
     const arrivals = delaysUs.map((delayUs) => `${delayUs / 1_000} ms`).join(' and ');
     const outcome = delaysUs.length === 0 ? 'is lost' : `arrives after ${arrivals}`;
     const since = sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`;
@@ -60,14 +60,14 @@ export function formatFrames(frames: readonly TracedFrame[], story: readonly Sto
 
 function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   const { history, faultTimes, story = [] } = report;
-  const operations = withMembers(pairOperations(history), history, story);
+  const operations = selectRelevantOperations(pairOperations(history), history, story);
   const violation = findViolation(report, operations);
   const timesUs = history.map(({ time }) => time);
   return { operations, violation, timesUs, faults: computeFaultSpans(faultTimes) };
 }
 
 /** Keeps the operations that occur in the explanation, and adds the member to which each was sent. */
-function withMembers(
+function selectRelevantOperations(
   operations: readonly DrawnOperation[],
   history: readonly HistoryEvent[],
   story: readonly StoryStep[],

@@ -3,8 +3,8 @@
  */
 import type { Terminal } from '../terminal.ts';
 
-const REWRITE_EVERY_MS = 200;
-const LINE_EVERY_MS = 10_000;
+const TTY_INTERVAL_MS = 200;
+const NON_TTY_INTERVAL_MS = 10_000;
 
 interface Screen {
   readonly isTTY?: boolean;
@@ -23,7 +23,7 @@ export class ProgressLine {
     this.#terminal = terminal;
     this.#screen = screen;
     this.#getText = getText;
-    this.#timer = setInterval(() => this.#show(), screen.isTTY === true ? REWRITE_EVERY_MS : LINE_EVERY_MS);
+    this.#timer = setInterval(() => this.#show(), screen.isTTY === true ? TTY_INTERVAL_MS : NON_TTY_INTERVAL_MS);
     this.#timer.unref();
   }
 

@@ -6,66 +6,66 @@ import { type ProtocolTypes, type Scenario, SEARCHES, type SearchName, searchOf 
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 
 export type ScenarioSource =
-  | { readonly type: 'builtIn'; readonly name: BuiltIn }
+  | { readonly type: 'builtIn'; readonly name: BuiltInName }
   /** `path` is absolute. */
-  | { readonly type: 'file'; readonly path: string; readonly exported: string };
+  | { readonly type: 'file'; readonly path: string; readonly exportName: string };
 
-export type BuiltIn = SearchName;
+export type BuiltInName = SearchName;
 
 /** A scenario of any protocol. */
 export type AnyScenario = Scenario<ProtocolTypes>;
 
-export const BUILT_INS = Object.keys(SEARCHES).sort() as BuiltIn[];
+export const BUILT_IN_NAMES = Object.keys(SEARCHES).sort() as BuiltInName[];
 
 export interface ScenarioFlags {
-  readonly protocol?: BuiltIn;
+  readonly protocol?: BuiltInName;
   readonly scenario?: string;
   readonly export?: string;
 }
 
 /** Returns the scenario that the flags choose. Default: Raft. Throws for contradictory flags. */
-export function resolveScenarioSource({ protocol, scenario, export: exported }: ScenarioFlags): ScenarioSource {
+export function resolveScenarioSource({ protocol, scenario, export: exportName }: ScenarioFlags): ScenarioSource {
   if (scenario === undefined) {
-    if (exported !== undefined)
+    if (exportName !== undefined)
       throw usageError('--export requires --scenario, because it names an export of that file.');
     return { type: 'builtIn', name: protocol ?? 'raft' };
   }
   if (protocol !== undefined) throw usageError('Use either --protocol or --scenario, not both.');
   const path = resolve(scenario);
   if (!existsSync(path)) throw usageError(`${scenario} does not exist. Use a module that exports a scenario.`);
-  return { type: 'file', path, exported: exported ?? 'default' };
+  return { type: 'file', path, exportName: exportName ?? 'default' };
 }
 
 /** Returns the flags that select this scenario, for a command that reproduces the run. */
 export function toScenarioFlags(source: ScenarioSource): string[] {
   if (source.type === 'builtIn') return ['--protocol', source.name];
-  const { path, exported } = source;
-  return ['--scenario', path, ...(exported === 'default' ? [] : ['--export', exported])];
+  const { path, exportName } = source;
+  return ['--scenario', path, ...(exportName === 'default' ? [] : ['--export', exportName])];
 }
 
 /** Splits scenario flags that were joined with spaces, as resume files store them. The path may contain spaces. */
 export function splitFlags(text: string): string[] {
-  const [, flag = '--scenario', value = text, exported] =
+  const [, flag = '--scenario', value = text, exportName] =
     /^(--protocol|--scenario) (.*?)(?: --export (\S+))?$/s.exec(text) ?? [];
-  return [flag, value, ...(exported === undefined ? [] : ['--export', exported])];
+  return [flag, value, ...(exportName === undefined ? [] : ['--export', exportName])];
 }
 
 /** Imports the scenario. Throws a `CommandError` that explains what is wrong with the module. */
 export async function loadScenario(source: ScenarioSource): Promise<AnyScenario> {
   if (source.type === 'builtIn') return searchOf(source.name);
-  const { path, exported } = source;
+  const { path, exportName } = source;
   let module: Readonly<Record<string, unknown>>;
   try {
     module = await import(pathToFileURL(path).href);
   } catch (cause) {
     throw usageError(`Cannot load ${path}: ${messageOf(cause)}`, cause);
   }
-  const candidate = module[exported];
+  const candidate = module[exportName];
   if (isScenario(candidate)) return candidate;
   const names = Object.keys(module).filter((name) => isScenario(module[name]));
   const hint = names.length === 0 ? 'nor is any other export' : `use --export with one of: ${names.join(', ')}`;
   throw usageError(
-    `${path}: the export "${exported}" is not a scenario made with scenario() from @polder/testing (${hint})`,
+    `${path}: the export "${exportName}" is not a scenario made with scenario() from @polder/testing (${hint})`,
   );
 }
 

@@ -2,7 +2,7 @@
 import { parseTrace } from '@polder/core/simulation';
 import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { describe, expect, test } from 'vitest';
-import { BUILT_INS, loadScenario } from './scenarios.ts';
+import { BUILT_IN_NAMES, loadScenario } from './scenarios.ts';
 
 const FOLDER = 'test/traces/';
 const traces = listRepositoryPaths().filter((path) => path.startsWith(FOLDER) && path.endsWith('.trace.json'));
@@ -19,7 +19,7 @@ describe('the trace corpus', () => {
     test(`${path} no longer violates any invariant`, async () => {
       const trace = parseTrace(readRepoFile(path));
       expect(trace.violation, 'a corpus trace must record the invariant that it once violated').not.toBeNull();
-      const name = BUILT_INS.find((builtIn) => builtIn === trace.scenario);
+      const name = BUILT_IN_NAMES.find((builtIn) => builtIn === trace.scenario);
       if (name === undefined) throw new Error(`no built-in scenario is called ${trace.scenario}`);
       const scenario = await loadScenario({ type: 'builtIn', name });
       expect(scenario.replay(trace).violation).toBeNull();

@@ -2,7 +2,7 @@ import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
@@ -20,7 +20,7 @@ export function addSnapshot(program: Command, terminal: Terminal): void {
       '\nThe file has a Polder-specific format. For a file that etcdctl can read, see "polder snapshot export".',
     )
     .action((file: string, options: ClusterFlags & { member?: string }) =>
-      saveSnapshot(locate(options), file, options.member, terminal),
+      saveSnapshot(locateCluster(options), file, options.member, terminal),
     );
   snapshot
     .command('status <file>')

@@ -6,7 +6,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { newPlan, type Plan } from '../up/plan.ts';
+import { type ClusterPlan, planNewCluster } from '../up/plan.ts';
 import { inspectSnapshot } from './inspect.ts';
 
 export interface RestoreFlags {
@@ -37,7 +37,7 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
       'Use either --members, for a cluster on this machine, or --name, for a single member.',
     );
   }
-  const directoryExisted = await expectEmpty(directory);
+  const directoryExisted = await assertEmptyDirectory(directory);
   const { revision, keys } = await inspectSnapshot(file);
   const description = `${keys} keys at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
@@ -46,7 +46,7 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
     terminal.progress(`Restored ${description} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
     return;
   }
-  const plan = await newPlan(members, options.basePort);
+  const plan = await planNewCluster(members, options.basePort);
   await restoreOrCleanUp(directory, directoryExisted, () =>
     restoreAll(directory, plan, { file, consensus, bumpRevision }),
   );
@@ -58,7 +58,7 @@ export async function restoreSnapshot(file: string, options: RestoreFlags, termi
 
 async function restoreAll(
   directory: string,
-  plan: Plan,
+  plan: ClusterPlan,
   source: { readonly file: string; readonly consensus: string; readonly bumpRevision: number },
 ): Promise<void> {
   makeDirectory(directory);
@@ -98,7 +98,7 @@ async function removeRestored(directory: string, directoryExisted: boolean): Pro
 }
 
 /** Throws if the directory has files. Returns whether it exists. */
-async function expectEmpty(directory: string): Promise<boolean> {
+async function assertEmptyDirectory(directory: string): Promise<boolean> {
   let names: string[] = [];
   try {
     names = await listFiles(directory);

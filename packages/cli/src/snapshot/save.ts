@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { memberClientFor } from '../cluster/clients.ts';
+import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -16,12 +16,12 @@ const IDLE_TIMEOUT_MS = 60_000;
 
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */
 export async function saveSnapshot(
-  located: LocatedCluster,
+  cluster: LocatedCluster,
   file: string,
   member: string | undefined,
   terminal: Terminal,
 ): Promise<void> {
-  const { name, url } = await chooseSource(located, member);
+  const { name, url } = await chooseSource(cluster, member);
   const tempPath = `${file}.${randomBytes(4).toString('hex')}.part`;
   try {
     const sha256 = await download(url, tempPath);
@@ -66,7 +66,7 @@ async function download(url: string, tempPath: string): Promise<string> {
     IDLE_TIMEOUT_MS,
   );
   try {
-    return await receive(url, tempPath, idleTimeout.signal, () => timer.refresh());
+    return await streamToFile(url, tempPath, idleTimeout.signal, () => timer.refresh());
   } finally {
     clearTimeout(timer);
   }
@@ -81,8 +81,8 @@ function parseErrorCode(body: string): unknown {
   }
 }
 
-async function receive(url: string, tempPath: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
-  const response = await memberClientFor(url).fetch('/polder/snapshot', { asUser: true, signal });
+async function streamToFile(url: string, tempPath: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
+  const response = await createMemberClient(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
     const needsRoot = response.status === 401 || parseErrorCode(text) === 'PermissionDenied';

@@ -63,7 +63,7 @@ async function stopCluster(): Promise<void> {
 }
 
 /** Writes keys 0 to 29, ten of them twice, and deletes one. */
-async function fill(): Promise<void> {
+async function populateStore(): Promise<void> {
   const status = JSON.parse(await polder('status', '--json')) as { members: { clientUrl: string }[] };
   const client = new Etcd3({ hosts: status.members.map(({ clientUrl }) => clientUrl) });
   try {
@@ -85,7 +85,7 @@ afterAll(async () => {
 describe('polder snapshot', () => {
   it('saves a running cluster, summarizes the file, and restores it to a new cluster', async () => {
     await startCluster('--members', '1', '--data', pathTo('old'));
-    await fill();
+    await populateStore();
     const valuesBefore = await polder('get', 'key', '--prefix');
     await polder('snapshot', 'save', pathTo('backup'));
     const summary = JSON.parse(await polder('snapshot', 'status', pathTo('backup'), '--json'));

@@ -11,13 +11,13 @@ import { expectEventually, type Step } from '../chaos/script.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { formatMs } from '../terminal.ts';
-import { newPlan } from '../up/plan.ts';
+import { planNewCluster } from '../up/plan.ts';
 import { ExternalMember } from './external-member.ts';
 
 /** The smallest cluster that tolerates one Byzantine member. */
-const MEMBERS = 4;
+const MEMBER_COUNT = 4;
 /** Number of writes by each honest member. */
-const WRITES = 4;
+const WRITES_PER_MEMBER = 4;
 const TIMEOUT_MS = 5_000;
 
 /** The first step starts the members. Call `close` after the last one. */
@@ -26,23 +26,23 @@ export class ByzantineSteps {
   readonly steps: readonly Step<ClusterFault>[] = [
     {
       description: 'PBFT: one of four members is Byzantine',
-      do: async () => {
+      getFaults: async () => {
         await this.#start();
         await this.#clients.writeUntilAcknowledged(this.cluster.members.slice(0, 1), TIMEOUT_MS);
-        return this.#corrupt(await this.#findPrimary());
+        return this.#makeByzantine(await this.#findPrimary());
       },
-      expects: (corruptedMs) => this.#expectLinearizable(corruptedMs),
+      verify: (corruptedAtMs) => this.#expectLinearizable(corruptedAtMs),
     },
     {
       description: 'two of four are Byzantine, one too many',
-      do: () => this.#corruptTwo(),
-      expects: () => this.#expectViolation(),
+      getFaults: () => this.#makeTwoByzantine(),
+      verify: () => this.#expectViolation(),
     },
   ];
   readonly #clients = new Clients(this.cluster.members, '');
   #runningMembers: readonly Member[] = [];
   /** The Byzantine members. The first one was the primary when it was corrupted. */
-  #byzantine: readonly ClusterMember[] = [];
+  #byzantineMembers: readonly ClusterMember[] = [];
 
   async close(): Promise<void> {
     await Promise.all(this.#runningMembers.map((member) => member.close({ handOver: false })));
@@ -51,15 +51,15 @@ export class ByzantineSteps {
   async #start(): Promise<void> {
     // Import the server lazily, so that commands other than the tour do not load it.
     const { startMember } = await import('@polder/server');
-    const { cluster, members } = await newPlan(MEMBERS, undefined);
-    const pairs = members.map(() => generateKeyPairSync('ed25519'));
+    const { cluster, members } = await planNewCluster(MEMBER_COUNT, undefined);
+    const keyPairs = members.map(() => generateKeyPairSync('ed25519'));
     const publicKeys = Object.fromEntries(
-      members.map(({ name }, i) => [name, pairs[i]?.publicKey.export({ format: 'pem', type: 'spki' }) as string]),
+      members.map(({ name }, i) => [name, keyPairs[i]?.publicKey.export({ format: 'pem', type: 'spki' }) as string]),
     );
     const addresses = members.map(({ pid: _pid, ...address }) => address);
     this.#runningMembers = await Promise.all(
       members.map(({ name }, i) => {
-        const privateKey = pairs[i]?.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
+        const privateKey = keyPairs[i]?.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
         const signing = { privateKey, publicKeys };
         return startMember({ cluster, name, members: addresses, consensus: 'pbft', signing, breakable: true });
       }),
@@ -67,41 +67,41 @@ export class ByzantineSteps {
     this.cluster.members.push(...members.map((entry) => new ExternalMember(entry, clientUrl({}, entry), null)));
   }
 
-  async #expectLinearizable(corruptedMs: number): Promise<string> {
+  async #expectLinearizable(corruptedAtMs: number): Promise<string> {
     const honest = this.#listHonest();
     await Promise.all(
       honest.map(async (writer, i) => {
-        for (let count = 0; count < WRITES; count++) {
+        for (let count = 0; count < WRITES_PER_MEMBER; count++) {
           const { key } = await this.#clients.writeUntilAcknowledged([writer], TIMEOUT_MS);
           await this.#clients.readWithRetries(honest[(i + 1) % honest.length] as ClusterMember, key);
         }
       }),
     );
     const newPrimary = await this.#findPrimary();
-    const duration = formatMs(performance.now() - corruptedMs);
+    const duration = formatMs(performance.now() - corruptedAtMs);
     const { history } = this.#clients;
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
     const { length } = history.filter(({ type }) => type === 'ok');
-    return `${formatNames(this.#byzantine)}, the primary, sends conflicting messages; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
+    return `${formatNames(this.#byzantineMembers)}, the primary, sends conflicting messages; then ${newPrimary.name} leads, and after ${duration} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
   }
 
   /**
    * Corrupts the primary and one member whose ID has the opposite parity. An equivocating member sends one message to
    * members with even IDs, and a conflicting one to the rest.
    */
-  async #corruptTwo(): Promise<ClusterFault[]> {
+  async #makeTwoByzantine(): Promise<ClusterFault[]> {
     const primary = await this.#findPrimary();
     const accomplice = this.cluster.members.find((member) => !hasSameIdParity(member, primary));
-    return this.#corrupt(primary, accomplice as ClusterMember);
+    return this.#makeByzantine(primary, accomplice as ClusterMember);
   }
 
   /** Retries until the clients' history violates linearizability, and returns the checker's explanation. */
   #expectViolation(): Promise<string> {
     const attempt = async (): Promise<string | null> => {
       // The primary may have changed since the last attempt.
-      for (const fault of await this.#corruptTwo()) await this.cluster.apply(fault);
-      const [primary] = this.#byzantine as [ClusterMember];
+      for (const fault of await this.#makeTwoByzantine()) await this.cluster.apply(fault);
+      const [primary] = this.#byzantineMembers as [ClusterMember];
       const [writer, reader] = [true, false].map((isSame) =>
         this.#listHonest().find((member) => hasSameIdParity(member, primary) === isSame),
       ) as [ClusterMember, ClusterMember];
@@ -112,21 +112,22 @@ export class ByzantineSteps {
         );
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
-      return `${formatNames(this.#byzantine)} equivocate, and the history is no longer linearizable. The checker: "${violation.sentence}"`;
+      return `${formatNames(this.#byzantineMembers)} equivocate, and the history is no longer linearizable. The checker: "${violation.sentence}"`;
     };
     return expectEventually(attempt, () => 'the Byzantine members have not caused a violation');
   }
 
   /** Returns no fault if exactly these members are already Byzantine. */
-  #corrupt(...byzantine: readonly ClusterMember[]): ClusterFault[] {
+  #makeByzantine(...byzantine: readonly ClusterMember[]): ClusterFault[] {
     const isNew =
-      byzantine.length !== this.#byzantine.length || byzantine.some((member) => !this.#byzantine.includes(member));
-    this.#byzantine = byzantine;
+      byzantine.length !== this.#byzantineMembers.length ||
+      byzantine.some((member) => !this.#byzantineMembers.includes(member));
+    this.#byzantineMembers = byzantine;
     return isNew ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
   }
 
   #listHonest(): ClusterMember[] {
-    return this.cluster.members.filter((member) => !this.#byzantine.includes(member));
+    return this.cluster.members.filter((member) => !this.#byzantineMembers.includes(member));
   }
 
   /**

@@ -11,21 +11,21 @@ export class ExternalMember implements ClusterMember {
   readonly id: number;
   readonly name: string;
   readonly url: string;
-  readonly #local: LocalCluster | null;
+  readonly #localCluster: LocalCluster | null;
 
   /** `local` controls the member's process. Without it, only network faults can be injected. */
   constructor({ id, name }: Pick<ClusterMember, 'id' | 'name'>, url: string, local: LocalCluster | null) {
     this.id = id;
     this.name = name;
     this.url = url;
-    this.#local = local;
+    this.#localCluster = local;
   }
 
   async apply(fault: MemberFault): Promise<string | null> {
     const isKill = fault.type === 'crash' && !fault.power;
-    if (this.#local === null || !(isKill || fault.type === 'restart'))
+    if (this.#localCluster === null || !(isKill || fault.type === 'restart'))
       return `this fault requires a member started by "polder chaos"`;
-    await sendControlRequest(this.#local, isKill ? 'fail' : 'recover', this.name);
+    await sendControlRequest(this.#localCluster, isKill ? 'fail' : 'recover', this.name);
     return null;
   }
 
@@ -36,17 +36,17 @@ export class ExternalMember implements ClusterMember {
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
     const faults = rules.filter(({ mode }) => mode !== 'clear');
     try {
-      await postLinks(this, [{ peer: '*', direction: 'both', mode: 'clear' }, ...faults], this.#local);
+      await postLinks(this, [{ peer: '*', direction: 'both', mode: 'clear' }, ...faults], this.#localCluster);
     } catch (error) {
       if (faults.length > 0 || (await this.#isReachable())) throw error;
     }
   }
 
   async revive(): Promise<void> {
-    if (this.#local === null || (await this.#isReachable())) return;
+    if (this.#localCluster === null || (await this.#isReachable())) return;
     // The member is either paused or dead, so send both commands. The one that does not apply is rejected harmlessly.
-    await sendControlRequest(this.#local, 'resume', this.name).catch(() => undefined);
-    await sendControlRequest(this.#local, 'recover', this.name).catch(() => undefined);
+    await sendControlRequest(this.#localCluster, 'resume', this.name).catch(() => undefined);
+    await sendControlRequest(this.#localCluster, 'recover', this.name).catch(() => undefined);
     if ((await pollUntil(() => this.#isReachable())) !== null) return;
     throw new CommandError(ExitCode.noCluster, `Not all members answer. Check: ${polderCommand()} status`);
   }

@@ -1,16 +1,16 @@
 import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
-import { type ClusterFlags, locate } from '../cluster/locate.ts';
+import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 import { Tour } from './tour.ts';
 
-export function addTour(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+export function addTour(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = clusterCommand(program, 'tour')
     .description('inject faults into a cluster step by step, and check that no data is lost')
     .action(async (options: ClusterFlags) => {
-      const { local } = locate(options);
+      const { local } = locateCluster(options);
       if (local === null) {
         throw new CommandError(
           ExitCode.unknown,
@@ -18,7 +18,7 @@ export function addTour(program: Command, terminal: Terminal, setExit: (code: Ex
         );
       }
       const passed = await new Tour(local, terminal).run();
-      setExit(passed ? ExitCode.ok : ExitCode.failure);
+      setExitCode(passed ? ExitCode.ok : ExitCode.failure);
     });
   withExitCodes(command, {
     0: 'every step passed',

@@ -1,7 +1,7 @@
 /** Runs the register steps of the tour with three in-process members. */
 import { LocalNetwork, type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { RegisterSteps, type Side } from './register-steps.ts';
+import { type PartitionSide, RegisterSteps } from './register-steps.ts';
 
 const network = new LocalNetwork();
 const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
@@ -17,7 +17,11 @@ afterAll(async () => {
   await Promise.all(runningMembers.map((member) => member.close({ handOver: false })));
 });
 
-const createSide = (index: number, size: number): Side => ({ name: `m${index + 1}`, url: urls[index] ?? '', size });
+const createSide = (index: number, size: number): PartitionSide => ({
+  name: `m${index + 1}`,
+  url: urls[index] ?? '',
+  size,
+});
 
 test('shows each level on both sides of a partition, and convergence after it heals', async () => {
   const registerSteps = new RegisterSteps('tour/register');
@@ -34,9 +38,9 @@ test('shows each level on both sides of a partition, and convergence after it he
   }
   expect(rows.at(-2)).toMatch(/^strong +NoMajority after \d+ ms: not applied +written in \d+ ms by 2, 3, and read/);
   expect(rows.at(-1)).toMatch(/^strong, else eventual +written at eventual in \d+ ms by 1, and read +written in/);
-  const healedMs = performance.now();
+  const healedAtMs = performance.now();
   network.heal('m1');
-  expect(await registerSteps.waitForConvergence(urls, healedMs)).toMatch(
+  expect(await registerSteps.waitForConvergence(urls, healedAtMs)).toMatch(
     /^after \d+ ms all 3 hold "strong, else eventual at m1"/,
   );
 });

@@ -4,23 +4,23 @@
  */
 import type { RegisterAnswer, Reply } from '@polder/client/polder';
 import { expectEventually } from '../chaos/script.ts';
-import { memberClientFor } from '../cluster/clients.ts';
+import { createMemberClient } from '../cluster/clients.ts';
 import { formatTable } from '../terminal.ts';
 
-export interface Side {
+export interface PartitionSide {
   /** The member that receives the requests of this side. */
   readonly name: string;
   readonly url: string;
   readonly size: number;
 }
 
-interface Level {
+interface RequestedLevel {
   readonly level: string;
   readonly degradeTo?: string;
 }
 
 /** From the weakest to the strongest, so that durable writes replace volatile ones. */
-const LEVELS: readonly Level[] = [
+const LEVELS: readonly RequestedLevel[] = [
   { level: 'weak' },
   { level: 'eventual' },
   { level: 'causal' },
@@ -30,11 +30,11 @@ const LEVELS: readonly Level[] = [
 /** Time limit for strong requests that must fail. Short, to keep the tour short. */
 const MINORITY_TIMEOUT_MS = 800;
 const TIMEOUT_MS = 5_000;
-const ATTEMPTS = 5;
+const MAX_ATTEMPTS = 5;
 
 export class RegisterSteps {
   readonly #key: string;
-  readonly #sessions = new Map<string, string>();
+  readonly #sessionTokensByUrl = new Map<string, string>();
 
   constructor(key: string) {
     this.#key = key;
@@ -58,12 +58,12 @@ export class RegisterSteps {
    * Returns a table with a row for each level and a column for each side. Throws if a side violates the guarantee of a
    * level.
    */
-  async testDuringPartition(smaller: Side, larger: Side): Promise<string> {
-    const sides = await Promise.all([this.#testSide(smaller, false), this.#testSide(larger, true)]);
-    const total = smaller.size + larger.size;
+  async testDuringPartition(minority: PartitionSide, majority: PartitionSide): Promise<string> {
+    const sides = await Promise.all([this.#testSide(minority, false), this.#testSide(majority, true)]);
+    const total = minority.size + majority.size;
     const headers = [
       'write at',
-      ...[smaller, larger].map(({ name, size }) => `${name}, on the side of ${size} of ${total}`),
+      ...[minority, majority].map(({ name, size }) => `${name}, on the side of ${size} of ${total}`),
     ];
     const rows = LEVELS.map((requestedLevel, i) => [
       formatLevel(requestedLevel),
@@ -73,11 +73,11 @@ export class RegisterSteps {
   }
 
   /** Waits until all members return the same value at level eventual, and strong reads agree. */
-  waitForConvergence(urls: readonly string[], healedMs: number): Promise<string> {
+  waitForConvergence(urls: readonly string[], healedAtMs: number): Promise<string> {
     let values: (string | null)[] = [];
     const checkAgreement = async (): Promise<string | null> => {
       values = await Promise.all(urls.map((url) => this.#read(url, 'eventual')));
-      const waitedMs = Math.round(performance.now() - healedMs);
+      const waitedMs = Math.round(performance.now() - healedAtMs);
       const [first = null] = values;
       if (first === null || values.some((value) => value !== first)) return null;
       const strongValues = await Promise.all(urls.map((url) => this.#read(url, 'strong')));
@@ -87,32 +87,36 @@ export class RegisterSteps {
     return expectEventually(checkAgreement, () => `the members differ: ${values.join(', ')}`);
   }
 
-  async #testSide(side: Side, hasMajority: boolean): Promise<string[]> {
+  async #testSide(side: PartitionSide, hasMajority: boolean): Promise<string[]> {
     const cells: string[] = [];
     for (const requestedLevel of LEVELS) cells.push(await this.#testLevel(side, hasMajority, requestedLevel));
     return cells;
   }
 
-  async #testLevel({ name, url }: Side, hasMajority: boolean, requestedLevel: Level): Promise<string> {
+  async #testLevel(
+    { name, url }: PartitionSide,
+    hasMajority: boolean,
+    requestedLevel: RequestedLevel,
+  ): Promise<string> {
     const value = `${formatLevel(requestedLevel)} at ${name}`;
     const startMs = performance.now();
     const timeoutMs = hasMajority ? TIMEOUT_MS : MINORITY_TIMEOUT_MS;
-    const expected =
+    const expectedLevel =
       hasMajority || requestedLevel.level !== 'strong' ? requestedLevel.level : (requestedLevel.degradeTo ?? null);
     let reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     // Retries, because a request that falls back to a weaker level gets only half of the time limit, which a busy
     // machine may exceed.
-    for (let attempt = 1; attempt < ATTEMPTS && reply.type === 'refused' && expected !== null; attempt++) {
+    for (let attempt = 1; attempt < MAX_ATTEMPTS && reply.type === 'refused' && expectedLevel !== null; attempt++) {
       reply = await this.#request(url, 'write', { ...requestedLevel, value }, timeoutMs);
     }
     const duration = `${Math.round(performance.now() - startMs)} ms`;
     if (reply.type === 'refused') {
       const { code, outcome } = reply.refusal;
-      if (expected !== null || outcome !== 'notApplied') throw new Error(`${value}: ${code}, ${outcome}`);
+      if (expectedLevel !== null || outcome !== 'notApplied') throw new Error(`${value}: ${code}, ${outcome}`);
       return `${code} after ${duration}: not applied`;
     }
     const { level, reached } = reply.answer;
-    if (level !== expected) throw new Error(`${value}: served at ${level} without a majority`);
+    if (level !== expectedLevel) throw new Error(`${value}: served at ${level} without a majority`);
     const actual = await this.#read(url, level);
     if (actual !== value) throw new Error(`${name} read ${actual} at ${level} after "${value}" was written`);
     return `${level === requestedLevel.level ? 'written' : `written at ${level}`} in ${duration} by ${reached.join(', ')}, and read`;
@@ -130,17 +134,21 @@ export class RegisterSteps {
     request: object,
     timeoutMs = TIMEOUT_MS,
   ): Promise<Reply<RegisterAnswer>> {
-    const token = this.#sessions.get(url) ?? '';
-    const reply = await memberClientFor(url).askRegisters(operation, { key: this.#key, token, ...request }, timeoutMs);
+    const token = this.#sessionTokensByUrl.get(url) ?? '';
+    const reply = await createMemberClient(url).askRegisters(
+      operation,
+      { key: this.#key, token, ...request },
+      timeoutMs,
+    );
     if (reply.type === 'answered') this.#saveSessionToken(url, reply.answer);
     return reply;
   }
 
   #saveSessionToken(url: string, { token }: RegisterAnswer): void {
-    if (token !== undefined) this.#sessions.set(url, token);
+    if (token !== undefined) this.#sessionTokensByUrl.set(url, token);
   }
 }
 
-function formatLevel({ level, degradeTo }: Level): string {
+function formatLevel({ level, degradeTo }: RequestedLevel): string {
   return degradeTo === undefined ? level : `${level}, else ${degradeTo}`;
 }

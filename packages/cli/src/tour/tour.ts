@@ -8,26 +8,33 @@ import { formatHistory } from '@polder/core/checkers';
 import { Clients } from '../chaos/clients.ts';
 import { Cluster, type ClusterFault, type ClusterMember } from '../chaos/cluster.ts';
 import { linksBetween } from '../chaos/links.ts';
-import { expectEventually, LIMIT_MS, type Outcome, pollUntil, runScript, type Step } from '../chaos/script.ts';
+import {
+  DEFAULT_WAIT_MS,
+  expectEventually,
+  pollUntil,
+  runScript,
+  type Step,
+  type StepOutcome,
+} from '../chaos/script.ts';
 import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
-import { type LocalCluster, startCommand } from '../cluster/local-cluster.ts';
+import { formatStartCommand, type LocalCluster } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { formatMs, type Terminal } from '../terminal.ts';
 import { ByzantineSteps } from './byzantine-steps.ts';
 import { ExternalMember } from './external-member.ts';
-import { RegisterSteps, type Side } from './register-steps.ts';
+import { type PartitionSide, RegisterSteps } from './register-steps.ts';
 
 const MINORITY_TIMEOUT_MS = 3_000;
-const CONTENTS_TIMEOUT_MS = 6_000;
+const RANGE_READ_TIMEOUT_MS = 6_000;
 /** Time without faults between the steps, so that the history also has quiet periods. */
 const PAUSE_BETWEEN_STEPS_MS = 4_000;
 
 type Members = readonly [ClusterMember, ...ClusterMember[]];
 
 export class Tour {
-  readonly #local: LocalCluster;
+  readonly #localCluster: LocalCluster;
   readonly #cluster: Cluster;
   readonly #terminal: Terminal;
   readonly #runId = Date.now().toString(36);
@@ -39,11 +46,11 @@ export class Tour {
   #sides: { readonly minority: Members; readonly majority: Members } | null = null;
   #registerConvergence = Promise.resolve('');
   #stepCount = 0;
-  #failedSteps = 0;
+  #failedStepCount = 0;
 
   constructor(local: LocalCluster, terminal: Terminal) {
     const { file } = local;
-    this.#local = local;
+    this.#localCluster = local;
     this.#terminal = terminal;
     this.#cluster = new Cluster(file.members.map((entry) => new ExternalMember(entry, clientUrl(file, entry), local)));
     this.#clients = new Clients(this.#cluster.members, this.#prefix);
@@ -51,8 +58,8 @@ export class Tour {
 
   /** Returns whether every step passed and the history is linearizable. */
   async run(): Promise<boolean> {
-    if (!this.#local.file.breakable) {
-      const command = startCommand(this.#local, true);
+    if (!this.#localCluster.file.breakable) {
+      const command = formatStartCommand(this.#localCluster, true);
       const text = `The tour stops members on purpose, so the cluster must allow it: ${command}`;
       throw new CommandError(ExitCode.failure, text);
     }
@@ -69,7 +76,7 @@ export class Tour {
     await pollUntil(() => hasEnoughSuccesses(this.#clients.history));
     await this.#clients.pause();
     await this.#runSteps(this.#cluster, [
-      { description: 'every acknowledged write is there', expects: () => this.#expectNoLostWrites() },
+      { description: 'every acknowledged write is there', verify: () => this.#expectNoLostWrites() },
     ]);
     const passed = this.#checkAndReport();
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
@@ -79,41 +86,41 @@ export class Tour {
   }
 
   readonly #script: readonly Step<ClusterFault>[] = [
-    { description: 'elect a leader', expects: () => this.#expectLeaderKnown() },
-    { description: 'write a key at every member, read it at the others', expects: () => this.#expectWritesVisible() },
+    { description: 'elect a leader', verify: () => this.#expectLeaderKnown() },
+    { description: 'write a key at every member, read it at the others', verify: () => this.#expectWritesVisible() },
     {
       description: 'kill -9 the leader (process death)',
       afterMs: PAUSE_BETWEEN_STEPS_MS,
-      do: () => this.#killLeader(),
-      expects: (killedMs) => this.#expectFailover(killedMs),
+      getFaults: () => this.#killLeader(),
+      verify: (killedAtMs) => this.#expectFailover(killedAtMs),
     },
     {
       description: 'start it again on the same data',
       afterMs: PAUSE_BETWEEN_STEPS_MS,
-      do: () => [{ type: 'restart', member: this.#victim.id }],
-      expects: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back as a follower`),
+      getFaults: () => [{ type: 'restart', member: this.#victim.id }],
+      verify: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back as a follower`),
     },
     {
       description: 'cut off a minority that holds the leader',
-      do: () => this.#isolateLeader(),
-      expects: (cutMs) => this.#expectOnlyMajorityWrites(cutMs),
+      getFaults: () => this.#isolateLeader(),
+      verify: (partitionedAtMs) => this.#expectOnlyMajorityWrites(partitionedAtMs),
     },
-    { description: 'write one register at each level on both sides', expects: () => this.#expectLevelGuarantees() },
+    { description: 'write one register at each level on both sides', verify: () => this.#expectLevelGuarantees() },
     {
       description: 'heal the network: the members converge',
       afterMs: PAUSE_BETWEEN_STEPS_MS / 2,
-      do: () => [{ type: 'heal' }],
-      expects: (healedMs) => this.#expectConvergence(healedMs),
+      getFaults: () => [{ type: 'heal' }],
+      verify: (healedAtMs) => this.#expectConvergence(healedAtMs),
     },
     {
       description: 'the register converges',
-      expects: () => this.#registerConvergence.finally(() => this.#clients.start()),
+      verify: () => this.#registerConvergence.finally(() => this.#clients.start()),
     },
     {
       description: 'kill -9 every member (process death), start all',
       afterMs: PAUSE_BETWEEN_STEPS_MS,
-      do: () => this.#killAllAndStart(),
-      expects: async (startedMs) => {
+      getFaults: () => this.#killAllAndStart(),
+      verify: async (startedMs) => {
         const { memberName } = await this.#clients.writeUntilAcknowledged(this.#cluster.members);
         return `none answered; ${memberName} acknowledged the next write ${formatElapsed(startedMs)} after the start`;
       },
@@ -129,10 +136,10 @@ export class Tour {
   }
 
   /** Prints a step's summary line, followed by its table, if any. */
-  #printStep(description: string, { isOk, text, tookMs }: Outcome): void {
-    if (!isOk) this.#failedSteps++;
+  #printStep(description: string, { isOk, text, elapsedMs }: StepOutcome): void {
+    if (!isOk) this.#failedStepCount++;
     const label = isOk ? this.#terminal.style('green', 'ok  ') : this.#terminal.style('red', 'FAIL');
-    const duration = this.#terminal.style('dim', `(${formatMs(tookMs)})`);
+    const duration = this.#terminal.style('dim', `(${formatMs(elapsedMs)})`);
     const [sentence = '', ...table] = text.split('\n');
     this.#terminal.progress(`${label} ${++this.#stepCount}. ${description}: ${sentence} ${duration}`);
     for (const row of table) this.#terminal.progress(`        ${row}`);
@@ -140,14 +147,14 @@ export class Tour {
 
   #checkAndReport(): boolean {
     const { history } = this.#clients;
-    const path = join(this.#local.directory, `tour-${this.#runId}.jsonl`);
+    const path = join(this.#localCluster.directory, `tour-${this.#runId}.jsonl`);
     writeFileSync(path, formatHistory([...history]));
     const { passed, lines } = checkHistory(history);
     for (const line of lines) this.#terminal.progress(`     ${line}`);
     this.#terminal.progress(
       `     the history: ${path} (check it again with: ${polderCommand()} check ${shellWord(path)})`,
     );
-    return passed && this.#failedSteps === 0;
+    return passed && this.#failedStepCount === 0;
   }
 
   // ── what the steps do and expect ────────────────────────────────────────────────────────────────────────────
@@ -179,11 +186,11 @@ export class Tour {
     return this.#killedMember;
   }
 
-  async #expectFailover(killedMs: number): Promise<string> {
+  async #expectFailover(killedAtMs: number): Promise<string> {
     const { memberName } = await this.#clients.writeUntilAcknowledged(
       this.#cluster.members.filter((each) => each !== this.#victim),
     );
-    return `${this.#victim.name} is dead; ${memberName} acknowledged the next write after ${formatElapsed(killedMs)}`;
+    return `${this.#victim.name} is dead; ${memberName} acknowledged the next write after ${formatElapsed(killedAtMs)}`;
   }
 
   async #isolateLeader(): Promise<ClusterFault[]> {
@@ -204,12 +211,12 @@ export class Tour {
     return this.#sides;
   }
 
-  async #expectOnlyMajorityWrites(cutMs: number): Promise<string> {
+  async #expectOnlyMajorityWrites(partitionedAtMs: number): Promise<string> {
     const { minority, majority } = this.#partition;
-    const attempt = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
+    const minorityWrite = this.#clients.write(minority[0], MINORITY_TIMEOUT_MS);
     const { memberName } = await this.#clients.writeUntilAcknowledged(majority);
-    const gap = formatElapsed(cutMs);
-    if ((await attempt) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
+    const gap = formatElapsed(partitionedAtMs);
+    if ((await minorityWrite) !== null) throw new Error(`${minority[0].name} acknowledged a write without a majority`);
     const minorityNames = minority.map(({ name }) => name).join('+');
     return `${minorityNames} acknowledged no write; ${memberName} of the majority acknowledged one after ${gap}`;
   }
@@ -221,19 +228,19 @@ export class Tour {
   }
 
   /** Waits until all members have the same commit index, revision, and keys of this tour. */
-  async #expectConvergence(healedMs: number): Promise<string> {
+  async #expectConvergence(healedAtMs: number): Promise<string> {
     const { members } = this.#cluster;
     this.#registerConvergence = this.#registers.waitForConvergence(
       members.map(({ url }) => url),
-      healedMs,
+      healedAtMs,
     );
     // Suppresses an unhandled rejection. The next step awaits this promise and reports a failure.
     this.#registerConvergence.catch(() => undefined);
     await this.#clients.pause();
-    const problem = await this.#cluster.waitForConvergence(LIMIT_MS);
-    if (problem !== null) throw new Error(`not converged after ${LIMIT_MS / 1000} s: ${problem}`);
+    const problem = await this.#cluster.waitForConvergence(DEFAULT_WAIT_MS);
+    if (problem !== null) throw new Error(`not converged after ${DEFAULT_WAIT_MS / 1000} s: ${problem}`);
     const describeCommonState = async (): Promise<string | false> => {
-      const [first, ...statuses] = await this.#cluster.statuses();
+      const [first, ...statuses] = await this.#cluster.fetchStatuses();
       if (!first || statuses.some((each) => each?.commit !== first.commit || each.revision !== first.revision))
         return false;
       const [keys = [], ...contents] = await Promise.all(members.map((member) => this.#readContents(member)));
@@ -241,7 +248,7 @@ export class Tour {
       return `commit ${first.commit}, revision ${first.revision} and the same ${keys.length} keys`;
     };
     const state = await expectEventually(describeCommonState, () => 'the members differ in their revisions or keys');
-    return `after ${formatElapsed(healedMs)} all have ${state}`;
+    return `after ${formatElapsed(healedAtMs)} all have ${state}`;
   }
 
   /** Returns a line for each key of this tour that the member has. */
@@ -250,7 +257,7 @@ export class Tour {
     const rangeEnd = new TextEncoder().encode(`${this.#prefix.slice(0, -1)}0`); // '0' follows '/'
     return this.#clients.withClient(member, async (_, connection) => {
       const request = { key, rangeEnd, serializable: true };
-      const { kvs } = await connection.call('read', 'range', request, { timeout: CONTENTS_TIMEOUT_MS });
+      const { kvs } = await connection.call('read', 'range', request, { timeout: RANGE_READ_TIMEOUT_MS });
       return kvs.map((kv) => [kv.key.join(), kv.value.join(), kv.createRevision, kv.modRevision, kv.version].join(' '));
     });
   }
@@ -258,7 +265,8 @@ export class Tour {
   async #killAllAndStart(): Promise<ClusterFault[]> {
     const { members } = this.#cluster;
     await Promise.all(members.map(({ id }) => this.#cluster.apply({ type: 'crash', member: id, power: false })));
-    if ((await this.#cluster.statuses()).some((status) => status !== null)) throw new Error('a member still answers');
+    if ((await this.#cluster.fetchStatuses()).some((status) => status !== null))
+      throw new Error('a member still answers');
     return members.map(({ id }) => ({ type: 'restart', member: id }));
   }
 
@@ -270,7 +278,7 @@ export class Tour {
   }
 }
 
-function toSide(members: Members): Side {
+function toSide(members: Members): PartitionSide {
   return { name: members[0].name, url: members[0].url, size: members.length };
 }
 

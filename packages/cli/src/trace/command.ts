@@ -7,9 +7,9 @@ import { type QueryOptions, type Relation, traceChain, traceRelation } from './q
 import { summarizeTraces } from './summary.ts';
 import { JOIN_ADVICE, type TraceOptions } from './trace-file.ts';
 
-const MAX_LISTED = 50_000;
+const MAX_EVENT_LIMIT = 50_000;
 
-export function addTrace(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+export function addTrace(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const trace = program
     .command('trace')
     .description('find causes and effects in event logs with vector clocks (ShiViz format)');
@@ -19,7 +19,7 @@ export function addTrace(program: Command, terminal: Terminal, setExit: (code: E
     .action((path: string, options: TraceOptions & { json?: boolean }) => {
       const { text, exitCode } = summarizeTraces(path, options, options.json === true);
       terminal.data(text);
-      setExit(exitCode);
+      setExitCode(exitCode);
     });
   withExitCodes(summary, { 0: 'the clocks are valid', 1: 'a clock is malformed' });
   const descriptions: Record<Relation, string> = {
@@ -72,7 +72,7 @@ function addFileCommand(parent: Command, nameAndArguments: string): Command {
 function createLimitParser(minimum: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,7}$/.test(text) ? Number(text) : Number.NaN;
-    if (value >= minimum && value <= MAX_LISTED) return value;
-    throw new InvalidArgumentError(`It must be an integer from ${minimum} to ${MAX_LISTED}.`);
+    if (value >= minimum && value <= MAX_EVENT_LIMIT) return value;
+    throw new InvalidArgumentError(`It must be an integer from ${minimum} to ${MAX_EVENT_LIMIT}.`);
   };
 }

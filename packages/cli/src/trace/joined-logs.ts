@@ -11,7 +11,7 @@ interface Log {
   readonly events: { readonly text: string; readonly clock: Readonly<Record<string, number>> }[];
 }
 
-const EVENT = /^(\S+) (\{.*\}) \S+ \S+$/;
+const EVENT_HEADER = /^(\S+) (\{.*\}) \S+ \S+$/;
 
 /**
  * Joins the members' logs, and records the number of removed events in the trace label. Logs from other programs are
@@ -21,20 +21,20 @@ export function joinLogs(texts: readonly string[]): string {
   const logs = texts.map(parse).filter((log) => log !== null);
   if (logs.length < texts.length) return texts.map((text) => (text.endsWith('\n') ? text : `${text}\n`)).join('');
   const initialCount = countEvents(logs);
-  const lengths = new Map(logs.map(({ process, events }) => [process, events.length]));
-  const lacksCause = (log: Log): boolean => {
+  const eventCounts = new Map(logs.map(({ process, events }) => [process, events.length]));
+  const lastEventLacksCause = (log: Log): boolean => {
     const last = log.events.at(-1);
     const counts = Object.entries(last?.clock ?? {});
-    return counts.some(([process, number]) => number > (lengths.get(process) ?? Number.POSITIVE_INFINITY));
+    return counts.some(([process, number]) => number > (eventCounts.get(process) ?? Number.POSITIVE_INFINITY));
   };
   let hasChanged = true;
   while (hasChanged) {
     hasChanged = false;
     for (const log of logs) {
       // Clocks only grow, so if an event's causes are all present, so are those of earlier events.
-      while (log.events.length > 0 && lacksCause(log)) {
+      while (log.events.length > 0 && lastEventLacksCause(log)) {
         log.events.pop();
-        lengths.set(log.process, log.events.length);
+        eventCounts.set(log.process, log.events.length);
         hasChanged = true;
       }
     }
@@ -57,7 +57,7 @@ function parse(text: string): Log | null {
   const isComplete = lines.at(-1) === '';
   for (let lineIndex = 0; lineIndex + (isComplete ? 2 : 1) < lines.length; lineIndex += 2) {
     const [first = '', second = ''] = lines.slice(lineIndex, lineIndex + 2);
-    const match = EVENT.exec(first);
+    const match = EVENT_HEADER.exec(first);
     if (match === null) return null;
     process = match[1] ?? '';
     events.push({ text: `${first}\n${second}\n`, clock: parseClock(match[2] ?? '') });

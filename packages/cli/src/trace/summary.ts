@@ -3,7 +3,7 @@ import { ExitCode } from '../exit-code.ts';
 import { formatTable } from '../terminal.ts';
 import { formatClockProblem, readTraces, type TraceOptions } from './trace-file.ts';
 
-const SHOWN_RACES = 3;
+const MAX_RACES_SHOWN = 3;
 
 /** Summarizes every trace of the file. The exit code is 1 if any clock is malformed. */
 export function summarizeTraces(
@@ -60,7 +60,7 @@ function formatRaces(log: EventLog): string[] {
     `${total} races (pairs of concurrent events) on ${counts.length} of ${log.keys.length} keys, such as:`,
   ];
   for (const { key, first, second } of findRaces(log)) {
-    if (lines.length > SHOWN_RACES) break;
+    if (lines.length > MAX_RACES_SHOWN) break;
     lines.push(`  ${JSON.stringify(key)}: ${eventName(log.event(first))} and ${eventName(log.event(second))}`);
   }
   return lines;

@@ -16,13 +16,13 @@ import { joinLogs } from './joined-logs.ts';
 /** The file extension of the members' event logs. */
 export const EVENT_LOG_EXTENSION = '.shiviz';
 /** GoVector writes a file with this suffix for each process. */
-const GOVECTOR_ENDING = '-Log.txt';
+const GOVECTOR_SUFFIX = '-Log.txt';
 
 /** The advice for users who have one log per process. */
 export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';
 
 /** Errors that another --parser or --delimiter may fix. */
-const PATTERN_CODES = ['NoEvents', 'MalformedPattern', 'UnknownPattern'];
+const PATTERN_ERROR_CODES = ['NoEvents', 'MalformedPattern', 'UnknownPattern'];
 
 export interface TraceOptions extends Partial<ShiVizPatterns> {
   /** Selects a trace in the file, by label or by 1-based position. */
@@ -38,7 +38,7 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);
     if (!isExpected) throw cause;
     const flags =
-      cause instanceof PolderError && PATTERN_CODES.includes(cause.code) ? ' (see --parser and --delimiter)' : '';
+      cause instanceof PolderError && PATTERN_ERROR_CODES.includes(cause.code) ? ' (see --parser and --delimiter)' : '';
     throw new CommandError(ExitCode.unknown, `Cannot read ${path}: ${systemReason(cause)}${flags}`, { cause });
   }
 }
@@ -47,11 +47,11 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
 function readLogText(path: string): string {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
   const names = readdirSync(path).sort();
-  for (const ending of [EVENT_LOG_EXTENSION, GOVECTOR_ENDING]) {
+  for (const ending of [EVENT_LOG_EXTENSION, GOVECTOR_SUFFIX]) {
     const logs = names.filter((name) => name.endsWith(ending));
     if (logs.length > 0) return joinLogs(logs.map((name) => readTextFile(join(path, name))));
   }
-  const endings = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_ENDING}`;
+  const endings = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
   throw new CommandError(
     ExitCode.unknown,
     `${path} has no event logs (${endings}). If yours have other names, ${JOIN_ADVICE}`,

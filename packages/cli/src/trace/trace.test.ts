@@ -13,7 +13,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function createRecorder(): { out: string; progress: string; terminal: Terminal } {
+function captureOutput(): { out: string; progress: string; terminal: Terminal } {
   const captured = { out: '', progress: '' };
   const terminal: Terminal = {
     data: (text) => {
@@ -29,7 +29,7 @@ function createRecorder(): { out: string; progress: string; terminal: Terminal }
 }
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {
-  const captured = createRecorder();
+  const captured = captureOutput();
   const code = await runProgram(['trace', ...args], captured.terminal);
   return { code, out: captured.out, progress: captured.progress };
 }
@@ -130,7 +130,7 @@ test('chain prints the shortest chain, or exits with 1 and explains why there is
 
 test('diagram prints text to a pipe or with --text, and writes SVG from a terminal or with --output', async () => {
   const path = writeLog(writeShiViz([{ label: '', events: buildShopEvents() }]));
-  const captured = createRecorder();
+  const captured = captureOutput();
   traceDiagram(path, { limit: 10 }, captured.terminal, false);
   expect(captured.out).toContain('orders  stock  payments\n●       │      │         orders:1  send  asks both\n');
   traceDiagram(path, { limit: 10 }, captured.terminal, true);

@@ -28,7 +28,7 @@ export async function findFreePorts(count: number): Promise<number[]> {
  * Whether nothing listens on these ports. Also tries to connect, because on macOS a loopback bind succeeds even if the
  * port has a wildcard listener.
  */
-export async function areFree(ports: readonly number[]): Promise<boolean> {
+export async function arePortsFree(ports: readonly number[]): Promise<boolean> {
   for (const port of ports) {
     const server = await bindPort(port).catch(() => null);
     if (server === null) return false;
@@ -47,7 +47,7 @@ export async function lockPort(port: number): Promise<(() => void) | null> {
 }
 
 /** Throws if a port is taken. `explain` returns the error message. */
-export async function checkFree(
+export async function assertPortsFree(
   ports: readonly number[],
   explain: (port: number, reason: string) => string,
 ): Promise<void> {

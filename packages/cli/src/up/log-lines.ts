@@ -5,14 +5,14 @@ interface LogEntry {
   readonly err?: { readonly message?: unknown };
 }
 
-const SHOWN_LINES = 10;
+const TAIL_LINE_COUNT = 10;
 
 /** Returns the last messages of a log. Lines that are not JSON, such as Node's crash output, are kept unchanged. */
 export function formatLogTail(log: string): string {
   return log
     .split('\n')
     .filter((line) => line.trim() !== '')
-    .slice(-SHOWN_LINES)
+    .slice(-TAIL_LINE_COUNT)
     .map((line) => `  ${formatLogLine(line)}`)
     .join('\n');
 }

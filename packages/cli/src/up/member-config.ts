@@ -42,7 +42,7 @@ export function writeStartupConfig(
   const previous = relocatePaths(readConfig(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
   const defaultConfig = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
-  const config = { ...(previous ?? defaultConfig), ...buildStartFields(settings, member.name, previous) };
+  const config = { ...(previous ?? defaultConfig), ...buildPerStartFields(settings, member.name, previous) };
   // With auto-replace, list all current members. Otherwise a sole initial member that lost its directory after the
   // cluster had grown would bootstrap a second cluster.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
@@ -77,7 +77,7 @@ export function writeJoinerConfig(
   const file = { name, cluster, join: true, members: allAddresses, dataDirectory };
   writeConfig(directory, name, {
     ...file,
-    ...buildStartFields(
+    ...buildPerStartFields(
       { ...others, ...protocol, ...(firstMemberConfig.autoReplace === true ? { autoReplace: true } : {}) },
       name,
     ),
@@ -88,7 +88,7 @@ export function writeJoinerConfig(
  * Returns the fields that each start overwrites. The protocol, `autoReplace` and the register buckets (key prefixes
  * with their own consistency rules) persist if not given; the event log setting does not.
  */
-function buildStartFields(
+function buildPerStartFields(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
   previous: { readonly registers?: RegistersSettings } | null = null,
@@ -124,9 +124,14 @@ function buildStartFields(
  * file, it was placed elsewhere on purpose, and the paths stay unchanged.
  */
 function relocatePaths(config: { readonly dataDirectory?: string } | null, directory: string): object | null {
-  const data = config?.dataDirectory;
-  if (data === undefined || !isAbsolute(data) || !existsSync(join(directory, basename(data)))) return config;
-  const oldPrefix = dirname(data) + sep;
+  const dataDirectory = config?.dataDirectory;
+  if (
+    dataDirectory === undefined ||
+    !isAbsolute(dataDirectory) ||
+    !existsSync(join(directory, basename(dataDirectory)))
+  )
+    return config;
+  const oldPrefix = dirname(dataDirectory) + sep;
   const relocate = (_: string, value: unknown): unknown =>
     typeof value === 'string' && value.startsWith(oldPrefix) ? join(directory, value.slice(oldPrefix.length)) : value;
   return JSON.parse(JSON.stringify(config), relocate) as object;

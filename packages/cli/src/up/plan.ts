@@ -1,19 +1,19 @@
 /** The members of a new cluster on this machine, and their ports. */
 import { randomBytes } from 'node:crypto';
 import { type ClusterFile, DEFAULT_BASE_PORT } from '../cluster/cluster-file.ts';
-import { areFree, checkFree, findFreePorts, lockPort } from './free-ports.ts';
+import { arePortsFree, assertPortsFree, findFreePorts, lockPort } from './free-ports.ts';
 
 export const HOST = '127.0.0.1';
 
-export type Plan = Pick<ClusterFile, 'cluster' | 'members'>;
+export type ClusterPlan = Pick<ClusterFile, 'cluster' | 'members'>;
 
 /**
  * Plans a cluster with a unique name, on consecutive ports from `basePort`. If `basePort` is undefined or 0, any free
  * ports are used.
  */
-export async function newPlan(count: number, basePort: number | undefined): Promise<Plan> {
-  const ports = await choosePorts(count, basePort);
-  const members = Array.from({ length: count }, (_, index) => ({
+export async function planNewCluster(memberCount: number, basePort: number | undefined): Promise<ClusterPlan> {
+  const ports = await choosePorts(memberCount, basePort);
+  const members = Array.from({ length: memberCount }, (_, index) => ({
     name: `m${index + 1}`,
     id: index + 1,
     peerHost: HOST,
@@ -30,23 +30,23 @@ export async function newPlan(count: number, basePort: number | undefined): Prom
  * after this check, so two clusters that start together could both find the ports free. To prevent that, the port just
  * below the range serves as a lock.
  */
-export async function reserveDefaultPorts(members: number): Promise<boolean> {
+export async function reserveDefaultPorts(memberCount: number): Promise<boolean> {
   const unlock = await lockPort(DEFAULT_BASE_PORT - 1);
   if (unlock === null) return false;
-  if (await areFree(portsFrom(DEFAULT_BASE_PORT, members))) return true;
+  if (await arePortsFree(consecutivePorts(DEFAULT_BASE_PORT, memberCount))) return true;
   unlock();
   return false;
 }
 
 /** Each member uses two consecutive ports: the first for clients, the second for peers. */
-function portsFrom(base: number, members: number): number[] {
-  return Array.from({ length: members * 2 }, (_, index) => base + index);
+function consecutivePorts(base: number, memberCount: number): number[] {
+  return Array.from({ length: memberCount * 2 }, (_, index) => base + index);
 }
 
-async function choosePorts(members: number, base: number | undefined): Promise<number[]> {
-  if (base === undefined || base === 0) return findFreePorts(members * 2);
-  const ports = portsFrom(base, members);
-  await checkFree(
+async function choosePorts(memberCount: number, base: number | undefined): Promise<number[]> {
+  if (base === undefined || base === 0) return findFreePorts(memberCount * 2);
+  const ports = consecutivePorts(base, memberCount);
+  await assertPortsFree(
     ports,
     (port, reason) =>
       `Port ${port} on 127.0.0.1 is not free (${reason}). Stop the program that uses it, or choose another --base-port.`,

@@ -8,7 +8,7 @@ import { LOG_LEVELS, readSetting } from '../serve/settings.ts';
 import type { Terminal } from '../terminal.ts';
 import { type UpFlags, up } from './up.ts';
 
-export function addUp(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
+export function addUpCommand(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program
     .command('up')
     .description('start a cluster on this machine; Ctrl-C stops it')
@@ -38,7 +38,7 @@ export function addUp(program: Command, terminal: Terminal, setExit: (code: Exit
     .addOption(new Option('--log-level <level>', "level of the members' logs").choices(LOG_LEVELS).default('info'))
     .action(async (options: UpFlags) => {
       if (options.tour && !options.breakable) throw new CommandError(ExitCode.unknown, '--tour requires --breakable.');
-      setExit(await up(withEnvironment(options, process.env), terminal));
+      setExitCode(await up(withEnvironment(options, process.env), terminal));
     });
   withExitCodes(command, { 0: 'stopped as requested; with --exit: the tour passed', 1: 'failed', 2: 'wrong usage' });
 }

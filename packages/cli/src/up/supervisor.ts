@@ -11,22 +11,22 @@ import {
   DEFAULT_BASE_PORT,
   type MemberEntry,
   readClusterFile,
+  rememberLastCluster,
   usesDefaultPorts,
   writeClusterFile,
-  writePointer,
 } from '../cluster/cluster-file.ts';
 import { type ControlRequest, ControlServer, isSupervisorRunning, type MemberAction } from '../cluster/control.ts';
-import { useCredentials } from '../cluster/credentials.ts';
+import { setCredentials } from '../cluster/credentials.ts';
 import { faultInjectionOffMessage, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { type LocalCertificates, makeCertificates } from './certificates.ts';
-import { areFree, checkFree, findFreePorts, isListening } from './free-ports.ts';
+import { arePortsFree, assertPortsFree, findFreePorts, isListening } from './free-ports.ts';
 import { formatLogTail } from './log-lines.ts';
 import { configPath, writeJoinerConfig, writeStartupConfig } from './member-config.ts';
 import { MemberProcess } from './member-process.ts';
-import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
+import { type ClusterPlan, HOST, planNewCluster, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
 /**
@@ -76,19 +76,19 @@ export class Supervisor {
   readonly directory: string;
   readonly #clusterName: string;
   readonly #options: UpOptions & Credentials;
-  readonly #control: ControlServer;
+  readonly #controlServer: ControlServer;
   readonly #token = randomBytes(24).toString('base64url');
-  readonly #restoreConfigs: readonly (() => void)[];
+  readonly #configRollbacks: readonly (() => void)[];
   #members: readonly RunningMember[];
   #controlUrl = '';
   #isStopping = false;
 
-  private constructor(directory: string, plan: Plan, options: UpOptions, credentials: Credentials) {
+  private constructor(directory: string, plan: ClusterPlan, options: UpOptions, credentials: Credentials) {
     this.directory = directory;
     this.#clusterName = plan.cluster;
     this.#options = { ...options, ...credentials };
-    this.#control = new ControlServer(this.#token, (request, member) => this.#onControl(request, member));
-    this.#restoreConfigs = plan.members.map((entry) => writeStartupConfig(directory, plan, entry, this.#options));
+    this.#controlServer = new ControlServer(this.#token, (request, member) => this.#onControl(request, member));
+    this.#configRollbacks = plan.members.map((entry) => writeStartupConfig(directory, plan, entry, this.#options));
     this.#members = plan.members.map((entry) => ({ entry, process: this.#newProcess(entry.name) }));
   }
 
@@ -103,16 +103,16 @@ export class Supervisor {
     const directory = prepareDirectory(options.data);
     const plan = await planCluster(directory, options);
     const certificates = options.tls === true ? await makeCertificates(join(directory, 'tls')) : null;
-    if (certificates !== null) useCredentials(certificates.client);
+    if (certificates !== null) setCredentials(certificates.client);
     const names = plan.members.map(({ name }) => name);
     const signing = CRASH_TOLERANT_PROTOCOLS.includes(options.consensus ?? 'raft')
       ? null
       : makeSigningKeys(join(directory, 'keys'), names);
     const supervisor = new Supervisor(directory, plan, options, { certificates, signing });
-    supervisor.#controlUrl = await supervisor.#control.listen();
+    supervisor.#controlUrl = await supervisor.#controlServer.listen();
     for (const { process: member } of supervisor.#members) member.start();
-    supervisor.#writeFile();
-    writePointer(directory);
+    supervisor.#saveClusterFile();
+    rememberLastCluster(directory);
     return supervisor;
   }
 
@@ -189,7 +189,7 @@ export class Supervisor {
    * start fail. Returns the error to throw.
    */
   #rollBackSettings(text: string): CommandError {
-    for (const restore of this.#restoreConfigs) restore();
+    for (const restore of this.#configRollbacks) restore();
     return new CommandError(ExitCode.failure, text);
   }
 
@@ -197,7 +197,7 @@ export class Supervisor {
     if (this.#isStopping) throw new CommandError(ExitCode.failure, 'The cluster is stopping.');
     switch (request.type) {
       case 'join':
-        return this.#join(name, request.id);
+        return this.#startJoiner(name, request.id);
       case 'forget':
         return this.#removeMember(name);
       default:
@@ -228,21 +228,21 @@ export class Supervisor {
         member.resume();
         break;
     }
-    this.#writeFile();
+    this.#saveClusterFile();
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true;
     await Promise.all(this.#members.map(({ process: member }) => member.stop()));
-    this.#control.close();
-    this.#writeFile();
+    this.#controlServer.close();
+    this.#saveClusterFile();
   }
 
   /**
    * Starts a member process, which then waits to be added to the cluster. Idempotent: a process that already has this
    * ID keeps running.
    */
-  async #join(name: string, id: number): Promise<void> {
+  async #startJoiner(name: string, id: number): Promise<void> {
     const existing = this.#members.find(({ entry }) => entry.name === name);
     if (existing !== undefined) {
       if (existing.entry.id !== id) {
@@ -259,7 +259,7 @@ export class Supervisor {
       this.#members = [...this.#members, joiner];
       joiner.process.start();
     }
-    this.#writeFile();
+    this.#saveClusterFile();
   }
 
   /** Stops supervising a member that was removed from the cluster. Its data directory is kept. */
@@ -269,17 +269,17 @@ export class Supervisor {
     this.#members = this.#members.filter((member) => member !== removedMember);
     await removedMember.process.stop();
     rmSync(configPath(this.directory, name), { force: true });
-    this.#writeFile();
+    this.#saveClusterFile();
   }
 
   #onMemberExit(member: MemberProcess, code: number | null): void {
     if (this.#isStopping) return;
     const isRemoved = code === ExitCode.removed && this.#members.some((each) => each.process === member);
     if (isRemoved) void this.#removeMember(member.name);
-    else this.#writeFile();
+    else this.#saveClusterFile();
   }
 
-  #writeFile(): void {
+  #saveClusterFile(): void {
     writeClusterFile(this.directory, this.file);
   }
 }
@@ -311,12 +311,12 @@ async function waitForShutdown(members: readonly MemberEntry[]): Promise<void> {
   const deadline = performance.now() + SHUTDOWN_TIMEOUT_MS;
   for (const { pid, clientPort, peerPort } of members) {
     const holdsPorts = async (): Promise<boolean> =>
-      pid !== null && isAlive(pid) && !(await areFree([clientPort, peerPort]));
+      pid !== null && isAlive(pid) && !(await arePortsFree([clientPort, peerPort]));
     while (performance.now() < deadline && (await holdsPorts())) await new Promise((wake) => setTimeout(wake, POLL_MS));
   }
 }
 
-async function planCluster(directory: string, options: UpOptions): Promise<Plan> {
+async function planCluster(directory: string, options: UpOptions): Promise<ClusterPlan> {
   const existing = readClusterFile(directory);
   if (existing !== null) {
     if (options.members !== undefined && existing.members.length !== options.members) {
@@ -331,7 +331,7 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
     await waitForShutdown(existing.members);
     if (usesDefaultPorts(existing)) await reserveDefaultPorts(existing.members.length);
     const ports = existing.members.flatMap((member) => [member.peerPort, member.clientPort]);
-    await checkFree(
+    await assertPortsFree(
       ports,
       (port) =>
         `Port ${port}, which this cluster uses, is taken. A cluster keeps its ports: stop the other program, such as another "polder up" or etcd.`,
@@ -339,5 +339,5 @@ async function planCluster(directory: string, options: UpOptions): Promise<Plan>
     return { cluster: existing.cluster, members: existing.members };
   }
   const count = options.members ?? DEFAULT_MEMBER_COUNT;
-  return newPlan(count, options.basePort ?? ((await reserveDefaultPorts(count)) ? DEFAULT_BASE_PORT : 0));
+  return planNewCluster(count, options.basePort ?? ((await reserveDefaultPorts(count)) ? DEFAULT_BASE_PORT : 0));
 }

@@ -4,11 +4,11 @@ import {
   clientUrl,
   DEFAULT_BASE_PORT,
   readClusterFile,
-  readPointer,
+  readLastClusterDirectory,
   usesDefaultPorts,
 } from '../cluster/cluster-file.ts';
 import { isSupervisorRunning } from '../cluster/control.ts';
-import { startCommand } from '../cluster/local-cluster.ts';
+import { formatStartCommand } from '../cluster/local-cluster.ts';
 import { ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import type { PageServer } from '../lab/page-server.ts';
@@ -27,24 +27,24 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
   const interrupted = waitForStopSignal();
   const previousCluster = findDefaultCluster();
   const supervisor = await Supervisor.start(withEventLogs(options));
-  let page: PageServer | null = null;
+  let pageServer: PageServer | null = null;
   const work = async (): Promise<ExitCode | 'stay'> => {
     await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;
-    page = await openPage(supervisor.directory);
-    return run(supervisor, options, terminal, { readyMs, earlier: previousCluster, page });
+    pageServer = await startPageServer(supervisor.directory);
+    return announceAndRunTour(supervisor, options, terminal, { readyMs, previousCluster, page: pageServer });
   };
   try {
-    const done = work();
+    const workResult = work();
     // Ignore a late rejection: after a signal, `work` may fail merely because the members are stopping.
-    done.catch(() => undefined);
-    const code = await Promise.race([done, interrupted]);
+    workResult.catch(() => undefined);
+    const code = await Promise.race([workResult, interrupted]);
     if (code !== 'stay') return code;
     await interrupted;
     return ExitCode.ok;
   } finally {
     terminal.progress('Stopping the members.');
-    (page as PageServer | null)?.close();
+    (pageServer as PageServer | null)?.close();
     await supervisor.stop();
   }
 }
@@ -53,14 +53,14 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
  * Serves the lab page. Its modules are loaded only once the members are ready, so as not to compete with their startup
  * for CPU.
  */
-async function openPage(directory: string): Promise<PageServer | null> {
-  const [{ LiveView }, { servePage }, { locate }] = await Promise.all([
+async function startPageServer(directory: string): Promise<PageServer | null> {
+  const [{ LiveView }, { servePage }, { locateCluster }] = await Promise.all([
     import('../lab/live/live-view.ts'),
     import('../lab/page-server.ts'),
     import('../cluster/locate.ts'),
   ]);
   // The cluster works without the page, which may not have been built.
-  return servePage(undefined, { live: new LiveView(() => locate({ data: directory })) }).catch(() => null);
+  return servePage(undefined, { live: new LiveView(() => locateCluster({ data: directory })) }).catch(() => null);
 }
 
 interface DefaultCluster {
@@ -70,7 +70,7 @@ interface DefaultCluster {
 
 /** Returns the cluster that commands use by default, if any. That cluster may no longer be running. */
 function findDefaultCluster(): DefaultCluster | null {
-  const directory = readPointer();
+  const directory = readLastClusterDirectory();
   if (directory === null) return null;
   try {
     const file = readClusterFile(directory);
@@ -88,17 +88,21 @@ function withEventLogs(options: UpFlags): UpFlags {
   return { ...options, eventLog };
 }
 
-async function run(
+async function announceAndRunTour(
   supervisor: Supervisor,
   options: UpFlags,
   terminal: Terminal,
-  { readyMs, earlier, page }: { readyMs: number; earlier: DefaultCluster | null; page: PageServer | null },
+  {
+    readyMs,
+    previousCluster,
+    page,
+  }: { readyMs: number; previousCluster: DefaultCluster | null; page: PageServer | null },
 ): Promise<ExitCode | 'stay'> {
   const { file, directory } = supervisor;
   const readyText = file.members.length === 1 ? '1 member is ready' : `${file.members.length} members are ready`;
-  terminal.progress(`${readyText} (${formatMs(readyMs)}). To reuse this data later: ${startCommand(supervisor)}`);
-  if (earlier !== null && (await isSupervisorRunning(earlier.file))) {
-    const { directory: previousDirectory } = earlier;
+  terminal.progress(`${readyText} (${formatMs(readyMs)}). To reuse this data later: ${formatStartCommand(supervisor)}`);
+  if (previousCluster !== null && (await isSupervisorRunning(previousCluster.file))) {
+    const { directory: previousDirectory } = previousCluster;
     terminal.progress(
       `Commands now use this cluster. For the earlier one, add --data ${shellWord(previousDirectory)}.`,
     );
@@ -120,7 +124,8 @@ async function run(
       ]),
     ),
   );
-  if (page !== null) terminal.progress(`Watch this cluster in your browser, or a simulated one: ${page.address}#live`);
+  if (page !== null)
+    terminal.progress(`Watch this cluster in your browser, or a simulated one: ${page.urlWithSecret}#live`);
   let passed = true;
   if (options.tour) {
     try {

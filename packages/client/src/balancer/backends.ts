@@ -1,6 +1,6 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
-import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
+import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
 import { type BackendStatus, type Picked, Picker } from './picker.ts';
 
 /** Addresses, or the entries of registered services as `store.follow` yields them. */
@@ -25,10 +25,10 @@ export class Backends {
   readonly #platform: Platform;
   readonly #options: BackendOptions;
   readonly #listeners = new Set<() => void>();
-  readonly #lostController = new AbortController();
+  readonly #sourceLossController = new AbortController();
   readonly #firstList = Promise.withResolvers<void>();
   #addresses: readonly string[] | null = null;
-  #services: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
+  #serviceUpdates: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
 
   constructor(source: BackendSource, options: BackendOptions, platform: Platform) {
     this.#picker = new Picker(platform);
@@ -42,7 +42,7 @@ export class Backends {
 
   /** Aborted, with the reason, when service discovery ends. Requests still go to the last known backends. */
   get lost(): AbortSignal {
-    return this.#lostController.signal;
+    return this.#sourceLossController.signal;
   }
 
   get addresses(): readonly string[] {
@@ -51,7 +51,7 @@ export class Backends {
 
   set(addresses: Iterable<string>): void {
     if (typeof addresses === 'string')
-      throw misused(`The backends are the string "${redactAddress(addresses)}". Pass an array of addresses.`);
+      throw misuseError(`The backends are the string "${redactAddress(addresses)}". Pass an array of addresses.`);
     if (!(Symbol.iterator in Object(addresses)))
       throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
@@ -98,17 +98,17 @@ export class Backends {
    */
   close(): void {
     // Not awaited, because an async generator returns only after its next value.
-    this.#services?.return?.()?.catch(() => {});
-    this.#services = null;
+    this.#serviceUpdates?.return?.()?.catch(() => {});
+    this.#serviceUpdates = null;
     this.#listeners.clear();
   }
 
   async #follow(source: AsyncIterable<ReadonlyMap<string, Entry>>): Promise<void> {
     try {
       const services = source[Symbol.asyncIterator]();
-      this.#services = services;
+      this.#serviceUpdates = services;
       for (let next = await services.next(); next.done !== true; next = await services.next()) {
-        if (this.#services === null) return;
+        if (this.#serviceUpdates === null) return;
         this.set([...next.value.values()].flatMap((entry) => this.#readAddress(entry)));
       }
       throw new ClientError(
@@ -118,7 +118,7 @@ export class Backends {
       );
     } catch (error) {
       this.#firstList.reject(error);
-      if (this.#services !== null) this.#lostController.abort(error);
+      if (this.#serviceUpdates !== null) this.#sourceLossController.abort(error);
     }
   }
 
@@ -126,7 +126,7 @@ export class Backends {
   #readAddress(entry: Entry): string[] {
     try {
       const address = this.#options.address?.(entry) ?? entry.json<{ readonly address?: unknown } | null>()?.address;
-      if (typeof address !== 'string') throw misused(`The service ${entry.key} has no "address" in its value.`);
+      if (typeof address !== 'string') throw misuseError(`The service ${entry.key} has no "address" in its value.`);
       parseBackendUrl(address);
       return [address];
     } catch (error) {
@@ -141,7 +141,7 @@ export function parseBackendUrl(address: string, protocol = 'http:'): URL {
   if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
-  throw misused(
+  throw misuseError(
     `"${redactAddress(address)}" is not a valid backend address. Use host:port, or a URL that begins with http:// or https://.`,
   );
 }

@@ -8,7 +8,7 @@ import {
   type Runtime,
   retry,
 } from '@polder/resilience';
-import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
+import { ClientError, misuseError, redactAddress, wrongArgument } from '../support/error.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
@@ -111,7 +111,7 @@ export class BalancedCall {
   #send(address: string, signal: AbortSignal): Promise<Response> {
     const url = parseBackendUrl(address, this.#protocol ?? undefined);
     if (this.#protocol === 'https:' && url.protocol !== 'https:') {
-      throw misused(
+      throw misuseError(
         `The call asks for https, but the backend is ${redactAddress(address)}. Register it with https://, or call a path.`,
       );
     }
@@ -133,8 +133,8 @@ export class BalancedCall {
   }
 }
 
-function noBackendError(wasTried: boolean): ClientError {
-  if (wasTried)
+function noBackendError(hasTriedAnyBackend: boolean): ClientError {
+  if (hasTriedAnyBackend)
     return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is left to retry it.');
   return new ClientError('NoAnswer', 'notApplied', 'There is no backend. Start one, or wait until one is registered.');
 }

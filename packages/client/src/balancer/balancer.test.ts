@@ -207,7 +207,7 @@ describe('registered services', () => {
     const writer = stream.writable.getWriter();
     const push = (...values: unknown[]) =>
       writer.write(new Map(values.map((value, index) => [`${index}`, entry(value)])));
-    return { push, end: (error: Error) => writer.abort(error), source: stream.readable.values() };
+    return { push, fail: (error: Error) => writer.abort(error), source: stream.readable.values() };
   }
 
   test('calls wait for the first backend list, and then track its changes', async () => {
@@ -226,21 +226,21 @@ describe('registered services', () => {
 
   test('a service without a valid address is skipped and reported, and does not affect the others', async () => {
     const { push, source } = createServiceStream();
-    const invalidErrors: unknown[] = [];
-    using api = balancer(source, { onInvalid: (error) => invalidErrors.push(error) });
+    const reportedErrors: unknown[] = [];
+    using api = balancer(source, { onInvalid: (error) => reportedErrors.push(error) });
     await push({ address: 'a:1' }, { port: 7 }, null, { address: 'ftp://b' });
     await api.ready();
     expect(api.addresses).toEqual(['a:1']);
-    expect(invalidErrors).toHaveLength(3);
+    expect(reportedErrors).toHaveLength(3);
   });
 
   test('if the source fails, the last list stays in use and the `lost` signal aborts', async () => {
-    const { push, end, source } = createServiceStream();
+    const { push, fail, source } = createServiceStream();
     using api = balancer(source);
     await push({ address: 'a:1' });
     await api.ready();
     const lost = new Promise((resolve) => api.lost.addEventListener('abort', resolve));
-    void end(new Error('no permission')).catch(() => {});
+    void fail(new Error('no permission')).catch(() => {});
     await lost;
     expect([api.addresses, (api.lost.reason as Error).message]).toEqual([['a:1'], 'no permission']);
   });

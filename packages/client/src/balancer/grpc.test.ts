@@ -54,31 +54,31 @@ async function startBackend(code = status.OK): Promise<Backend> {
   return Object.assign(state, { address: `127.0.0.1:${boundPort}` });
 }
 
-function connect(backends: Balancer, idempotent: readonly string[] = []): Client {
-  const client = new Client(grpcTarget(backends, { idempotent }), credentials.createInsecure());
+function connect(backends: Balancer, idempotentMethods: readonly string[] = []): Client {
+  const client = new Client(grpcTarget(backends, { idempotent: idempotentMethods }), credentials.createInsecure());
   cleanups.push(() => client.close());
   return client;
 }
 
 /** Calls the method `Say`, and resolves with the status code. */
-function say(client: Client): Promise<number> {
+function callSay(client: Client): Promise<number> {
   return new Promise((resolve) => {
     const callback = (error: ServiceError | null) => resolve(error?.code ?? status.OK);
     client.makeUnaryRequest('/test.Echo/Say', identity, identity, Buffer.from('hello'), callback);
   });
 }
 
-const calls = (backends: readonly Backend[]) => backends.map((each) => each.calls);
+const callCounts = (backends: readonly Backend[]) => backends.map((each) => each.calls);
 
 test('calls go to all backends, and to new ones as they are registered', async () => {
   const backends = await Promise.all([startBackend(), startBackend(), startBackend()]);
   const addresses = backends.map(({ address }) => address);
   const api = balancer(addresses.slice(0, 2));
   const client = connect(api);
-  while (calls(backends.slice(0, 2)).includes(0)) expect(await say(client)).toBe(status.OK);
+  while (callCounts(backends.slice(0, 2)).includes(0)) expect(await callSay(client)).toBe(status.OK);
   expect(backends[2]?.calls).toBe(0);
   api.set(addresses.slice(2));
-  expect(await say(client)).toBe(status.OK);
+  expect(await callSay(client)).toBe(status.OK);
   expect(backends[2]?.calls).toBe(1);
   expect(api.status()).toMatchObject([{ calls: 0 }]);
 });
@@ -86,18 +86,18 @@ test('calls go to all backends, and to new ones as they are registered', async (
 test('retries an idempotent call once on each remaining backend, and never retries other calls', async () => {
   const backends = await Promise.all([1, 2, 3].map(() => startBackend(status.UNAVAILABLE)));
   const api = balancer(backends.map(({ address }) => address));
-  expect(await say(connect(api))).toBe(status.UNAVAILABLE);
-  expect(calls(backends).reduce((sum, each) => sum + each)).toBe(1);
+  expect(await callSay(connect(api))).toBe(status.UNAVAILABLE);
+  expect(callCounts(backends).reduce((sum, each) => sum + each)).toBe(1);
   for (const each of backends) each.calls = 0;
-  expect(await say(connect(api, ['test.Echo/Say']))).toBe(status.UNAVAILABLE);
-  expect(calls(backends)).toEqual([1, 1, 1]);
+  expect(await callSay(connect(api, ['test.Echo/Say']))).toBe(status.UNAVAILABLE);
+  expect(callCounts(backends)).toEqual([1, 1, 1]);
 });
 
 test('calls avoid a backend that fails, and one that cannot be reached', async () => {
   const [good, bad, stopped] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
   stopped.stop();
   const client = connect(balancer([good.address, bad.address, stopped.address]));
-  for (let call = 0; call < 100; call++) await say(client);
+  for (let call = 0; call < 100; call++) await callSay(client);
   expect(bad.calls).toBeLessThan(10);
   expect(good.calls).toBe(100 - bad.calls);
 });
@@ -114,5 +114,5 @@ test('an open stream does not count as a call in flight', async () => {
 });
 
 test('without backends, calls fail with UNAVAILABLE', async () => {
-  expect(await say(connect(balancer([])))).toBe(status.UNAVAILABLE);
+  expect(await callSay(connect(balancer([])))).toBe(status.UNAVAILABLE);
 });

@@ -5,7 +5,7 @@
  */
 
 import { experimental, Metadata, connectivityState as State, status as Status, type StatusObject } from '@grpc/grpc-js';
-import { misused, wrongArgument } from '../support/error.ts';
+import { misuseError, wrongArgument } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 import type { CallResult, Picked } from './picker.ts';
@@ -24,7 +24,7 @@ export interface GrpcTargetOptions {
   readonly idempotent?: readonly string[] | undefined;
 }
 
-const NAME = 'polder';
+const PLUGIN_NAME = 'polder';
 /** The backoff is short, because a retry prefers another backend. */
 const RETRY_POLICY = {
   maxAttempts: 3,
@@ -51,20 +51,20 @@ export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}):
     },
   });
   if (!('statusOrFromValue' in experimental))
-    throw misused('This version of @grpc/grpc-js is too old. Install 1.14 or newer.');
+    throw misuseError('This version of @grpc/grpc-js is too old. Install 1.14 or newer.');
   if (targets.size === 0) {
-    experimental.registerResolver(NAME, BackendsResolver);
-    experimental.registerLoadBalancerType(NAME, BackendsPolicy, PolicyConfig);
+    experimental.registerResolver(PLUGIN_NAME, BackendsResolver);
+    experimental.registerLoadBalancerType(PLUGIN_NAME, BackendsPolicy, PolicyConfig);
   }
   const path = String(targets.size + 1);
   targets.set(path, { backends, options });
-  return `${NAME}:${path}`;
+  return `${PLUGIN_NAME}:${path}`;
 }
 
 function lookUpTarget({ path }: experimental.GrpcUri) {
   const target = targets.get(path);
   if (target === undefined)
-    throw new Error(`There is no gRPC target ${NAME}:${path}. Use the string that grpcTarget returned.`);
+    throw new Error(`There is no gRPC target ${PLUGIN_NAME}:${path}. Use the string that grpcTarget returned.`);
   return target;
 }
 
@@ -104,14 +104,14 @@ class BackendsResolver implements experimental.Resolver {
   #update(): void {
     if (this.#unsubscribe === null) return;
     const endpoints = this.#backends.addresses.map((address) => ({ addresses: [toSocketAddress(address)] }));
-    const service = {
-      loadBalancingConfig: [{ [NAME]: this.#backends }],
+    const serviceConfig = {
+      loadBalancingConfig: [{ [PLUGIN_NAME]: this.#backends }],
       methodConfig: [],
       retryThrottling: THROTTLING,
     };
     const attributes = { [experimental.CHANNEL_ARGS_CONFIG_SELECTOR_KEY]: this.#selector };
     const endpointsResult = experimental.statusOrFromValue(endpoints);
-    this.#listener(endpointsResult, attributes, experimental.statusOrFromValue(service), '');
+    this.#listener(endpointsResult, attributes, experimental.statusOrFromValue(serviceConfig), '');
   }
 
   #fail(error: unknown): void {
@@ -123,18 +123,18 @@ class BackendsResolver implements experimental.Resolver {
 }
 
 /** The attempts of one call. */
-class Attempts extends experimental.BaseFilter {
+class AttemptTracker extends experimental.BaseFilter {
   readonly triedAddresses = new Set<string>();
-  #current: Picked | null = null;
+  #currentPick: Picked | null = null;
 
   begin(picked: Picked): void {
     // If the previous pick is still open, it was never used, because its connection was lost just after it was picked.
-    this.#current?.end('ignored');
-    this.#current = picked;
+    this.#currentPick?.end('ignored');
+    this.#currentPick = picked;
   }
 
   end(result: CallResult): void {
-    this.#current?.end(result);
+    this.#currentPick?.end(result);
   }
 
   /**
@@ -152,12 +152,12 @@ class Attempts extends experimental.BaseFilter {
 }
 
 /** The attempts of each call, keyed by the object that the channel passes to each of the call's picks. */
-const attemptsByCall = new WeakMap<object, Attempts>();
+const attemptsByCall = new WeakMap<object, AttemptTracker>();
 
-function createCallConfig(path: string, idempotent: readonly string[]): CallConfig {
+function createCallConfig(path: string, idempotentMethods: readonly string[]): CallConfig {
   const [, service = '', method = ''] = path.split('/');
-  const isIdempotent = idempotent.includes(service) || idempotent.includes(`${service}/${method}`);
-  const attempts = new Attempts();
+  const isIdempotent = idempotentMethods.includes(service) || idempotentMethods.includes(`${service}/${method}`);
+  const attempts = new AttemptTracker();
   const pickInformation = {};
   attemptsByCall.set(pickInformation, attempts);
   return {
@@ -180,25 +180,25 @@ class PolicyConfig implements experimental.TypedLoadBalancingConfig {
   }
 
   getLoadBalancerName(): string {
-    return NAME;
+    return PLUGIN_NAME;
   }
 
   toJsonObject(): object {
-    return { [NAME]: {} };
+    return { [PLUGIN_NAME]: {} };
   }
 }
 
 /** Keeps a connection to each backend, and lets the balancer choose among those that are connected. */
 class BackendsPolicy implements experimental.LoadBalancer {
   readonly #channel: experimental.ChannelControlHelper;
-  readonly #helper: experimental.ChannelControlHelper;
+  readonly #childHelper: experimental.ChannelControlHelper;
   #connections: ReadonlyMap<string, Connection> = new Map();
   #backends: Backends | null = null;
   #lastError = '';
 
   constructor(channel: experimental.ChannelControlHelper) {
     this.#channel = channel;
-    this.#helper = experimental.createChildChannelControlHelper(channel, {
+    this.#childHelper = experimental.createChildChannelControlHelper(channel, {
       updateState: (_state, _picker, error) => {
         this.#lastError = error ?? this.#lastError;
         this.#updateChannelState();
@@ -210,7 +210,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
     endpointsResult: Addresses,
     config: experimental.TypedLoadBalancingConfig,
     options: Record<string, unknown>,
-    note: string,
+    resolutionNote: string,
   ): boolean {
     if (!(config instanceof PolicyConfig)) return false;
     this.#backends = config.backends;
@@ -221,7 +221,12 @@ class BackendsPolicy implements experimental.LoadBalancer {
     }
     const previous = this.#connections;
     const connect = (address: string): Connection =>
-      new experimental.LeafLoadBalancer({ addresses: [toSocketAddress(address)] }, this.#helper, options, note);
+      new experimental.LeafLoadBalancer(
+        { addresses: [toSocketAddress(address)] },
+        this.#childHelper,
+        options,
+        resolutionNote,
+      );
     this.#connections = new Map(
       config.backends.addresses.map((address) => [address, previous.get(address) ?? connect(address)]),
     );
@@ -243,7 +248,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
   }
 
   getTypeName(): string {
-    return NAME;
+    return PLUGIN_NAME;
   }
 
   /** Tells the channel whether it can send calls, and how to choose a connection. */

@@ -40,7 +40,7 @@ function simulateCalls(
 }
 
 /** Makes `times` calls to one backend fail. */
-function fail(picker: Picker, address: string, times = 5): void {
+function failCalls(picker: Picker, address: string, times = 5): void {
   for (let time = 0; time < times; time++) picker.pick((each) => each === address)?.end('failed');
 }
 
@@ -96,14 +96,14 @@ test('slow start gives a new backend a tenth of its share at first, and its full
 test('five consecutive failures eject a backend, and a single one ejects it again after reinstatement', () => {
   const { platform, picker } = setUp(9);
   for (const address of addresses(9)) picker.pick((each) => each === address)?.end('succeeded');
-  fail(picker, 'b1', 4);
+  failCalls(picker, 'b1', 4);
   expect(ejectedAddresses(picker)).toEqual([]);
-  fail(picker, 'b1', 1);
+  failCalls(picker, 'b1', 1);
   expect(ejectedAddresses(picker)).toEqual(['b1']);
   for (let call = 0; call < 100; call++) expect(picker.pick()?.address).not.toBe('b1');
   platform.advanceSynchronously(12_000);
   expect(ejectedAddresses(picker)).toEqual([]);
-  fail(picker, 'b1', 1);
+  failCalls(picker, 'b1', 1);
   platform.advanceSynchronously(19_000);
   expect(ejectedAddresses(picker)).toEqual(['b1']);
 });
@@ -146,7 +146,7 @@ test('ejected backends are the last resort', () => {
   const { picker } = setUp(3);
   for (const address of addresses(3))
     for (let call = 0; call < 9; call++) picker.pick((each) => each === address)?.end('succeeded');
-  fail(picker, 'b0');
+  failCalls(picker, 'b0');
   expect(ejectedAddresses(picker)).toEqual(['b0']);
   expect(picker.pick((address) => address === 'b0')?.address).toBe('b0');
   expect(picker.pick(() => false)).toBeNull();

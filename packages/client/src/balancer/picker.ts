@@ -36,7 +36,7 @@ const INITIAL_LATENCY_MS = 10;
 /**
  * A failure counts as this multiple of the usual latency, so that a backend that fails fast does not attract traffic.
  */
-const FAILURE_FACTOR = 10;
+const FAILURE_LATENCY_FACTOR = 10;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
 /** Many clients eject a backend at the same moment. The jitter keeps them from all returning to it together. */
@@ -44,11 +44,11 @@ const EJECTION_BACKOFF: BackoffPolicy = { initialMs: 10_000, maxMs: 300_000, jit
 /** At most one backend in three is ejected at a time. */
 const BACKENDS_PER_EJECTION = 3;
 /** If more than this share of all calls fails, the backends have a common problem, and ejecting some would not help. */
-const COMMON_FAILURE_SHARE = 0.5;
+const WIDESPREAD_FAILURE_RATE = 0.5;
 /** A new backend's weight ramps up from a tenth to its full value over this time. */
 const SLOW_START_MS = 30_000;
 const INITIAL_WEIGHT = 0.1;
-const MAX_SAMPLES = 8;
+const MAX_SAMPLING_ATTEMPTS = 8;
 /**
  * The second backend wins only if its expected wait is below this fraction of the first one's. Otherwise one of two
  * equal backends would get all requests.
@@ -82,11 +82,11 @@ class DecayingAverage {
 class Backend {
   readonly address: string;
   readonly latency = new DecayingAverage();
-  calls = 0;
+  inFlightCount = 0;
   /** Sum of the times at which the calls in progress started. */
   startTimesSumMs = 0;
   consecutiveFailures = 0;
-  ejections = 0;
+  consecutiveEjections = 0;
   ejectedAtMs = -Infinity;
   ejectedUntilMs = -Infinity;
   /** When this backend's slow start began. */
@@ -106,7 +106,7 @@ class Backend {
   latencyMs(now: number, averageMs: number): number {
     // The average age of the requests in flight is a lower bound on their latency. This exposes an unresponsive
     // backend.
-    const waitedMs = this.calls === 0 ? 0 : now - this.startTimesSumMs / this.calls;
+    const waitedMs = this.inFlightCount === 0 ? 0 : now - this.startTimesSumMs / this.inFlightCount;
     return Math.max(waitedMs, this.latency.valueAt(now, averageMs));
   }
 }
@@ -148,14 +148,14 @@ export class Picker {
   /** Returns null if there is no usable backend. Ejected ones are the last resort. */
   pick(isUsable: (address: string) => boolean = () => true): Picked | null {
     const now = this.#platform.now();
-    const isAdmitted = (backend: Backend): boolean => backend.ejectedUntilMs <= now && isUsable(backend.address);
-    const first = this.#sample(isAdmitted, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
+    const isEligible = (backend: Backend): boolean => backend.ejectedUntilMs <= now && isUsable(backend.address);
+    const first = this.#sample(isEligible, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
     if (first === undefined) return null;
-    const second = this.#sample((backend) => backend !== first && isAdmitted(backend), now);
+    const second = this.#sample((backend) => backend !== first && isEligible(backend), now);
     const averageMs = this.#averageLatencyMs(now);
-    const waitMs = (backend: Backend): number => backend.latencyMs(now, averageMs) * (backend.calls + 1);
+    const waitMs = (backend: Backend): number => backend.latencyMs(now, averageMs) * (backend.inFlightCount + 1);
     const isBetter = second !== undefined && waitMs(second) < waitMs(first) * PREFERENCE_RATIO;
-    return this.#start(isBetter ? second : first, now);
+    return this.#startCall(isBetter ? second : first, now);
   }
 
   status(): BackendStatus[] {
@@ -163,7 +163,7 @@ export class Picker {
     const averageMs = this.#averageLatencyMs(now);
     return this.#backends.map((backend) => ({
       address: backend.address,
-      calls: backend.calls,
+      calls: backend.inFlightCount,
       latencyMs: backend.latencyMs(now, averageMs),
       isEjected: backend.ejectedUntilMs > now,
     }));
@@ -172,7 +172,7 @@ export class Picker {
   /** Samples a candidate, with a probability proportional to its weight. */
   #sample(isCandidate: (backend: Backend) => boolean, now: number): Backend | undefined {
     // Rejection sampling almost always succeeds within a few tries, which avoids scanning all backends.
-    for (let attempt = 0; attempt < MAX_SAMPLES; attempt++) {
+    for (let attempt = 0; attempt < MAX_SAMPLING_ATTEMPTS; attempt++) {
       const backend = this.#backends[Math.floor(this.#platform.random() * this.#backends.length)];
       if (backend === undefined) return undefined;
       const weight = backend.weight(now);
@@ -188,8 +188,8 @@ export class Picker {
     return candidates.find((backend) => (remainingWeight -= backend.weight(now)) < 0) ?? candidates.at(-1);
   }
 
-  #start(backend: Backend, startedMs: number): Picked {
-    backend.calls++;
+  #startCall(backend: Backend, startedMs: number): Picked {
+    backend.inFlightCount++;
     backend.startTimesSumMs += startedMs;
     let hasEnded = false;
     const end = (result: CallResult): void => {
@@ -198,8 +198,8 @@ export class Picker {
       }
       if (hasEnded) return;
       hasEnded = true;
-      backend.calls--;
-      backend.startTimesSumMs = backend.calls === 0 ? 0 : backend.startTimesSumMs - startedMs;
+      backend.inFlightCount--;
+      backend.startTimesSumMs = backend.inFlightCount === 0 ? 0 : backend.startTimesSumMs - startedMs;
       const now = this.#platform.now();
       if (result === 'succeeded') this.#onSuccess(backend, now, now - startedMs);
       if (result === 'failed') this.#onFailure(backend, now, now - startedMs);
@@ -207,18 +207,18 @@ export class Picker {
     return { address: backend.address, end };
   }
 
-  #onSuccess(backend: Backend, now: number, tookMs: number): void {
-    this.#overallLatency.add(now, tookMs);
+  #onSuccess(backend: Backend, now: number, latencyMs: number): void {
+    this.#overallLatency.add(now, latencyMs);
     this.#failureRate.add(now, 0);
-    backend.latency.add(now, tookMs);
+    backend.latency.add(now, latencyMs);
     backend.consecutiveFailures = 0;
-    backend.ejections = 0;
+    backend.consecutiveEjections = 0;
   }
 
-  #onFailure(backend: Backend, now: number, tookMs: number): void {
-    backend.latency.add(now, Math.max(tookMs, this.#averageLatencyMs(now) * FAILURE_FACTOR));
+  #onFailure(backend: Backend, now: number, latencyMs: number): void {
+    backend.latency.add(now, Math.max(latencyMs, this.#averageLatencyMs(now) * FAILURE_LATENCY_FACTOR));
     backend.consecutiveFailures++;
-    const isWidespread = this.#failureRate.valueAt(now, 0) > COMMON_FAILURE_SHARE;
+    const isWidespread = this.#failureRate.valueAt(now, 0) > WIDESPREAD_FAILURE_RATE;
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;
     if (
@@ -232,8 +232,8 @@ export class Picker {
   }
 
   #eject(backend: Backend, now: number): void {
-    const durationMs = backoffDelayMs(EJECTION_BACKOFF, backend.ejections, this.#platform.random());
-    backend.ejections++;
+    const durationMs = backoffDelayMs(EJECTION_BACKOFF, backend.consecutiveEjections, this.#platform.random());
+    backend.consecutiveEjections++;
     backend.ejectedAtMs = now;
     reinstateAt(backend, now + durationMs);
   }

@@ -3,7 +3,7 @@ import { type Transport, TransportStore } from '../store/basic-store.ts';
 import type { KeyRange } from '../store/keyspace.ts';
 import type { BasicStore, Change, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
-import { misused } from '../support/error.ts';
+import { misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { Gateways } from '../transport/json/gateways.ts';
 import { jsonMessages } from '../transport/json/json.ts';
@@ -51,12 +51,12 @@ class BrowserTransport extends RemoteTransport {
 
   /** Browsers throttle or freeze the timers of background pages, so keep-alives would be late. */
   async lease(): Promise<never> {
-    throw misused('A web page cannot keep a lease alive, because browsers suspend background pages. Use a server.');
+    throw misuseError('A web page cannot keep a lease alive, because browsers suspend background pages. Use a server.');
   }
 
   async *#limitWatches(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
     if (this.#watchCount >= MAX_WATCHES) {
-      throw misused(`A page can have at most ${MAX_WATCHES} watches. Use one watch on a span of several keys.`);
+      throw misuseError(`A page can have at most ${MAX_WATCHES} watches. Use one watch on a span of several keys.`);
     }
     this.#watchCount++;
     try {

@@ -10,19 +10,19 @@ const NO_BYTES = new Uint8Array(0);
  * up front, so a large response is copied only once. Key-value pairs are decoded while the response is still arriving.
  */
 export class AnswerReader {
-  readonly #hasPairs: boolean;
+  readonly #isRangeResponse: boolean;
   /** The first bytes of an incomplete frame header. */
-  #header: Uint8Array = NO_BYTES;
+  #partialHeader: Uint8Array = NO_BYTES;
   /** The buffer of a partially received message. */
-  #message: Uint8Array | null = null;
+  #partialMessage: Uint8Array | null = null;
   #receivedBytes = 0;
-  #decode: ((receivedBytes: number) => void) | null = null;
+  #decodeReceived: ((receivedBytes: number) => void) | null = null;
   /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
   /** The key-value pairs of a `RangeResponse` are decoded incrementally. */
-  constructor(hasPairs: boolean) {
-    this.#hasPairs = hasPairs;
+  constructor(isRangeResponse: boolean) {
+    this.#isRangeResponse = isRangeResponse;
   }
 
   /** Throws a GrpcError if the message is too large, compressed or malformed. */
@@ -30,15 +30,16 @@ export class AnswerReader {
     // Make a plain Uint8Array, because `slice` of Node's Buffers does not copy.
     let bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     while (bytes.length > 0)
-      bytes = this.#message === null ? this.#readHeader(bytes) : this.#appendToMessage(this.#message, bytes);
+      bytes =
+        this.#partialMessage === null ? this.#readHeader(bytes) : this.#appendToMessage(this.#partialMessage, bytes);
   }
 
   /** Parses the frame header, and returns the unconsumed bytes. */
   #readHeader(chunk: Uint8Array): Uint8Array {
-    const bytes = this.#header.length === 0 ? chunk : concat(this.#header, chunk);
-    this.#header = NO_BYTES;
+    const bytes = this.#partialHeader.length === 0 ? chunk : concat(this.#partialHeader, chunk);
+    this.#partialHeader = NO_BYTES;
     if (bytes.length < HEADER_BYTES) {
-      this.#header = bytes;
+      this.#partialHeader = bytes;
       return NO_BYTES;
     }
     if (bytes[0] === COMPRESSED) refuseCompressed();
@@ -46,21 +47,21 @@ export class AnswerReader {
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);
     } else {
-      this.#message = new Uint8Array(end - HEADER_BYTES);
+      this.#partialMessage = new Uint8Array(end - HEADER_BYTES);
       this.#receivedBytes = 0;
-      this.#decode = this.#hasPairs ? startDecoding(this.#message) : null;
+      this.#decodeReceived = this.#isRangeResponse ? startDecoding(this.#partialMessage) : null;
     }
-    return bytes.subarray(this.#message === null ? end : HEADER_BYTES);
+    return bytes.subarray(this.#partialMessage === null ? end : HEADER_BYTES);
   }
 
   #appendToMessage(message: Uint8Array, bytes: Uint8Array): Uint8Array {
     const part = bytes.subarray(0, message.length - this.#receivedBytes);
     message.set(part, this.#receivedBytes);
     this.#receivedBytes += part.length;
-    this.#decode?.(this.#receivedBytes);
+    this.#decodeReceived?.(this.#receivedBytes);
     if (this.#receivedBytes === message.length) {
       this.answer = message;
-      this.#message = null;
+      this.#partialMessage = null;
     }
     return bytes.subarray(part.length);
   }

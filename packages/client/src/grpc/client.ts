@@ -32,7 +32,7 @@ const BYTES_PER_TICK = 128 * 1024;
 const MAX_SESSION_MEMORY = 2 ** 32 - 1;
 
 /** The server closed the connection during the handshake, and gave no reason. */
-class ClosedByServer extends Error {}
+class ClosedByServerError extends Error {}
 
 export interface CallOptions {
   readonly timeoutMs: number;
@@ -60,11 +60,11 @@ export class GrpcClient {
   readonly #session: ClientHttp2Session;
   readonly #keepAlive: KeepAlive;
 
-  readonly #maxCalls: number;
+  readonly #maxConcurrentCalls: number;
 
   private constructor(session: ClientHttp2Session, server: string) {
     this.#session = session;
-    this.#maxCalls = session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
+    this.#maxConcurrentCalls = session.remoteSettings.maxConcurrentStreams ?? Number.POSITIVE_INFINITY;
     const timing = clientTiming(server);
     this.#keepAlive = new KeepAlive(session, timing);
     session.on('goaway', (code, _, reason) => {
@@ -90,7 +90,7 @@ export class GrpcClient {
         clearTimeout(timer);
         session.destroy();
         const text = `cannot connect to ${host}:${port}: ${describeConnectFailure(cause, tls)}`;
-        const mayBeUntrusted = cause instanceof ClosedByServer && tls?.cert !== undefined;
+        const mayBeUntrusted = cause instanceof ClosedByServerError && tls?.cert !== undefined;
         reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, mayBeUntrusted, cause }));
       };
       const timer = setTimeout(() => fail(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
@@ -106,7 +106,7 @@ export class GrpcClient {
         session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
         resolve(new GrpcClient(session, authority));
       });
-      session.once('close', () => fail(new ClosedByServer(CLOSED_MESSAGE)));
+      session.once('close', () => fail(new ClosedByServerError(CLOSED_MESSAGE)));
     });
   }
 
@@ -121,7 +121,7 @@ export class GrpcClient {
 
   /** Whether the server accepts no more calls on this connection until one ends. */
   get isFull(): boolean {
-    return this.#keepAlive.holders >= this.#maxCalls;
+    return this.#keepAlive.holders >= this.#maxConcurrentCalls;
   }
 
   get bytesReceived(): number {
@@ -269,7 +269,7 @@ function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;
   if (/ERR_HTTP2/.test(Object(cause).code)) return 'it does not speak gRPC: perhaps it is another server';
-  if (!(cause instanceof ClosedByServer)) return cause.message;
+  if (!(cause instanceof ClosedByServerError)) return cause.message;
   // A server that rejects a certificate, or the lack of TLS, may close the connection without saying why.
   if (tls === undefined) return `${CLOSED_MESSAGE}: perhaps it expects TLS (https://)`;
   return hasCertificate ? `${CLOSED_MESSAGE}: ${MAY_DISTRUST}` : CLOSED_MESSAGE;

@@ -37,8 +37,8 @@ const PAIRS = Array.from({ length: 100 }, (_, index) => ({
 }));
 
 /** Feeds a framed message to a reader in chunks that end at these offsets, and returns the reassembled message. */
-function reassemble(message: Uint8Array, offsets: readonly number[], hasPairs = true): Uint8Array | null {
-  const reader = new AnswerReader(hasPairs);
+function reassemble(message: Uint8Array, offsets: readonly number[], isRangeResponse = true): Uint8Array | null {
+  const reader = new AnswerReader(isRangeResponse);
   const framed = frameMessage(message);
   let from = 0;
   for (const to of [...offsets.toSorted((a, b) => a - b), framed.length]) {

@@ -13,7 +13,7 @@ const LENGTH_DELIMITED = 2;
 /** Maximum combined size of a field's tag and length. */
 const MAX_PREFIX_BYTES = 10;
 
-interface EarlyPairs {
+interface DecodedPairs {
   readonly pairs: KeyValue[];
   /** The pairs occupy the message's bytes from `start` to `end`. */
   start: number;
@@ -21,11 +21,11 @@ interface EarlyPairs {
 }
 
 /** The pairs decoded so far, keyed by message buffer. */
-const decodedByMessage = new WeakMap<Uint8Array, EarlyPairs>();
+const decodedByMessage = new WeakMap<Uint8Array, DecodedPairs>();
 
 /** Returns a function that decodes the received part of the message, given the number of bytes received so far. */
 export function startDecoding(message: Uint8Array): (receivedBytes: number) => void {
-  const decoded: EarlyPairs = { pairs: [], start: 0, end: 0 };
+  const decoded: DecodedPairs = { pairs: [], start: 0, end: 0 };
   const reader = new BinaryReader(message);
   let isStopped = false;
   decodedByMessage.set(message, decoded);

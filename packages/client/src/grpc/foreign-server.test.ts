@@ -8,7 +8,7 @@ import { frameMessage } from './frame.ts';
 import { GrpcCode } from './status.ts';
 
 const NO_BYTES = new Uint8Array(0);
-const LIMITS = { timeoutMs: 60_000 };
+const CALL_OPTIONS = { timeoutMs: 60_000 };
 
 let server: Http2Server;
 let client: GrpcClient;
@@ -33,7 +33,7 @@ function respondWith(body: Uint8Array, trailers: Record<string, string>): void {
 
 test('an HTTP error is reported with its status, and the call may have had an effect', async () => {
   respond = (stream) => stream.respond({ ':status': 502 }, { endStream: true });
-  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({
+  await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
     code: GrpcCode.unavailable,
     message: expect.stringContaining('502'),
     neverSent: false,
@@ -48,7 +48,7 @@ test.each([
   ['is missing', NO_BYTES],
 ])('a response that %s fails with INTERNAL, so that the call does not look rejected', async (_, body) => {
   respondWith(body, { 'grpc-status': '0' });
-  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({
+  await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
     code: GrpcCode.internal,
     neverSent: false,
   });
@@ -56,12 +56,16 @@ test.each([
 
 test('a response whose trailers have no status is not a success', async () => {
   respondWith(frameMessage(NO_BYTES), { other: 'trailer' });
-  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({ code: GrpcCode.unknown });
+  await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({ code: GrpcCode.unknown });
 });
 
 test('malformed details and escapes do not hide the status', async () => {
   respondWith(NO_BYTES, { 'grpc-status': '5', 'grpc-message': '100%', 'grpc-status-details-bin': '/////w' });
-  await expect(client.call('/a/b', NO_BYTES, LIMITS)).rejects.toMatchObject({ code: 5, message: '100%', details: [] });
+  await expect(client.call('/a/b', NO_BYTES, CALL_OPTIONS)).rejects.toMatchObject({
+    code: 5,
+    message: '100%',
+    details: [],
+  });
 });
 
 test('a stream reports a status that arrives in the headers', async () => {
@@ -72,6 +76,6 @@ test('a stream reports a status that arrives in the headers', async () => {
 
 test('calls that are aborted beforehand are never sent', async () => {
   const signal = AbortSignal.abort();
-  await expect(client.call('/a/b', NO_BYTES, { ...LIMITS, signal })).rejects.toMatchObject({ neverSent: true });
+  await expect(client.call('/a/b', NO_BYTES, { ...CALL_OPTIONS, signal })).rejects.toMatchObject({ neverSent: true });
   expect(await client.stream('/a/b', NO_BYTES, { signal }).next()).toMatchObject({ done: true });
 });

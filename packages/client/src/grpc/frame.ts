@@ -51,7 +51,7 @@ export class FrameReader {
     this.#bufferedBytes += chunk.length;
     const messages: Uint8Array[] = [];
     while (this.#bufferedBytes >= HEADER_BYTES) {
-      const bytes = this.#join();
+      const bytes = this.#joinChunks();
       const length = messageLength(bytes, this.#maxBytes);
       if (bytes.length < HEADER_BYTES + length) break;
       const message = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length);
@@ -69,7 +69,7 @@ export class FrameReader {
   }
 
   /** Joins the chunks only once they hold a complete header or message, so that reassembly takes linear time. */
-  #join(): Uint8Array {
+  #joinChunks(): Uint8Array {
     const first = this.#chunks[0] as Uint8Array;
     if (this.#chunks.length === 1) return first;
     if (first.length >= HEADER_BYTES && this.#bufferedBytes < HEADER_BYTES + messageLength(first, this.#maxBytes))

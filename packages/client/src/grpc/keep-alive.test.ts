@@ -17,11 +17,11 @@ const TIMING = { everyMs: 20, withinMs: 10 };
 let server: Http2Server;
 let client: ClientHttp2Session;
 let serverSocket: Socket;
-let pings: number;
+let pingCount: number;
 let onPing: () => void;
 
 beforeEach(async () => {
-  pings = 0;
+  pingCount = 0;
   onPing = () => undefined;
   server = createServer();
   server.on('connection', (socket: Socket) => {
@@ -29,7 +29,7 @@ beforeEach(async () => {
   });
   server.on('session', (session) =>
     session.on('ping', () => {
-      pings++;
+      pingCount++;
       onPing();
     }),
   );
@@ -47,7 +47,7 @@ afterEach(() => {
 function waitForPings(count: number): Promise<void> {
   return new Promise((resolve) => {
     onPing = () => {
-      if (pings >= count) resolve();
+      if (pingCount >= count) resolve();
     };
   });
 }
@@ -60,12 +60,12 @@ test('a connection stays open while the peer responds, and is pinged only while 
   await waitForPings(5);
   expect(client.destroyed).toBe(false);
   releaseSecond();
-  const pingsBefore = pings;
+  const pingsBefore = pingCount;
   // Waits for five ping intervals, in which the first KeepAlive must send no ping.
   const other = new KeepAlive(client, { everyMs: 5 * TIMING.everyMs, withinMs: 10 });
   other.hold();
   await waitForPings(pingsBefore + 1);
-  expect(pings).toBe(pingsBefore + 1);
+  expect(pingCount).toBe(pingsBefore + 1);
 });
 
 test('a connection is closed if the peer stops responding, and calls in flight fail with the reason', async () => {

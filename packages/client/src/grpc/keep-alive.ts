@@ -54,7 +54,7 @@ export class KeepAlive {
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
   #hasReceivedData = false;
-  #holders = 0;
+  #holdCount = 0;
 
   constructor(session: Pinged, timing: KeepAliveTiming) {
     this.#session = session;
@@ -64,19 +64,19 @@ export class KeepAlive {
 
   /** The number of `hold()` calls that have not been released yet. */
   get holders(): number {
-    return this.#holders;
+    return this.#holdCount;
   }
 
   /** Enables pings until the returned release function is called. Pings stop once every caller has released. */
   hold(): () => void {
-    this.#holders++;
+    this.#holdCount++;
     if (this.#timer === null) this.#setTimer(this.#timing.everyMs, () => this.#ping());
     let isHeld = true;
     return () => {
       if (!isHeld) return;
       isHeld = false;
-      this.#holders--;
-      if (this.#holders === 0) this.#stop();
+      this.#holdCount--;
+      if (this.#holdCount === 0) this.#stop();
     };
   }
 
@@ -88,7 +88,7 @@ export class KeepAlive {
   #ping(): void {
     if (this.#session.destroyed) return;
     this.#session.ping((error) => {
-      if (error === null && this.#holders > 0) this.#setTimer(this.#timing.everyMs, () => this.#ping());
+      if (error === null && this.#holdCount > 0) this.#setTimer(this.#timing.everyMs, () => this.#ping());
     });
     this.#awaitActivity();
   }

@@ -9,7 +9,7 @@ const NO_BYTES = new Uint8Array(0);
 /** Cached bigints for small numbers, such as most versions. */
 const SMALL_BIGINTS = Array.from({ length: 128 }, (_, value) => BigInt(value));
 /** Seven varint bytes hold 49 bits, which always fit in a safe integer. */
-const SAFE_SCALE = 2 ** 49;
+const MAX_VARINT_SCALE = 2 ** 49;
 
 let cachedNumber = 0;
 let cachedBigint = 0n;
@@ -43,7 +43,7 @@ export function decodePair(reader: BinaryReader, length: number): KeyValue | nul
     const start = offset;
     let byte = buf[offset++] as number;
     let number = byte & 0x7f;
-    for (let scale = 0x80; byte >= 0x80 && scale < SAFE_SCALE; scale *= 0x80) {
+    for (let scale = 0x80; byte >= 0x80 && scale < MAX_VARINT_SCALE; scale *= 0x80) {
       byte = buf[offset++] as number;
       number += (byte & 0x7f) * scale;
     }

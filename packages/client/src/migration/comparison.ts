@@ -14,10 +14,10 @@ export interface KeyChange {
 
 export class Comparison {
   /** The number of source keys without a lease. */
-  keys = 0;
+  keyCount = 0;
   /** The number of source keys with a lease, which are not copied. */
-  leased = 0;
-  differences = 0;
+  leasedKeyCount = 0;
+  differenceCount = 0;
   readonly #source: Cursor;
   readonly #target: Cursor;
   readonly #digests = { source: createHash('sha256'), target: createHash('sha256') };
@@ -39,18 +39,23 @@ export class Comparison {
   async *changes(onPage: () => void): AsyncGenerator<KeyChange, void, void> {
     const [source, target] = [this.#source, this.#target];
     for (;;) {
-      if (source.needsFill || target.needsFill) {
+      if (source.needsNextPage || target.needsNextPage) {
         onPage();
-        await Promise.all([source.fill(), target.fill()]);
+        await Promise.all([source.loadPage(), target.loadPage()]);
       }
-      const [from, to] = [source.entry, target.entry];
-      if (from === undefined && to === undefined) return;
-      const order = from === undefined ? 1 : to === undefined ? -1 : Buffer.compare(from.keyBytes, to.keyBytes);
+      const [sourceEntry, targetEntry] = [source.entry, target.entry];
+      if (sourceEntry === undefined && targetEntry === undefined) return;
+      const order =
+        sourceEntry === undefined
+          ? 1
+          : targetEntry === undefined
+            ? -1
+            : Buffer.compare(sourceEntry.keyBytes, targetEntry.keyBytes);
       if (order <= 0) source.advance();
       if (order >= 0) target.advance();
-      const change = this.#compare(order <= 0 ? from : undefined, order >= 0 ? to : undefined);
+      const change = this.#compare(order <= 0 ? sourceEntry : undefined, order >= 0 ? targetEntry : undefined);
       if (change === null) continue;
-      this.differences++;
+      this.differenceCount++;
       yield change;
     }
   }
@@ -60,22 +65,22 @@ export class Comparison {
     return { source: this.#digests.source.copy().digest('hex'), target: this.#digests.target.copy().digest('hex') };
   }
 
-  #compare(from: Entry | undefined, to: Entry | undefined): KeyChange | null {
-    if (from !== undefined && from.lease !== NO_LEASE) this.leased++;
-    const sourceEntry = from?.lease === NO_LEASE && from.key !== FENCE_KEY ? from : undefined;
+  #compare(inSource: Entry | undefined, inTarget: Entry | undefined): KeyChange | null {
+    if (inSource !== undefined && inSource.lease !== NO_LEASE) this.leasedKeyCount++;
+    const sourceEntry = inSource?.lease === NO_LEASE && inSource.key !== FENCE_KEY ? inSource : undefined;
     // A key with a lease belongs to a program that already uses the target.
-    const targetEntry = to?.lease === NO_LEASE && to.key !== FENCE_KEY ? to : undefined;
+    const targetEntry = inTarget?.lease === NO_LEASE && inTarget.key !== FENCE_KEY ? inTarget : undefined;
     if (sourceEntry !== undefined) {
-      this.keys++;
-      this.#digest('source', sourceEntry);
+      this.keyCount++;
+      this.#updateDigest('source', sourceEntry);
     }
-    if (targetEntry !== undefined) this.#digest('target', targetEntry);
+    if (targetEntry !== undefined) this.#updateDigest('target', targetEntry);
     if (sourceEntry === undefined) return targetEntry === undefined ? null : { key: targetEntry.keyBytes, value: null };
     if (targetEntry !== undefined && Buffer.compare(sourceEntry.bytes, targetEntry.bytes) === 0) return null;
     return { key: sourceEntry.keyBytes, value: sourceEntry.bytes };
   }
 
-  #digest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {
+  #updateDigest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {
     // The length prefixes make the encoding unambiguous.
     const lengths = Buffer.alloc(8);
     lengths.writeUInt32BE(keyBytes.length);

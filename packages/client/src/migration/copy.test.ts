@@ -53,9 +53,9 @@ const putBytes = (key: Uint8Array, value: Uint8Array): Step => ({
 });
 
 test('copies binary keys and values, raises the revision, and leaves nothing behind', async () => {
-  const all = Uint8Array.from({ length: 256 }, (_, byte) => byte);
-  for (const byte of all)
-    await source.txn([], [putBytes(Uint8Array.of(byte), all), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
+  const allBytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
+  for (const byte of allBytes)
+    await source.txn([], [putBytes(Uint8Array.of(byte), allBytes), putBytes(Uint8Array.of(byte, 0), Uint8Array.of())]);
   const result = await run();
   expect(result).toMatchObject({
     keys: 512,
@@ -136,14 +136,14 @@ test('follows writes, deletions and leases until the cutover, despite compaction
       );
   };
   for (let index = 0; index < 500; index++) await write();
-  const until = new AbortController();
-  const copying = run({ until: until.signal });
+  const cutover = new AbortController();
+  const copying = run({ until: cutover.signal });
   for (let index = 0; index < 3_000; index++) {
     await write();
     await clock.sleep(randomInt(10));
     if (randomInt(300) === 0) sourceServer?.execute({ type: 'compact', revision: sourceServer.revision });
   }
-  until.abort();
+  cutover.abort();
   const { targetRevision, sourceRevision, isQuiet } = await copying;
   // A write whose response was lost may still be applied.
   await clock.sleep(10_000);

@@ -77,14 +77,14 @@ export async function copy(
   });
   const stop = new LinkedController(options.signal);
   try {
-    return await new Copy(source, target, options, { clock, signal: stop.signal }).run();
+    return await new CopyJob(source, target, options, { clock, signal: stop.signal }).run();
   } finally {
     stop.abort();
     stop.release();
   }
 }
 
-class Copy {
+class CopyJob {
   readonly #source: BasicStore;
   readonly #target: Target;
   readonly #options: CopyOptions;
@@ -101,17 +101,17 @@ class Copy {
 
   async run(): Promise<Copied> {
     const { until, replace = false, raiseRevision = true } = this.#options;
-    if (raiseRevision) await this.#target.checkRevisionGap(await this.#sourceRevision());
+    if (raiseRevision) await this.#target.checkRevisionGap(await this.#readSourceRevision());
     await this.#target.claim(this.#source, replace);
     for (let comparisons = 0; comparisons < MAX_COMPARISONS; ) {
-      const revision = await this.#sourceRevision();
+      const revision = await this.#readSourceRevision();
       const comparison = await this.#compare();
       if (until?.aborted === false) {
         await this.#raiseTargetRevision(revision);
         await this.#follow(revision, until);
         continue;
       }
-      if (comparison.differences === 0) return this.#finish(comparison, revision);
+      if (comparison.differenceCount === 0) return this.#finish(comparison, revision);
       comparisons++;
     }
     const text = `The source changed during each of ${MAX_COMPARISONS} comparisons.`;
@@ -125,7 +125,7 @@ class Copy {
   async #compare(): Promise<Comparison> {
     await this.#target.fenceEarlierWrites();
     const comparison = new Comparison(this.#context, this.#source, this.#target.store);
-    const report = (): void => this.#report('copying', comparison.keys, comparison.revision);
+    const report = (): void => this.#report('copying', comparison.keyCount, comparison.revision);
     for await (const change of comparison.changes(report)) await this.#writer.add(change);
     await this.#writer.flush();
     report();
@@ -159,15 +159,15 @@ class Copy {
   }
 
   async #finish(comparison: Comparison, revisionBeforeComparison: number): Promise<Copied> {
-    const { keys, leased } = comparison;
+    const { keyCount, leasedKeyCount } = comparison;
     const { source: digest, target } = comparison.digests();
     if (digest !== target) throw new Error('The digests differ, although all keys match.');
-    const sourceRevision = await this.#sourceRevision();
+    const sourceRevision = await this.#readSourceRevision();
     await this.#raiseTargetRevision(sourceRevision);
     const targetRevision = await this.#target.release();
     return {
-      keys,
-      leased,
+      keys: keyCount,
+      leased: leasedKeyCount,
       digest,
       sourceRevision,
       targetRevision,
@@ -181,12 +181,12 @@ class Copy {
     await this.#target.raiseRevision(revision, (currentRevision) => this.#report('raising', 0, currentRevision));
   }
 
-  async #sourceRevision(): Promise<number> {
+  async #readSourceRevision(): Promise<number> {
     return (await retryTransient(this.#context, () => this.#source.get(FENCE_KEY, { signal: this.#context.signal })))
       .revision;
   }
 
   #report(phase: CopyProgress['phase'], keys: number, revision: number): void {
-    this.#options.onProgress?.({ phase, keys, written: this.#writer.written, revision });
+    this.#options.onProgress?.({ phase, keys, written: this.#writer.writtenCount, revision });
   }
 }

@@ -33,7 +33,7 @@ export class Cursor {
     return this.#page[this.#index];
   }
 
-  get needsFill(): boolean {
+  get needsNextPage(): boolean {
     return this.entry === undefined && this.#nextPage !== null;
   }
 
@@ -42,7 +42,7 @@ export class Cursor {
   }
 
   /** Moves to the next page if the current one is exhausted. Resolves with false after the last entry. */
-  async fill(): Promise<boolean> {
+  async loadPage(): Promise<boolean> {
     if (this.entry !== undefined) return true;
     if (this.#nextPage === null) return false;
     const { entries, more, revision } = await this.#nextPage;

@@ -73,16 +73,16 @@ test('without raiseRevision the target keeps its own revisions', async () => {
 });
 
 test('progress reports a revision only when the target has all of its changes', async () => {
-  const until = new AbortController();
+  const cutover = new AbortController();
   const following = Promise.withResolvers<void>();
   const reports: { revision: number; keys: number }[] = [];
   const onProgress = ({ phase, revision }: CopyProgress): void => {
     if (phase !== 'following') return;
     following.resolve();
     reports.push({ revision, keys: countInTarget('k', 'l') });
-    if (reports.at(-1)?.keys === 100) until.abort();
+    if (reports.at(-1)?.keys === 100) cutover.abort();
   };
-  const copyDone = copy(source, target, { until: until.signal, onProgress }, clock);
+  const copyDone = copy(source, target, { until: cutover.signal, onProgress }, clock);
   await following.promise;
   const puts = Array.from({ length: 100 }, (_, index) => put(`k${index}`, ''));
   const { revision } = await source.txn([], puts);

@@ -9,8 +9,8 @@ const MAX_KEYS = 5_000;
 /** The newest change of each key, collected while earlier ones are being written. */
 export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
-  readonly #hasChanges = new WakeUpSignal();
-  readonly #hasCapacity = new WakeUpSignal();
+  readonly #changeSignal = new WakeUpSignal();
+  readonly #capacitySignal = new WakeUpSignal();
   /** The newest revision whose changes have all been read. */
   #revision = 0;
   #isEnded = false;
@@ -20,7 +20,7 @@ export class PendingChanges {
     try {
       for await (const change of watch) {
         this.#add(change);
-        while (this.#changes.size >= MAX_KEYS && !this.#isEnded) await this.#hasCapacity.wait();
+        while (this.#changes.size >= MAX_KEYS && !this.#isEnded) await this.#capacitySignal.wait();
       }
       return null;
     } catch (error) {
@@ -32,18 +32,18 @@ export class PendingChanges {
 
   /** Waits for changes. Resolves with null after the last one. */
   async take(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
-    while (this.#changes.size === 0 && !this.#isEnded) await this.#hasChanges.wait();
+    while (this.#changes.size === 0 && !this.#isEnded) await this.#changeSignal.wait();
     if (this.#changes.size === 0) return null;
     const changes = [...this.#changes.values()];
     this.#changes.clear();
-    this.#hasCapacity.notify();
+    this.#capacitySignal.notify();
     return { changes, revision: this.#revision };
   }
 
   end(): void {
     this.#isEnded = true;
-    this.#hasChanges.notify();
-    this.#hasCapacity.notify();
+    this.#changeSignal.notify();
+    this.#capacitySignal.notify();
   }
 
   #add(change: Change): void {
@@ -52,6 +52,6 @@ export class PendingChanges {
     // latin1 maps each byte to one character, so distinct keys yield distinct strings.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
     this.#revision = change.isLast ? revision : revision - 1;
-    this.#hasChanges.notify();
+    this.#changeSignal.notify();
   }
 }

@@ -3,7 +3,7 @@
  * Both Polder and etcd advance the revision by one per transaction, so closing a gap of a million takes a million small
  * writes.
  */
-import { misused } from '../support/error.ts';
+import { misuseError } from '../support/error.ts';
 
 const MAX_IN_FLIGHT = 256;
 /** Raising the revision by this much takes a few minutes. */
@@ -16,7 +16,7 @@ export function checkRevisionGap(destinationRevision: number, sourceRevision: nu
   const text = `The target is at revision ${destinationRevision}, and the source at ${sourceRevision}. Each revision costs one write, and ${gap} would take too long.`;
   // Only a restore can skip revisions, so the user must back up the still empty store and then restore it.
   const advice = `Restore a backup of the empty target with --bump-revision ${gap}, and copy into that.`;
-  throw misused(
+  throw misuseError(
     `${text} ${advice} If no other system compares fencing tokens, copy without raising the revision (--no-raise).`,
   );
 }

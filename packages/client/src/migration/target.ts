@@ -1,6 +1,6 @@
 import { type Condition, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
-import { ClientError, misused } from '../support/error.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 import { Cursor } from './cursor.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { checkRevisionGap, raiseRevision } from './revision.ts';
@@ -29,39 +29,39 @@ export class Target {
    * Creates or reads the fencing token. Throws if the target has unrelated data, or is the same cluster as the source.
    */
   async claim(source: BasicStore, mayReplace: boolean): Promise<void> {
-    let { entry } = await this.#get(this.store);
+    let { entry } = await this.#readFenceKey(this.store);
     if (entry === null) {
       if (!mayReplace && !(await this.#isEmpty())) {
         const text = 'The target has keys already. Copy into an empty cluster.';
-        throw misused(`${text} If its keys are not needed, allow the copy to replace them (--replace).`);
+        throw misuseError(`${text} If its keys are not needed, allow the copy to replace them (--replace).`);
       }
       const putToken = put(FENCE_KEY, crypto.randomUUID());
       await this.#txn([key(FENCE_KEY).isAbsent()], [putToken]);
-      ({ entry } = await this.#get(this.store));
+      ({ entry } = await this.#readFenceKey(this.store));
     }
     this.#token = entry?.text ?? '';
-    if ((await this.#get(source)).entry?.text !== this.#token) return;
+    if ((await this.#readFenceKey(source)).entry?.text !== this.#token) return;
     await this.release();
-    throw misused('The source and the target are the same cluster. Use two different clusters.');
+    throw misuseError('The source and the target are the same cluster. Use two different clusters.');
   }
 
   /** Changes the token, so that no earlier write can be applied any more. */
   async fenceEarlierWrites(): Promise<void> {
     const next = crypto.randomUUID();
     await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, next)]);
-    if ((await this.#get(this.store)).entry?.text !== next) throw fencedError();
+    if ((await this.#readFenceKey(this.store)).entry?.text !== next) throw fencedError();
     this.#token = next;
   }
 
   /** Returns false if one of the conditions does not hold. */
-  async write(when: readonly Condition[], operations: readonly Operation[]): Promise<boolean> {
-    const { succeeded } = await this.#txn([key(FENCE_KEY).is(this.#token), ...when], operations);
-    if (!succeeded && when.length === 0) throw fencedError();
+  async write(conditions: readonly Condition[], operations: readonly Operation[]): Promise<boolean> {
+    const { succeeded } = await this.#txn([key(FENCE_KEY).is(this.#token), ...conditions], operations);
+    if (!succeeded && conditions.length === 0) throw fencedError();
     return succeeded;
   }
 
   async checkRevisionGap(sourceRevision: number): Promise<void> {
-    checkRevisionGap((await this.#get(this.store)).revision, sourceRevision);
+    checkRevisionGap((await this.#readFenceKey(this.store)).revision, sourceRevision);
   }
 
   async raiseRevision(targetRevision: number, onProgress: (revision: number) => void): Promise<void> {
@@ -70,7 +70,7 @@ export class Target {
       if (!succeeded) throw fencedError();
       return revision;
     };
-    await raiseRevision((await this.#get(this.store)).revision, targetRevision, write, onProgress);
+    await raiseRevision((await this.#readFenceKey(this.store)).revision, targetRevision, write, onProgress);
   }
 
   /** Deletes the token, and resolves with the target's revision. */
@@ -82,21 +82,21 @@ export class Target {
   /** Ignores keys with a lease, which belong to programs that already use the target. */
   async #isEmpty(): Promise<boolean> {
     const cursor = new Cursor(this.#context, this.store);
-    while (await cursor.fill()) {
+    while (await cursor.loadPage()) {
       if (cursor.entry?.lease === NO_LEASE) return false;
       cursor.advance();
     }
     return true;
   }
 
-  #get(store: BasicStore): Promise<GetResult> {
+  #readFenceKey(store: BasicStore): Promise<GetResult> {
     const { signal } = this.#context;
     return retryTransient(this.#context, () => store.get(FENCE_KEY, { signal }));
   }
 
-  #txn(when: readonly Condition[], then: readonly Operation[]): Promise<TxnResult> {
+  #txn(conditions: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
     const { signal } = this.#context;
-    return retryTransient(this.#context, () => this.store.txn(when, then, [], { signal }));
+    return retryTransient(this.#context, () => this.store.txn(conditions, operations, [], { signal }));
   }
 }
 

@@ -3,8 +3,8 @@ import type { KeyChange } from './comparison.ts';
 import type { Target } from './target.ts';
 
 /** Polder and etcd accept 128 conditions, 128 operations and 1.5 MiB per transaction. A large value is sent alone. */
-const BATCH_KEYS = 100;
-const BATCH_BYTES = 1_000_000;
+const MAX_BATCH_KEYS = 100;
+const MAX_BATCH_BYTES = 1_000_000;
 const MAX_IN_FLIGHT = 8;
 
 /**
@@ -13,7 +13,7 @@ const MAX_IN_FLIGHT = 8;
  */
 export class Writer {
   /** Number of changes that the store has acknowledged. */
-  written = 0;
+  writtenCount = 0;
   readonly #target: Target;
   readonly #inFlight = new Set<Promise<void>>();
   #batch: KeyChange[] = [];
@@ -25,7 +25,7 @@ export class Writer {
 
   async add(change: KeyChange): Promise<void> {
     const bytes = change.key.length + (change.value?.length ?? 0);
-    if (this.#batch.length === BATCH_KEYS || this.#batchBytes + bytes > BATCH_BYTES) await this.#send();
+    if (this.#batch.length === MAX_BATCH_KEYS || this.#batchBytes + bytes > MAX_BATCH_BYTES) await this.#send();
     this.#batch.push(change);
     this.#batchBytes += bytes;
   }
@@ -52,12 +52,12 @@ export class Writer {
     const isWritten = await this.#commit(batch);
     // The batch failed because a key to be deleted now has a lease. Write the changes individually to skip that key.
     if (!isWritten && batch.length > 1) for (const change of batch) await this.#commit([change]);
-    this.written += batch.length;
+    this.writtenCount += batch.length;
   }
 
   /** A key is deleted only if it has no lease, because leased keys belong to programs that already use the target. */
   #commit(batch: readonly KeyChange[]): Promise<boolean> {
-    const when = batch.flatMap(({ key, value }): Condition[] => {
+    const conditions = batch.flatMap(({ key, value }): Condition[] => {
       const span = { from: key, to: null };
       return value === null ? [{ condition: true, span, result: 'equal', target: 'lease', value: NO_LEASE }] : [];
     });
@@ -65,6 +65,6 @@ export class Writer {
       if (value === null) return { operation: true, type: 'delete', span: { from: key, to: null } };
       return { operation: true, type: 'put', key, value, lease: NO_LEASE };
     });
-    return this.#target.write(when, steps);
+    return this.#target.write(conditions, steps);
   }
 }

@@ -23,7 +23,7 @@ const findSegmentOnCluster = (cluster: number): string =>
   ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === cluster) ?? '';
 const [A, B] = [findSegmentOnCluster(0), findSegmentOnCluster(1)];
 
-async function twoClusters() {
+async function createTwoClusters() {
   const servers = [new VirtualServer(clock), new VirtualServer(clock)];
   const connections = servers.map((server) => server.connect());
   const clients = connections.map(open);
@@ -41,7 +41,7 @@ async function listKeys(store: Store, prefix = ''): Promise<string[]> {
 
 describe('a lease on several clusters', () => {
   test('is granted once per cluster, even for concurrent writes', async () => {
-    const { store } = await twoClusters();
+    const { store } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     await Promise.all([1, 2, 3].map((index) => store.put(`${A}/${index}`, '', { lease })));
     const { entries } = await store.range({ prefix: `${A}/` });
@@ -52,7 +52,7 @@ describe('a lease on several clusters', () => {
   });
 
   test('is requested again after a failed grant', async () => {
-    const { store, setFault } = await twoClusters();
+    const { store, setFault } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     setFault(({ type }) => (type === 'leaseGrant' ? 'refused' : 'none'));
     expect(await failureOf(store.put(`${A}/1`, '', { lease }))).toMatchObject({ code: 'NoLeader' });
@@ -62,7 +62,7 @@ describe('a lease on several clusters', () => {
   });
 
   test('is lost as soon as one cluster’s lease is lost', async () => {
-    const { servers, store } = await twoClusters();
+    const { servers, store } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     for (const segment of [A, B]) await store.put(`${segment}/1`, '', { lease });
     const lost = new Promise((resolve) => lease.lost.addEventListener('abort', resolve));
@@ -73,7 +73,7 @@ describe('a lease on several clusters', () => {
   });
 
   test('deletes its keys on close even if a pending grant on another cluster fails', async () => {
-    const { store, setFault } = await twoClusters();
+    const { store, setFault } = await createTwoClusters();
     const lease = await store.lease({ ttl: '10s' });
     await store.put(`${A}/1`, '', { lease });
     setFault(({ type }) => (type === 'leaseGrant' ? 'silence' : 'none'));
@@ -87,7 +87,7 @@ describe('a lease on several clusters', () => {
 
 describe('a transaction', () => {
   test('may begin with a range or a deletion', async () => {
-    const { store } = await twoClusters();
+    const { store } = await createTwoClusters();
     for (const key of [`${A}/1`, `${B}/1`, `${B}/2`, `${B}/3`]) await store.put(key, '');
     await store.transact(async (t) => t.delete(`${B}/3`));
     await store.transact(async (t) => {
@@ -97,7 +97,7 @@ describe('a transaction', () => {
   });
 
   test.each(['range', 'delete'])('writes nothing if a later %s is on another cluster', async (call) => {
-    const { store } = await twoClusters();
+    const { store } = await createTwoClusters();
     const result = store.transact(async (t) => {
       t.put(`${A}/1`, '');
       if (call === 'range') await t.range({ prefix: `${B}/` });
@@ -109,7 +109,7 @@ describe('a transaction', () => {
 });
 
 test('a watch can start at a revision if its keys share a first segment', async () => {
-  const { store } = await twoClusters();
+  const { store } = await createTwoClusters();
   const { revision } = await store.put(`${B}/1`, '');
   const { value } = await store
     .watch({ prefix: `${B}/` }, { from: revision })
@@ -119,7 +119,7 @@ test('a watch can start at a revision if its keys share a first segment', async 
 });
 
 test('closing the store closes the clients of all clusters', async () => {
-  const { store, clients } = await twoClusters();
+  const { store, clients } = await createTwoClusters();
   await store[Symbol.asyncDispose]();
   for (const each of [store, ...clients]) expect(await failureOf(each.get('a'))).toMatchObject({ code: 'Closed' });
 });

@@ -2,7 +2,7 @@
 
 import { routedRecipes } from '../recipes/index.ts';
 import type { Store } from '../store/types.ts';
-import { misused } from '../support/error.ts';
+import { misuseError } from '../support/error.ts';
 import { PartitionedStore } from './partitioned-store.ts';
 import { readPlacement } from './placement.ts';
 
@@ -16,13 +16,13 @@ export { repartition } from './repartition.ts';
 export async function partitioned(stores: readonly Store[]): Promise<Store> {
   const placement = await readPlacement(stores);
   if (placement.before !== null) {
-    throw misused(
+    throw misuseError(
       'Keys are being moved to new clusters. Wait until `repartition` has finished. If it was interrupted, call it again.',
     );
   }
   if (placement.placedCount < stores.length) {
     const problem = `The list has ${stores.length} clusters, but the keys are placed on ${placement.placedCount}`;
-    throw misused(`${problem}. Stop all programs that use them, and call \`repartition\` with the new list.`);
+    throw misuseError(`${problem}. Stop all programs that use them, and call \`repartition\` with the new list.`);
   }
   const store = new PartitionedStore(placement);
   // All keys of a recipe have the same first segment, so each recipe works on one cluster.

@@ -10,7 +10,7 @@ export class PartitionedLease implements Lease {
   readonly lost: AbortSignal;
   readonly #lostController = new AbortController();
   readonly #options: Parameters<BasicStore['lease']>[0];
-  readonly #leases = new Map<BasicStore, Promise<Lease>>();
+  readonly #grantsByStore = new Map<BasicStore, Promise<Lease>>();
   readonly #grantedLeases: Lease[] = [];
   readonly #onClose: () => void;
   #isClosed = false;
@@ -27,16 +27,16 @@ export class PartitionedLease implements Lease {
     this.lost.throwIfAborted();
     if (this.#isClosed)
       throw new ClientError('LeaseLost', 'notApplied', 'The lease was closed, so no more keys can be attached to it.');
-    const existing = this.#leases.get(store);
+    const existing = this.#grantsByStore.get(store);
     if (existing !== undefined) return existing;
     const pendingGrant = store.lease(this.#options);
-    this.#leases.set(store, pendingGrant);
+    this.#grantsByStore.set(store, pendingGrant);
     try {
       const lease = await pendingGrant;
       this.#grantedLeases.push(lease);
       lease.lost.addEventListener('abort', () => this.#checkForLoss(), { once: true });
     } catch (error) {
-      this.#leases.delete(store);
+      this.#grantsByStore.delete(store);
       throw error;
     }
     return pendingGrant;
@@ -49,7 +49,7 @@ export class PartitionedLease implements Lease {
       const lease = await pendingGrant.catch(() => null);
       await lease?.close();
     };
-    await Promise.all([...this.#leases.values()].map(revoke));
+    await Promise.all([...this.#grantsByStore.values()].map(revoke));
     this.#onClose();
   }
 

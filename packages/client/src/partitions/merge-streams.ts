@@ -1,10 +1,10 @@
 /** Merges several async iterables into one. */
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 
-interface Pending<T> {
+interface SettledRead<T> {
   readonly source: number;
   /** Returns the result of the read, or throws its error. */
-  readonly next: () => IteratorResult<T, void>;
+  readonly unwrap: () => IteratorResult<T, void>;
 }
 
 /**
@@ -14,14 +14,14 @@ interface Pending<T> {
  */
 export async function* mergeStreams<T>(
   sources: readonly AsyncIterable<T>[],
-  isContinued: (value: T) => boolean = () => false,
+  staysOnSource: (value: T) => boolean = () => false,
 ): AsyncGenerator<{ readonly source: number; readonly value: T }, void, void> {
   const iterators = sources.map((source) => source[Symbol.asyncIterator]() as AsyncIterator<T, void>);
-  const pending: Pending<T>[] = [];
+  const settledReads: SettledRead<T>[] = [];
   const wakeUp = new WakeUpSignal();
   const read = (source: number): void => {
-    const add = (next: Pending<T>['next']): void => {
-      pending.push({ source, next });
+    const add = (unwrap: SettledRead<T>['unwrap']): void => {
+      settledReads.push({ source, unwrap });
       wakeUp.notify();
     };
     iterators[source]?.next().then(
@@ -35,11 +35,11 @@ export async function* mergeStreams<T>(
   for (const source of iterators.keys()) read(source);
   for (let openCount = iterators.length; openCount > 0; ) {
     await wakeUp.wait();
-    for (const { source, next } of pending.splice(0)) {
-      let result: IteratorResult<T, void> | undefined = next();
+    for (const { source, unwrap } of settledReads.splice(0)) {
+      let result: IteratorResult<T, void> | undefined = unwrap();
       while (result !== undefined && result.done !== true) {
         yield { source, value: result.value };
-        if (!isContinued(result.value)) break;
+        if (!staysOnSource(result.value)) break;
         result = await iterators[source]?.next();
       }
       if (result?.done === true) openCount--;

@@ -14,7 +14,7 @@ import type {
   TxnResult,
 } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
-import { ClientError, misused, storeClosedError } from '../support/error.ts';
+import { ClientError, misuseError, storeClosedError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { PartitionedLease } from './lease.ts';
 import { mergeStreams } from './merge-streams.ts';
@@ -22,12 +22,12 @@ import { PARTITION_KEY, type Placement } from './placement.ts';
 import { partitionOf, partitionOfSpan } from './rendezvous-hash.ts';
 import { CheckedTransaction, RoutingProbe, spansIn } from './transaction.ts';
 
-type Options<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<
+type StoreParameters<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<
   Store[Name]
 >;
 
-const REASON = 'Each cluster counts its own revisions, and these keys are on several clusters';
-const ADVICE = 'Keys with the same first segment (the part before the first slash) are on the same cluster.';
+const CROSS_CLUSTER_REASON = 'Each cluster counts its own revisions, and these keys are on several clusters';
+const COLOCATION_ADVICE = 'Keys with the same first segment (the part before the first slash) are on the same cluster.';
 
 /** Delay before the placement is checked again after an error. */
 const RETRY_DELAY_MS = 1_000;
@@ -44,19 +44,20 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     void this.#watchPlacement(revision);
   }
 
-  async get(key: Bytes, options?: Options<'get'>[1]): Promise<GetResult> {
+  async get(key: Bytes, options?: StoreParameters<'get'>[1]): Promise<GetResult> {
     return this.storeOf(key).get(key, options);
   }
 
   /** If the span covers several clusters, `revision` is 0, because they share no revision. */
-  async range(span: Span, options: Options<'range'>[1] = {}): Promise<RangeResult> {
+  async range(span: Span, options: StoreParameters<'range'>[1] = {}): Promise<RangeResult> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
-    if (revision !== undefined) throw misused(`A range cannot be read at a revision here. ${REASON}. ${ADVICE}`);
+    if (revision !== undefined)
+      throw misuseError(`A range cannot be read at a revision here. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
     // Read one extra entry, because the hidden partition key may be among them.
-    const perStore = limit === Infinity ? options : { ...options, limit: limit + 1 };
-    const results = await Promise.all(this.#stores.map((each) => each.range(span, perStore)));
+    const perStoreOptions = limit === Infinity ? options : { ...options, limit: limit + 1 };
+    const results = await Promise.all(this.#stores.map((each) => each.range(span, perStoreOptions)));
     const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
     entries.sort((left, right) => Buffer.compare(left.keyBytes, right.keyBytes));
     const more = entries.length > limit || results.some((each) => each.more);
@@ -65,7 +66,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return { entries: entries.slice(0, limit), more, count, revision: 0 };
   }
 
-  async put(key: Bytes, value: Bytes, options: Options<'put'>[2] = {}): Promise<{ readonly revision: number }> {
+  async put(key: Bytes, value: Bytes, options: StoreParameters<'put'>[2] = {}): Promise<{ readonly revision: number }> {
     const store = this.storeOf(key);
     const { lease } = options;
     return store.put(
@@ -75,10 +76,12 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     );
   }
 
-  async delete(keyOrSpan: Bytes | Span, options?: Options<'delete'>[1]): ReturnType<Store['delete']> {
+  async delete(keyOrSpan: Bytes | Span, options?: StoreParameters<'delete'>[1]): ReturnType<Store['delete']> {
     const store = this.#storeOfSpan(spanOf(keyOrSpan));
     if (store !== null) return store.delete(keyOrSpan, options);
-    throw misused(`These keys cannot be deleted together. ${REASON}. Delete each first segment on its own.`);
+    throw misuseError(
+      `These keys cannot be deleted together. ${CROSS_CLUSTER_REASON}. Delete each first segment on its own.`,
+    );
   }
 
   async txn(
@@ -97,11 +100,11 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     );
   }
 
-  async transact<T>(work: (t: Transaction) => Promise<T>, options?: Options<'transact'>[1]): Promise<T> {
+  async transact<T>(work: (t: Transaction) => Promise<T>, options?: StoreParameters<'transact'>[1]): Promise<T> {
     const probe = new RoutingProbe();
     // The async wrapper turns a synchronous throw into a rejection.
-    const begin = async (): Promise<T> => work(probe);
-    const [outcome] = await Promise.allSettled([begin()]);
+    const runProbe = async (): Promise<T> => work(probe);
+    const [outcome] = await Promise.allSettled([runProbe()]);
     if (probe.span === null) {
       if (outcome.status === 'rejected') throw outcome.reason;
       return outcome.value;
@@ -112,17 +115,18 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return store.transact((t) => work(new CheckedTransaction(t, check)), options);
   }
 
-  watch(keyOrSpan: Bytes | Span, options: Options<'watch'>[1] = {}): AsyncIterable<Change> {
+  watch(keyOrSpan: Bytes | Span, options: StoreParameters<'watch'>[1] = {}): AsyncIterable<Change> {
     const store = this.#storeOfSpan(spanOf(keyOrSpan));
     if (store !== null) return store.watch(keyOrSpan, options);
-    if (options.from !== undefined) throw misused(`A watch cannot begin at a revision here. ${REASON}. ${ADVICE}`);
+    if (options.from !== undefined)
+      throw misuseError(`A watch cannot begin at a revision here. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
     const controller = new LinkedController(options.signal);
     // All watches open now, not when iteration starts, so that no change after this call is missed.
     const watches = this.#stores.map((each) => each.watch(keyOrSpan, { ...options, signal: controller.signal }));
     return mergeChanges(watches, controller);
   }
 
-  follow(span: Span, options: Options<'follow'>[1] = {}): AsyncIterable<ReadonlyMap<string, Entry>> {
+  follow(span: Span, options: StoreParameters<'follow'>[1] = {}): AsyncIterable<ReadonlyMap<string, Entry>> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.follow(span, options);
     const controller = new LinkedController(options.signal);
@@ -156,7 +160,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   #requireSingleStore(spans: readonly KeySpan[]): Store {
     const [store = this.#storeAt(0), ...others] = new Set(spans.map((span) => this.#storeOfSpan(span)));
     if (store !== null && others.length === 0) return store;
-    throw misused(`The transaction is impossible. ${REASON}. ${ADVICE}`);
+    throw misuseError(`The transaction is impossible. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
   }
 
   storeOf(key: Bytes): Store {
@@ -238,9 +242,9 @@ async function* mergeStates(
     for await (const { source, value } of mergeStreams(states)) {
       latestBySource.set(source, value);
       if (latestBySource.size < states.length) continue;
-      const all = new Map([...latestBySource.values()].flatMap((state) => [...state]));
-      all.delete(PARTITION_KEY);
-      yield all;
+      const mergedState = new Map([...latestBySource.values()].flatMap((state) => [...state]));
+      mergedState.delete(PARTITION_KEY);
+      yield mergedState;
     }
   } finally {
     controller.abort();

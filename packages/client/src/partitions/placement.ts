@@ -8,7 +8,7 @@
 
 import { key, put } from '../store/operations.ts';
 import type { BasicStore, GetResult } from '../store/types.ts';
-import { type ClientError, misused, wrongArgument } from '../support/error.ts';
+import { type ClientError, misuseError, wrongArgument } from '../support/error.ts';
 import { checkStore } from '../support/options.ts';
 
 /** The key that holds each cluster's placement record. It is hidden from programs. */
@@ -27,7 +27,7 @@ interface PlacementRecord {
 interface ClusterRecord<Store extends BasicStore> {
   readonly store: Store;
   readonly readResult: GetResult;
-  readonly partition: PlacementRecord;
+  readonly record: PlacementRecord;
 }
 
 export interface Placement<Store extends BasicStore> {
@@ -44,21 +44,20 @@ export interface Placement<Store extends BasicStore> {
 /** Reads the placement, or creates one with all clusters if there is none. */
 export async function readPlacement<Store extends BasicStore>(stores: readonly Store[]): Promise<Placement<Store>> {
   const initialRecords = await readClusterRecords(stores);
-  if (initialRecords.every(({ partition }) => partition.clusters === undefined))
-    await writePlacement(initialRecords, {});
+  if (initialRecords.every(({ record }) => record.clusters === undefined)) await writePlacement(initialRecords, {});
   const records = await readClusterRecords(stores);
-  const firstClusters = records.filter(({ partition }) => partition.clusters !== undefined);
+  const firstClusters = records.filter(({ record }) => record.clusters !== undefined);
   const [first] = firstClusters;
   if (first === undefined || firstClusters.length > 1) throw mixedPlacementsError();
-  const { clusters = [] } = first.partition;
-  const byId = new Map(records.map(({ partition, store }) => [partition.id, store]));
+  const { clusters = [] } = first.record;
+  const byId = new Map(records.map(({ record, store }) => [record.id, store]));
   const placedStores = clusters.flatMap((id) => byId.get(id) ?? []);
   if (placedStores.length < clusters.length) throw missingClusterError();
   const addedStores = stores.filter((store) => !placedStores.includes(store));
   return {
     stores: [...placedStores, ...addedStores],
     placedCount: placedStores.length,
-    before: first.partition.before ?? null,
+    before: first.record.before ?? null,
     revision: first.readResult.entry?.revision ?? 0,
   };
 }
@@ -67,11 +66,11 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
  * Adds the new clusters to the placement, and marks a repartition as in progress. `partitioned()` fails until
  * `endRepartition` is called.
  */
-export async function beginMove({ stores, placedCount, before }: Placement<BasicStore>): Promise<void> {
+export async function beginRepartition({ stores, placedCount, before }: Placement<BasicStore>): Promise<void> {
   await writePlacement(await readClusterRecords(stores), { before: before ?? placedCount });
 }
 
-export async function endMove({ stores }: Placement<BasicStore>): Promise<void> {
+export async function endRepartition({ stores }: Placement<BasicStore>): Promise<void> {
   await writePlacement(await readClusterRecords(stores), {});
 }
 
@@ -80,17 +79,15 @@ async function writePlacement(
   records: readonly ClusterRecord<BasicStore>[],
   move: Pick<PlacementRecord, 'before'>,
 ): Promise<void> {
-  const ids = records.map(({ partition }) => partition.id).toSorted();
+  const ids = records.map(({ record }) => record.id).toSorted();
   const first =
-    records.find(({ partition }) => partition.clusters !== undefined) ??
-    records.find(({ partition }) => partition.id === ids[0]);
+    records.find(({ record }) => record.clusters !== undefined) ?? records.find(({ record }) => record.id === ids[0]);
   if (first === undefined) return;
   const others = records.filter((each) => each !== first);
-  if (others.some(({ partition }) => (partition.first ?? first.partition.id) !== first.partition.id))
-    throw mixedPlacementsError();
-  if (first.partition.first !== undefined) throw missingClusterError();
-  await Promise.all(others.map((each) => updateRecord(each, { first: first.partition.id })));
-  await updateRecord(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
+  if (others.some(({ record }) => (record.first ?? first.record.id) !== first.record.id)) throw mixedPlacementsError();
+  if (first.record.first !== undefined) throw missingClusterError();
+  await Promise.all(others.map((each) => updateRecord(each, { first: first.record.id })));
+  await updateRecord(first, { clusters: [...new Set([...(first.record.clusters ?? []), ...ids])], ...move });
 }
 
 async function readClusterRecords<Store extends BasicStore>(
@@ -99,10 +96,10 @@ async function readClusterRecords<Store extends BasicStore>(
   const usage = 'partitioned([await connect(first), await connect(second)])';
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
-  if (stores.length === 0) throw misused('There are no stores. Pass one for each cluster.');
+  if (stores.length === 0) throw misuseError('There are no stores. Pass one for each cluster.');
   const records = await Promise.all(stores.map(readOrCreateRecord));
-  if (new Set(records.map(({ partition }) => partition.id)).size < records.length) {
-    throw misused('Two of the stores belong to the same cluster. Pass one store for each cluster.');
+  if (new Set(records.map(({ record }) => record.id)).size < records.length) {
+    throw misuseError('Two of the stores belong to the same cluster. Pass one store for each cluster.');
   }
   return records;
 }
@@ -111,27 +108,27 @@ async function readClusterRecords<Store extends BasicStore>(
 async function readOrCreateRecord<Store extends BasicStore>(store: Store): Promise<ClusterRecord<Store>> {
   let readResult = await store.get(PARTITION_KEY);
   if (readResult.entry === null) {
-    const partition: PlacementRecord = { id: crypto.randomUUID() };
-    await store.txn([key(PARTITION_KEY).isAbsent()], [put(PARTITION_KEY, JSON.stringify(partition))]);
+    const record: PlacementRecord = { id: crypto.randomUUID() };
+    await store.txn([key(PARTITION_KEY).isAbsent()], [put(PARTITION_KEY, JSON.stringify(record))]);
     readResult = await store.get(PARTITION_KEY);
   }
   if (readResult.entry === null)
-    throw misused(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
-  return { store, readResult, partition: readResult.entry.json<PlacementRecord>() };
+    throw misuseError(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
+  return { store, readResult, record: readResult.entry.json<PlacementRecord>() };
 }
 
 /** Updates a cluster's placement record, unless another program has changed it since it was read. */
 async function updateRecord(
-  { store, readResult, partition }: ClusterRecord<BasicStore>,
+  { store, readResult, record }: ClusterRecord<BasicStore>,
   change: Omit<PlacementRecord, 'id'>,
 ): Promise<void> {
-  const value = JSON.stringify({ id: partition.id, ...change } satisfies PlacementRecord);
+  const value = JSON.stringify({ id: record.id, ...change } satisfies PlacementRecord);
   if (readResult.entry?.text === value) return;
   await store.txn([key(PARTITION_KEY).unchangedSince(readResult)], [put(PARTITION_KEY, value)]);
 }
 
 function missingClusterError(): ClientError {
-  return misused(
+  return misuseError(
     'The list lacks a cluster that has some of the keys. Those keys would appear to be missing. List all clusters.',
   );
 }
@@ -140,7 +137,7 @@ function mixedPlacementsError(): ClientError {
   const text = 'The clusters of the list belong to different placements.';
   const reason =
     'They were used separately before, or programs with different lists started for the first time at the same moment.';
-  return misused(
+  return misuseError(
     `${text} ${reason} Delete the key ${PARTITION_KEY} on all clusters that have no data, and give all programs the same list.`,
   );
 }

@@ -7,11 +7,11 @@ import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
-import { beginMove, endMove, PARTITION_KEY, readPlacement } from './placement.ts';
+import { beginRepartition, endRepartition, PARTITION_KEY, readPlacement } from './placement.ts';
 import { partitionOf } from './rendezvous-hash.ts';
 
-const BATCH_KEYS = 100;
-const BATCH_BYTES = 1_000_000;
+const MAX_BATCH_KEYS = 100;
+const MAX_BATCH_BYTES = 1_000_000;
 
 /**
  * Rebalances keys onto the clusters that are new in the list. Stop all programs first: any that still run fail with
@@ -31,7 +31,7 @@ export async function repartition(
     const oldPlacement = await readPlacement(stores);
     // Raise the revisions before changing the placement, because this step may be slow or fail.
     await raiseNewClusterRevisions(context, oldPlacement.stores, oldPlacement.before ?? oldPlacement.placedCount);
-    await beginMove(oldPlacement);
+    await beginRepartition(oldPlacement);
     const placement = await readPlacement(stores);
     if (placement.before === null || placement.placedCount < stores.length) throw placementChangedError();
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
@@ -40,9 +40,9 @@ export async function repartition(
     for (let previousMovedCount = -1; previousMovedCount !== movedCount; ) {
       previousMovedCount = movedCount;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
-      for (const cluster of clusters) movedCount += await moveFrom(context, clusters, cluster);
+      for (const cluster of clusters) movedCount += await moveMisplacedKeys(context, clusters, cluster);
     }
-    await endMove(placement);
+    await endRepartition(placement);
     return movedCount;
   } finally {
     stop.abort();
@@ -61,16 +61,16 @@ async function raiseNewClusterRevisions(
 ): Promise<void> {
   const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const readResults = await Promise.all(stores.map(read));
-  const highest = Math.max(...readResults.map(({ revision }) => revision));
+  const highestRevision = Math.max(...readResults.map(({ revision }) => revision));
   for (const [index, { entry, revision }] of readResults.entries()) {
     const store = stores[index] as BasicStore;
     const value = entry?.bytes ?? '';
     const write = () => retryTransient(context, async () => (await store.put(PARTITION_KEY, value)).revision);
-    if (index >= previousCount) await raiseRevision(revision, highest, write);
+    if (index >= previousCount) await raiseRevision(revision, highestRevision, write);
   }
 }
 
-interface Cluster {
+interface FencedCluster {
   readonly store: BasicStore;
   /**
    * A condition that holds until the next round starts. Without it, a delayed write whose response was lost could
@@ -79,7 +79,7 @@ interface Cluster {
   readonly fence: Condition;
 }
 
-async function beginRound(context: CallContext, store: BasicStore): Promise<Cluster> {
+async function beginRound(context: CallContext, store: BasicStore): Promise<FencedCluster> {
   const { entry } = await retryTransient(context, () => store.get(PARTITION_KEY));
   await retryTransient(context, () => store.put(PARTITION_KEY, entry?.bytes ?? ''));
   const readResult = await retryTransient(context, () => store.get(PARTITION_KEY));
@@ -87,16 +87,20 @@ async function beginRound(context: CallContext, store: BasicStore): Promise<Clus
 }
 
 /** Moves each key of `source` that now belongs on another cluster. Resolves with the number of moved keys. */
-async function moveFrom(context: CallContext, clusters: readonly Cluster[], from: Cluster): Promise<number> {
-  const batches = clusters.map((to) => new Batch(context, from, to));
-  const cursor = new Cursor(context, from.store);
-  for (; await cursor.fill(); cursor.advance()) {
+async function moveMisplacedKeys(
+  context: CallContext,
+  clusters: readonly FencedCluster[],
+  source: FencedCluster,
+): Promise<number> {
+  const batches = clusters.map((to) => new Batch(context, source, to));
+  const cursor = new Cursor(context, source.store);
+  for (; await cursor.loadPage(); cursor.advance()) {
     const entry = cursor.entry as Entry;
     const targetIndex = partitionOf(entry.keyBytes, clusters.length);
-    if (clusters[targetIndex] !== from && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
+    if (clusters[targetIndex] !== source && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
       await batches[targetIndex]?.add(entry);
   }
-  for (const batch of batches) await batch.move();
+  for (const batch of batches) await batch.flush();
   return batches.reduce((sum, { movedCount }) => sum + movedCount, 0);
 }
 
@@ -104,25 +108,25 @@ async function moveFrom(context: CallContext, clusters: readonly Cluster[], from
 class Batch {
   movedCount = 0;
   readonly #context: CallContext;
-  readonly #from: Cluster;
-  readonly #to: Cluster;
+  readonly #source: FencedCluster;
+  readonly #destination: FencedCluster;
   #entries: Entry[] = [];
   #bytes = 0;
 
-  constructor(context: CallContext, from: Cluster, to: Cluster) {
+  constructor(context: CallContext, source: FencedCluster, destination: FencedCluster) {
     this.#context = context;
-    this.#from = from;
-    this.#to = to;
+    this.#source = source;
+    this.#destination = destination;
   }
 
   async add(entry: Entry): Promise<void> {
     const bytes = entry.keyBytes.length + entry.bytes.length;
-    if (this.#entries.length === BATCH_KEYS || this.#bytes + bytes > BATCH_BYTES) await this.move();
+    if (this.#entries.length === MAX_BATCH_KEYS || this.#bytes + bytes > MAX_BATCH_BYTES) await this.flush();
     this.#entries.push(entry);
     this.#bytes += bytes;
   }
 
-  async move(): Promise<void> {
+  async flush(): Promise<void> {
     const entries = this.#entries;
     if (entries.length === 0) return;
     this.#entries = [];
@@ -130,7 +134,9 @@ class Batch {
     const puts = entries.map(({ keyBytes, bytes: value }): Step => {
       return { operation: true, type: 'put', key: keyBytes, value, lease: NO_LEASE };
     });
-    const { succeeded } = await retryTransient(this.#context, () => this.#to.store.txn([this.#to.fence], puts));
+    const { succeeded } = await retryTransient(this.#context, () =>
+      this.#destination.store.txn([this.#destination.fence], puts),
+    );
     if (!succeeded) throw placementChangedError();
     const spans = entries.map(({ keyBytes }) => ({ from: keyBytes, to: null }));
     const unchangedConditions = entries.map(({ revision }, index): Comparison => {
@@ -138,7 +144,7 @@ class Batch {
     });
     const deletions = spans.map((span): Step => ({ operation: true, type: 'delete', span }));
     // If an entry has changed, the next round moves the whole batch again.
-    await retryTransient(this.#context, () => this.#from.store.txn(unchangedConditions, deletions));
+    await retryTransient(this.#context, () => this.#source.store.txn(unchangedConditions, deletions));
     this.movedCount += entries.length;
   }
 }

@@ -2,11 +2,11 @@ import { ContractContext } from '@polder/test-support/contracts/world';
 import { expect, onTestFinished, test } from 'vitest';
 import { put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
-import { virtualWorld } from '../testing/worlds.ts';
+import { createVirtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 
 async function createStore(names: readonly string[]): Promise<Store> {
-  const context = new ContractContext(await virtualWorld());
+  const context = new ContractContext(await createVirtualWorld());
   onTestFinished(() => context.close());
   const store = await context.open();
   await Promise.all(names.map((name) => store.queue(name).add(1)));

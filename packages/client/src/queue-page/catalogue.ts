@@ -7,7 +7,7 @@ import { chunk, getWithLimits } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { BasicStore, RangeResult } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
-import { ClientError, misused } from '../support/error.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 
 const ROOT = 'queues/';
 /** Maximum number of queues and unrelated key prefixes that discovery finds below `queues/`. */
@@ -17,7 +17,7 @@ const CONCURRENCY = 8;
 /** Most gaps (unsearched key ranges) are empty, so they are read in batches. A transaction may have 128 operations. */
 const GAPS_PER_READ = 64;
 /** A gap with this many keys is split. That bounds the keys counted per discovered queue, which keeps discovery linear. */
-const SPLIT_KEYS = 1_000;
+const GAP_SPLIT_THRESHOLD = 1_000;
 const LAST_ASCII = 0x7e;
 
 export interface CountedQueue extends QueueCounts {
@@ -34,14 +34,14 @@ export class Catalogue {
   readonly #selectedNames: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
   #knownNames: readonly string[] = [];
-  #pendingCount: Promise<readonly CountedQueue[]> | null = null;
+  #countInFlight: Promise<readonly CountedQueue[]> | null = null;
 
   /** `functionName` names the public function in error messages. */
   constructor(functionName: string, store: BasicStore, selectedNames: readonly string[] | undefined) {
     if (typeof store?.range !== 'function')
-      throw misused(`${functionName} needs a store. Pass the result of \`await connect(…)\`.`);
+      throw misuseError(`${functionName} needs a store. Pass the result of \`await connect(…)\`.`);
     if (selectedNames !== undefined && !Array.isArray(selectedNames)) {
-      throw misused(
+      throw misuseError(
         `The option queues of ${functionName} is not an array. Pass the names of queues, or omit it for all.`,
       );
     }
@@ -57,10 +57,10 @@ export class Catalogue {
 
   /** Resolves with the queues, sorted by name. Concurrent callers share the reads. */
   countAll(): Promise<readonly CountedQueue[]> {
-    this.#pendingCount ??= this.#count().finally(() => {
-      this.#pendingCount = null;
+    this.#countInFlight ??= this.#count().finally(() => {
+      this.#countInFlight = null;
     });
-    return this.#pendingCount;
+    return this.#countInFlight;
   }
 
   #createControl(name: string): QueueControl<unknown> {
@@ -94,7 +94,10 @@ export class Catalogue {
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
       const folders = name === null ? findUnrelatedFolders(key) : new QueueKeys(name).folders;
-      return subtract(count < SPLIT_KEYS ? [rest] : split(rest, commonPrefixLength(from, key)), folders);
+      return subtractFolders(
+        count < GAP_SPLIT_THRESHOLD ? [rest] : splitGap(rest, commonPrefixLength(from, key)),
+        folders,
+      );
     };
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
       const reads = batch.map(([from, to]) => getWithLimits({ from, to }, { limit: 1, keysOnly: true }));
@@ -102,7 +105,7 @@ export class Catalogue {
       return batch.flatMap((gap, index) => narrowGap(gap, read[index] as RangeResult));
     };
     const knownFolders = this.#knownNames.flatMap((name) => new QueueKeys(name).folders);
-    let gaps = subtract([[ROOT, folderEnd(ROOT)]], knownFolders);
+    let gaps = subtractFolders([[ROOT, folderEnd(ROOT)]], knownFolders);
     while (gaps.length > 0) gaps = (await mapConcurrently(chunk(gaps, GAPS_PER_READ), search)).flat();
     return names;
   }
@@ -147,7 +150,7 @@ function findUnrelatedFolders(key: string): readonly string[] {
  * Splits a gap at character position `position`, where the names differ. Without the split, the gap's keys would be counted
  * again for each queue that sorts before them.
  */
-function split([from, to]: Gap, position: number): Gap[] {
+function splitGap([from, to]: Gap, position: number): Gap[] {
   const starts = [from];
   for (let code = from.charCodeAt(position) + 1; code <= LAST_ASCII; code++) {
     const start = from.slice(0, position) + String.fromCharCode(code);
@@ -160,7 +163,7 @@ function split([from, to]: Gap, position: number): Gap[] {
  * Returns the parts of the gaps that lie in none of the folders. It takes gaps × folders steps, so one of the two lists
  * must be short.
  */
-function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
+function subtractFolders(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
   const sorted = folders.toSorted(compareKeys);
   return gaps.flatMap(([start, to]) => {
     const parts: Gap[] = [];

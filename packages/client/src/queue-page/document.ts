@@ -12,16 +12,16 @@ class Html {
 
 export type { Html };
 
-type Part = Html | string | number | false | null | undefined | readonly Part[];
+type Interpolation = Html | string | number | false | null | undefined | readonly Interpolation[];
 
 /**
  * Template tag that escapes every interpolated value unless it is already `Html`. Values in attributes must be quoted.
  */
-export function html(markup: TemplateStringsArray, ...parts: readonly Part[]): Html {
+export function html(markup: TemplateStringsArray, ...parts: readonly Interpolation[]): Html {
   return new Html(markup.map((text, index) => text + toMarkup(parts[index])).join(''));
 }
 
-function toMarkup(part: Part): string {
+function toMarkup(part: Interpolation): string {
   if (part instanceof Html) return part.markup;
   if (Array.isArray(part)) return part.map(toMarkup).join('');
   if (part === false || part === null || part === undefined) return '';

@@ -4,7 +4,7 @@ import { pageContract } from '@polder/test-support/contracts/page-contract';
 import { hasEtcd } from '@polder/test-support/etcd-process';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { describe } from 'vitest';
-import { remoteWorld } from '../testing/worlds.ts';
+import { createRemoteWorld } from '../testing/worlds.ts';
 
-pageContract('Polder, over a connection', () => remoteWorld(startPolder));
-describe.runIf(await hasEtcd())('with etcd installed', () => pageContract('etcd', () => remoteWorld(startEtcd)));
+pageContract('Polder, over a connection', () => createRemoteWorld(startPolder));
+describe.runIf(await hasEtcd())('with etcd installed', () => pageContract('etcd', () => createRemoteWorld(startEtcd)));

@@ -1,27 +1,29 @@
 /** Protects the page against cross-site request forgery (CSRF) and DNS rebinding. */
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
-import { misused } from '../support/error.ts';
+import { misuseError } from '../support/error.ts';
 
-export class Guard {
+export class RequestGuard {
   /** The trusted hosts from `options.hosts`, including ports. */
   readonly #hosts: readonly URL[];
 
   constructor(hosts: readonly string[] = []) {
     const parsed = Array.isArray(hosts) ? hosts.map(parseHost) : [null];
     if (parsed.includes(null)) {
-      throw misused("The option hosts of queuePage is invalid. Use names such as ['admin.example.com', 'ops:8080'].");
+      throw misuseError(
+        "The option hosts of queuePage is invalid. Use names such as ['admin.example.com', 'ops:8080'].",
+      );
     }
     this.#hosts = parsed as URL[];
   }
 
   /** Returns why the request is rejected, or null. */
-  check(request: IncomingMessage, isChange: boolean): string | null {
+  findRejectionReason(request: IncomingMessage, isMutation: boolean): string | null {
     const host = parseHost(request.headers.host ?? request.headers[':authority']);
     if (host === null || !this.#isTrustedHost(host, request)) {
       return 'The page does not answer under this host name. If the name is yours, add it to the option hosts of queuePage.';
     }
-    if (isChange && !this.#isSameOrigin(host, request)) {
+    if (isMutation && !this.#isSameOrigin(host, request)) {
       return "The request did not come from the page's own buttons, so nothing was changed.";
     }
     return null;

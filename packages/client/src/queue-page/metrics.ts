@@ -22,7 +22,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
   [
     'oldest_ready_job_age_seconds',
     'How long the oldest job that a worker could claim has been ready; 0 without such a job.',
-    ({ readyForMs }) => Math.round(readyForMs ?? 0) / 1_000,
+    ({ oldestReadyAgeMs }) => Math.round(oldestReadyAgeMs ?? 0) / 1_000,
   ],
   ['workers', 'Running workers.', ({ workers }) => workers],
   ['paused', '1 while the queue is paused, otherwise 0.', ({ isPaused }) => Number(isPaused)],

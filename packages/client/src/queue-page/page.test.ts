@@ -29,7 +29,7 @@ beforeAll(async () => {
 afterAll(() => context.close());
 
 /** Presses Pause. Returns the HTTP status, and whether the queue is paused afterwards. */
-async function pause(options: QueuePageOptions, headers: Record<string, string>, method = 'POST') {
+async function pressPause(options: QueuePageOptions, headers: Record<string, string>, method = 'POST') {
   const { status } = await (await serve(queuePage(store, options)))('?queue=mail&do=pause', method, headers);
   const { isPaused } = await store.queue('mail').status();
   await store.queue('mail').resume();
@@ -56,7 +56,7 @@ describe('authorization', () => {
       const options = { allow: () => result as boolean };
       const page = await (await serve(queuePage(store, options)))('?queue=mail');
       expect([page.status, page.body.includes('letter')]).toEqual([403, false]);
-      expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
+      expect(await pressPause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
     },
   );
 
@@ -65,7 +65,7 @@ describe('authorization', () => {
     const options: QueuePageOptions = { allow: async (_, access) => access === 'look' };
     const { body } = await (await serve(queuePage(store, options)))('?queue=mail');
     expect([body.includes('a private letter'), body.includes('method="post"')]).toEqual([true, false]);
-    expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
+    expect(await pressPause(options, SAME_ORIGIN_HEADERS)).toEqual([403, false]);
   });
 
   test('an error thrown by `allow` goes to `onError` and is hidden from the visitor', async () => {
@@ -83,7 +83,7 @@ describe('authorization', () => {
     const send = await serve(queuePage(store, options));
     expect(visibleText(await send(''))).toMatch(/Workers video 0 0 0 – 0 $/);
     expect((await send('?queue=mail')).status).toBe(404);
-    expect(await pause(options, SAME_ORIGIN_HEADERS)).toEqual([404, false]);
+    expect(await pressPause(options, SAME_ORIGIN_HEADERS)).toEqual([404, false]);
   });
 });
 
@@ -97,7 +97,7 @@ describe('cross-site requests', () => {
     { host: 'admin.example:8080', origin: 'http://admin.example:8080' },
     { host: '127.0.0.1:1', origin: 'http://admin.example:8080' },
   ])('accepts a same-origin action with %j', async (headers) => {
-    expect(await pause(options, headers)).toEqual([303, true]);
+    expect(await pressPause(options, headers)).toEqual([303, true]);
   });
 
   test.each<Record<string, string>>([
@@ -109,12 +109,12 @@ describe('cross-site requests', () => {
     { host: 'admin.example:8080', origin: 'http://admin.example:9090' },
     { host: 'other.example', origin: 'http://other.example', ...SAME_ORIGIN_HEADERS },
   ])('rejects an action with %j', async (headers) => {
-    expect(await pause(options, headers)).toEqual([403, false]);
+    expect(await pressPause(options, headers)).toEqual([403, false]);
   });
 
   test('only POST triggers an action', async () => {
-    expect(await pause(options, SAME_ORIGIN_HEADERS, 'GET')).toEqual([200, false]);
-    expect(await pause(options, SAME_ORIGIN_HEADERS, 'PUT')).toEqual([405, false]);
+    expect(await pressPause(options, SAME_ORIGIN_HEADERS, 'GET')).toEqual([200, false]);
+    expect(await pressPause(options, SAME_ORIGIN_HEADERS, 'PUT')).toEqual([405, false]);
   });
 
   test('blocks DNS rebinding and framing', async () => {

@@ -9,14 +9,14 @@ import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
 import { HEADERS, type Html, renderDocument } from './document.ts';
-import { Guard } from './guard.ts';
+import { RequestGuard } from './guard.ts';
 import type { QueueMetricsOptions } from './metrics.ts';
 import {
   type Button,
   buildUrl,
   type FoundJob,
-  type Jobs,
-  LISTS,
+  type JobListing,
+  LIST_NAMES,
   type Route,
   renderError,
   renderOverview,
@@ -82,23 +82,25 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   });
   const { allow, onError = (error) => process.emitWarning(`The queue page has failed: ${String(error)}`) } = options;
   checkFunction(allow, 'The option allow of queuePage, which authorizes requests,');
-  const guard = new Guard(options.hosts);
+  const guard = new RequestGuard(options.hosts);
   const catalogue = new Catalogue('queuePage', store, options.queues);
   const isAllowed = async (request: Request, access: Access): Promise<boolean> =>
     (await allow(request, access)) === true;
 
   const respond = async (request: Request): Promise<PageResponse> => {
-    const isChange = request.method === 'POST';
-    const rejection = guard.check(request, isChange);
+    const isMutation = request.method === 'POST';
+    const rejection = guard.findRejectionReason(request, isMutation);
     if (rejection !== null) return errorPage(403, rejection);
     if (!(await isAllowed(request, 'look'))) return errorPage(403, 'You may not see this page.');
-    if (!isChange && request.method !== 'GET' && request.method !== 'HEAD') {
+    if (!isMutation && request.method !== 'GET' && request.method !== 'HEAD') {
       return { ...errorPage(405, 'Method not allowed.'), headers: { allow: 'GET, HEAD, POST' } };
     }
     const mayChange = await isAllowed(request, 'change');
-    if (isChange && !mayChange) return errorPage(403, 'You may look at the queues, but not change them.');
+    if (isMutation && !mayChange) return errorPage(403, 'You may look at the queues, but not change them.');
     const query = new URLSearchParams(/\?(.*)/s.exec(request.url ?? '')?.[1]);
-    return (isChange ? handleAction(catalogue, query) : handleView(catalogue, query, mayChange)).catch(storeErrorPage);
+    return (isMutation ? handleAction(catalogue, query) : handleView(catalogue, query, mayChange)).catch(
+      storeErrorPage,
+    );
   };
 
   return (request, response) => {
@@ -132,7 +134,7 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChang
   return { status: 200, title: `${route.queue} · Queues`, main };
 }
 
-async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<Jobs> {
+async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<JobListing> {
   if (job !== '') return { list: 'found', job: await findJob(queue, job) };
   switch (list) {
     case 'waiting':
@@ -170,7 +172,7 @@ async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promi
 }
 
 function parseRoute(query: URLSearchParams): Route {
-  const list = LISTS.find((each) => each === query.get('list')) ?? 'waiting';
+  const list = LIST_NAMES.find((each) => each === query.get('list')) ?? 'waiting';
   return { queue: query.get('queue') ?? '', list, from: query.get('from') ?? '', job: query.get('job') ?? '' };
 }
 

@@ -4,10 +4,10 @@ import type { Queue } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';
 
-export const LISTS = ['waiting', 'running', 'failed'] as const;
-type List = (typeof LISTS)[number];
+export const LIST_NAMES = ['waiting', 'running', 'failed'] as const;
+type ListName = (typeof LIST_NAMES)[number];
 export type Button = 'retry' | 'discard' | 'cancel' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
-type ListedJob<Name extends List> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
+type ListedJob<Name extends ListName> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
 export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> & {
   readonly details?: string | undefined;
 };
@@ -15,14 +15,14 @@ export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> &
 /** The part of a queue that a URL selects. */
 export interface Route {
   readonly queue: string;
-  readonly list: List;
+  readonly list: ListName;
   /** The id at which the list of failed jobs begins. */
   readonly from: string;
   /** The id of the job that is shown instead of the list, or the empty string. */
   readonly job: string;
 }
 
-export type Jobs =
+export type JobListing =
   | { readonly list: 'found'; readonly job: FoundJob | null }
   | { readonly list: 'waiting'; readonly jobs: readonly ListedJob<'waiting'>[] }
   | { readonly list: 'running'; readonly jobs: readonly ListedJob<'running'>[] }
@@ -32,7 +32,7 @@ interface QueueState {
   readonly route: Route;
   readonly counts: QueueCounts;
   /** The jobs to list, or null to show only the counts. */
-  readonly jobs: Jobs | null;
+  readonly jobs: JobListing | null;
   readonly mayChange: boolean;
   /** The result of the last action. It comes from the URL, so it only selects one of the page's own messages. */
   readonly outcome: { readonly name: string; readonly count: number };
@@ -54,7 +54,7 @@ const OUTCOME_MESSAGES = new Map<string, (jobs: string) => string>([
   ['no-expire', () => 'Nothing changed: no job is known to have failed that long ago.'],
 ]);
 /** The choices for expiring failed jobs. */
-const AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
+const EXPIRY_AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
 /** Maximum characters shown of a value or a progress report. Errors are shown in full. */
 const MAX_SHOWN_CHARS = 10_000;
 const MAX_PREVIEW_CHARS = 200;
@@ -73,7 +73,7 @@ export function renderError(text: string): Html {
 // ── all queues ────────────────────────────────────────────────────────────────────────────────────────────────
 
 export function renderOverview(queues: readonly CountedQueue[]): Html {
-  const sum = (list: List): number => queues.reduce((jobs, queue) => jobs + queue[list], 0);
+  const sum = (list: ListName): number => queues.reduce((jobs, queue) => jobs + queue[list], 0);
   const table = html`<p class="lead">${pluralize(sum('waiting'), 'job')} waiting, ${formatNumber(sum('running'))} running, ${formatNumber(sum('failed'))} failed.</p>
 <table>
 <thead><tr>${['Queue', ...Object.values(LABELS), 'Longest wait', 'Workers'].map((label) => html`<th scope="col">${label}</th>`)}</tr></thead>
@@ -84,20 +84,20 @@ export function renderOverview(queues: readonly CountedQueue[]): Html {
 }
 
 function renderQueueRow(queue: CountedQueue): Html {
-  const { name, isPaused, readyForMs, workers } = queue;
-  const listUrl = (list: List): string => buildUrl({ queue: name, list });
-  const warning = isPaused ? 'paused' : workers === 0 && readyForMs !== null && 'no worker';
-  const cell = (list: List): Html =>
+  const { name, isPaused, oldestReadyAgeMs, workers } = queue;
+  const listUrl = (list: ListName): string => buildUrl({ queue: name, list });
+  const warning = isPaused ? 'paused' : workers === 0 && oldestReadyAgeMs !== null && 'no worker';
+  const cell = (list: ListName): Html =>
     html`<td data-label="${LABELS[list]}" class="${countClass(list, queue)}"><a href="${listUrl(list)}">${formatNumber(queue[list])}</a></td>`;
   return html`<tr>
 <th scope="row"><a href="${listUrl('waiting')}"><bdi>${name}</bdi></a> ${warning && html`<span class="ask small">${warning}</span>`}</th>
-${LISTS.map(cell)}
-<td data-label="Longest wait">${readyForMs === null ? html`<span class="quiet">–</span>` : formatDuration(readyForMs)}</td>
+${LIST_NAMES.map(cell)}
+<td data-label="Longest wait">${oldestReadyAgeMs === null ? html`<span class="quiet">–</span>` : formatDuration(oldestReadyAgeMs)}</td>
 <td data-label="Workers" class="${workers === 0 && 'quiet'}">${formatNumber(workers)}</td>
 </tr>`;
 }
 
-function countClass(list: List, counts: QueueCounts): string {
+function countClass(list: ListName, counts: QueueCounts): string {
   if (counts[list] === 0) return 'quiet';
   return list === 'failed' ? 'bad' : '';
 }
@@ -106,7 +106,7 @@ function countClass(list: List, counts: QueueCounts): string {
 
 export function renderQueue(state: QueueState): Html {
   const { route, counts, jobs, mayChange, outcome } = state;
-  const tab = (list: List): Html =>
+  const tab = (list: ListName): Html =>
     html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
   const pause = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
   const note = OUTCOME_MESSAGES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
@@ -115,44 +115,47 @@ export function renderQueue(state: QueueState): Html {
 <div id="counts" data-live>
 <div class="row head"><h1><bdi>${route.queue}</bdi></h1>${mayChange && pause}</div>
 <p class="lead">${renderHealth(counts)}</p>
-<nav class="lists" aria-label="Jobs">${LISTS.map(tab)}</nav>
+<nav class="lists" aria-label="Jobs">${LIST_NAMES.map(tab)}</nav>
 </div>
 ${note !== undefined && html`<p class="note ${outcome.name.startsWith('no-') && 'ask'}" role="status">${note}</p>`}
 <div class="tools">${renderSearchForm(route)}${hasBulkButtons && renderBulkButtons(route)}</div>
 ${jobs !== null && renderList(jobs, state)}`;
 }
 
-function renderHealth({ isPaused, workers, readyForMs }: QueueCounts): Html {
+function renderHealth({ isPaused, workers, oldestReadyAgeMs }: QueueCounts): Html {
   const wait =
-    readyForMs === null ? 'No job is ready.' : `The oldest ready job has waited ${formatDuration(readyForMs)}.`;
+    oldestReadyAgeMs === null
+      ? 'No job is ready.'
+      : `The oldest ready job has waited ${formatDuration(oldestReadyAgeMs)}.`;
   if (isPaused) return html`<span class="ask">Paused: workers take no jobs.</span> ${wait}`;
-  if (workers === 0) return html`<span class="${readyForMs !== null && 'ask'}">No workers are running.</span> ${wait}`;
+  if (workers === 0)
+    return html`<span class="${oldestReadyAgeMs !== null && 'ask'}">No workers are running.</span> ${wait}`;
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${wait}`;
 }
 
-function renderList(jobs: Jobs, { route, counts, mayChange }: QueueState): Html {
-  if (jobs.list === 'found') {
-    if (jobs.job !== null) return html`<ol>${renderFoundJob(jobs.job, mayChange ? route : null)}</ol>`;
+function renderList(listing: JobListing, { route, counts, mayChange }: QueueState): Html {
+  if (listing.list === 'found') {
+    if (listing.job !== null) return html`<ol>${renderFoundJob(listing.job, mayChange ? route : null)}</ol>`;
     return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
   }
   const renderItems = (items: readonly Html[], emptyText: string): Html =>
     items.length === 0 ? html`<p class="end quiet">${emptyText}</p>` : html`<ol>${items}</ol>`;
-  const hasMore = jobs.jobs.length > 0 && counts[jobs.list] > jobs.jobs.length;
+  const hasMore = listing.jobs.length > 0 && counts[listing.list] > listing.jobs.length;
   const truncationNote =
     hasMore &&
-    html`<p class="end quiet">These are the first ${jobs.jobs.length} of ${formatNumber(counts[jobs.list])}.</p>`;
-  switch (jobs.list) {
+    html`<p class="end quiet">These are the first ${listing.jobs.length} of ${formatNumber(counts[listing.list])}.</p>`;
+  switch (listing.list) {
     case 'waiting': {
-      const items = jobs.jobs.map((job) => renderWaitingJob(job, mayChange ? route : null));
+      const items = listing.jobs.map((job) => renderWaitingJob(job, mayChange ? route : null));
       return html`${renderItems(items, 'No jobs are waiting.')}${truncationNote}`;
     }
     case 'running':
-      return html`<div id="running" data-live>${renderItems(jobs.jobs.map(renderRunningJob), 'No jobs are running.')}${truncationNote}</div>`;
+      return html`<div id="running" data-live>${renderItems(listing.jobs.map(renderRunningJob), 'No jobs are running.')}${truncationNote}</div>`;
     case 'failed': {
-      const items = jobs.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
-      const isPaginated = route.from !== '' || jobs.nextId !== null;
+      const items = listing.jobs.map((job) => renderFailedJob(job, mayChange ? route : null));
+      const isPaginated = route.from !== '' || listing.nextId !== null;
       const emptyText = route.from === '' ? 'No job has failed for good.' : 'No failed job has this id or a later one.';
-      return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, jobs.nextId)}`;
+      return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, listing.nextId)}`;
     }
   }
 }
@@ -168,7 +171,7 @@ function renderSearchForm({ queue, list, job }: Route): Html {
 function renderBulkButtons({ queue, list }: Route): Html {
   const route = { queue, list, from: '', job: '' };
   const retry = renderButton(route, 'retry-all', 'Retry all failed jobs');
-  const expire = Object.entries(AGES).map(([age, label]) =>
+  const expire = Object.entries(EXPIRY_AGES).map(([age, label]) =>
     renderButton(route, 'expire', `Older than ${label}`, { age }),
   );
   const discard = renderButton(route, 'discard-all', 'Discard all failed jobs');
@@ -237,7 +240,7 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
 }
 
 function renderJob(
-  { id, key, value }: Pick<ListedJob<List>, 'id' | 'key' | 'value'>,
+  { id, key, value }: Pick<ListedJob<ListName>, 'id' | 'key' | 'value'>,
   stateFacts: readonly (Html | string | false)[],
   stateDetails: Html | false,
   buttons: Html | null,
@@ -306,10 +309,10 @@ function pluralize(count: number, noun: string): string {
   return `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
-type TimeText = (elapsed: string, date: string) => string;
+type TimeFormatter = (elapsed: string, date: string) => string;
 
 /** Renders a timestamp relative to now. Renders nothing if the stored value is not a valid time. */
-function renderTime(ms: number, describe: TimeText, distanceMs = Math.abs(Date.now() - ms)): Html | false {
+function renderTime(ms: number, describe: TimeFormatter, distanceMs = Math.abs(Date.now() - ms)): Html | false {
   if (Number.isNaN(new Date(ms).getTime())) return false;
   const iso = new Date(ms).toISOString();
   const text = describe(formatDuration(distanceMs), iso.replace('T', ' ').replace(/\.\d+Z/, ' UTC'));
@@ -320,7 +323,7 @@ function renderTime(ms: number, describe: TimeText, distanceMs = Math.abs(Date.n
  * Renders a past timestamp, if there is one: legacy jobs have none. The timestamp comes from a worker's clock, so a
  * time in the future is clamped to now.
  */
-function renderPastTime(ms: number | undefined, describe: TimeText): Html | false {
+function renderPastTime(ms: number | undefined, describe: TimeFormatter): Html | false {
   return ms !== undefined && renderTime(ms, describe, Math.max(0, Date.now() - ms));
 }
 

@@ -20,9 +20,9 @@ test.each([
   onTestFinished(() => clock.stop());
   const basicStore = embeddedStore(new VirtualServer(clock).connect(), { clock });
   const txn = basicStore.txn.bind(basicStore);
-  const remaining = [...errors];
+  const remainingErrors = [...errors];
   basicStore.txn = async (...input) => {
-    const error = remaining.shift();
+    const error = remainingErrors.shift();
     if (error === undefined) return txn(...input);
     if (error === RESPONSE_LOST) await txn(...input);
     throw error;

@@ -11,7 +11,7 @@ import { parseEntry, putEntry, putNewSortKey } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from './sort-keys.ts';
-import { chunk, isEmpty, isUnchanged, pack, when } from './transactions.ts';
+import { chunk, isEmpty, isUnchanged, packOperations, when } from './transactions.ts';
 
 /** Maximum jobs that one transaction admits, per group and in total. The rest are admitted after a further wake-up. */
 const MAX_ADMITTED_PER_GROUP = 32;
@@ -22,7 +22,7 @@ const GROUPS_PER_READ = 42;
 const LEGACY_POLL_MS = 500;
 const MAX_CURSORS = 1_000;
 
-interface GroupState extends WakeUp {
+interface GroupSnapshot extends WakeUp {
   readonly slotsEntry: Entry | undefined;
   readonly backlogMarker: Entry | undefined;
   readonly backlog: RangeResult;
@@ -51,10 +51,10 @@ export class Admission {
       group,
       released: groupWakeUps.reduce((sum, { released }) => sum + released, 0),
     }));
-    const max = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / mergedWakeUps.length)));
+    const maxPerGroup = Math.min(MAX_ADMITTED_PER_GROUP, Math.max(1, Math.floor(MAX_ADMITTED / mergedWakeUps.length)));
     const parts = await Promise.all(
       chunk(mergedWakeUps, GROUPS_PER_READ).map((part) =>
-        this.#read(part, (released) => Math.min(max, expectedCount ?? released), signal),
+        this.#read(part, (released) => Math.min(maxPerGroup, expectedCount ?? released), signal),
       ),
     );
     return parts.flat().map((state) => this.#admit(state));
@@ -64,14 +64,17 @@ export class Admission {
     wakeUps: readonly WakeUp[],
     expectedAdmissions: (released: number) => number,
     signal: AbortSignal,
-  ): Promise<GroupState[]> {
+  ): Promise<GroupSnapshot[]> {
     const keys = this.#keys;
     // One extra entry shows whether a further job could be admitted.
     const pages = wakeUps.map(({ group, released }) => ({
       cursor: this.#cursors.get(group) ?? new FolderCursor(`${keys.backlog}${group}/`),
       limit: expectedAdmissions(released) + 1,
     }));
-    const slotReads = wakeUps.flatMap(({ group }) => [get(`${keys.slots}${group}`), get(`${keys.backlogged}${group}`)]);
+    const slotReads = wakeUps.flatMap(({ group }) => [
+      get(`${keys.slots}${group}`),
+      get(`${keys.backlogMarkers}${group}`),
+    ]);
     const results = await readPages(this.#context, signal, pages, slotReads);
     if (this.#cursors.size > MAX_CURSORS) this.#cursors.clear();
     return wakeUps.map((wakeUp, index) => {
@@ -85,21 +88,21 @@ export class Admission {
     });
   }
 
-  #admit({ group, released, slotsEntry, backlogMarker, backlog }: GroupState): Operation {
+  #admit({ group, released, slotsEntry, backlogMarker, backlog }: GroupSnapshot): Operation {
     const keys = this.#keys;
-    const wakeUp = (count: number, afterMs = 0): Operation =>
+    const putGroupWakeUp = (count: number, afterMs = 0): Operation =>
       putWakeUp(keys, this.#sortKeys.create(afterMs), { group, released: count });
     const previousInUse = parseSlotsInUse(slotsEntry?.text);
-    if (previousInUse === null) return wakeUp(0, LEGACY_POLL_MS);
-    let inUse = Math.max(0, previousInUse - released);
+    if (previousInUse === null) return putGroupWakeUp(0, LEGACY_POLL_MS);
+    let slotsInUse = Math.max(0, previousInUse - released);
     const conditions = [isUnchanged(`${keys.slots}${group}`, slotsEntry)];
     const operations: Operation[] = [];
     let isDrained = true;
     for (const [index, stored] of backlog.entries.entries()) {
       const entry = parseEntry(stored);
-      const hasFreeSlot = inUse < (entry.limit ?? 1);
+      const hasFreeSlot = slotsInUse < (entry.limit ?? 1);
       if (!hasFreeSlot || (backlog.more && index === backlog.entries.length - 1)) {
-        if (hasFreeSlot) operations.push(wakeUp(0));
+        if (hasFreeSlot) operations.push(putGroupWakeUp(0));
         isDrained = false;
         break;
       }
@@ -116,15 +119,17 @@ export class Admission {
         putEntry(keys.lane(entry.priority), admittedEntry),
         putNewSortKey(keys, admittedEntry),
       );
-      inUse++;
+      slotsInUse++;
     }
     if (isDrained) {
-      const markerKey = `${keys.backlogged}${group}`;
+      const markerKey = `${keys.backlogMarkers}${group}`;
       operations.push(
-        when([isUnchanged(markerKey, backlogMarker)], backlogMarker === undefined ? [] : [del(markerKey)], [wakeUp(0)]),
+        when([isUnchanged(markerKey, backlogMarker)], backlogMarker === undefined ? [] : [del(markerKey)], [
+          putGroupWakeUp(0),
+        ]),
       );
     }
-    if (inUse === 0) {
+    if (slotsInUse === 0) {
       // Wake up the legacy backlog, because legacy producers may have added jobs to this group that had to wait for the
       // current layout's jobs.
       const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
@@ -132,7 +137,7 @@ export class Admission {
         del(`${keys.slots}${group}`),
         when([isEmpty(legacyBacklog)], [], [keys.legacy.putWakeUp(group, 'more')]),
       );
-    } else if (inUse !== previousInUse) operations.push(putSlotsInUse(keys, group, inUse));
-    return when(conditions, pack(operations), [wakeUp(released)]);
+    } else if (slotsInUse !== previousInUse) operations.push(putSlotsInUse(keys, group, slotsInUse));
+    return when(conditions, packOperations(operations), [putGroupWakeUp(released)]);
   }
 }

@@ -9,12 +9,12 @@ import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { Moment } from '../support/clock.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
 import { cancellationKey, markerKey, progressKey } from './claims.ts';
-import { type JobEntry, jobExists, moveEntry, parsePayload, waitingSinceMs } from './entries.ts';
+import { type JobEntry, jobExists, parsePayload, waitingSinceMs, withSortKey } from './entries.ts';
 import type { FailedJob } from './failed-jobs.ts';
 import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
@@ -31,16 +31,16 @@ interface RunningAttempt {
   postponedMs: number | null;
 }
 
-export class Attempts<T> {
+export class AttemptRunner<T> {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #sortKeys: SortKeyGenerator;
   readonly #handler: (job: Job<T>) => unknown;
   readonly #maxAttempts: number;
   readonly #timeoutMs: number | null;
-  readonly #retry: WorkOptions['retry'];
+  readonly #retryCallback: WorkOptions['retry'];
   readonly #onEnd: WorkOptions<T>['onEnd'];
-  readonly #running = new Set<RunningAttempt>();
+  readonly #runningAttempts = new Set<RunningAttempt>();
 
   constructor(
     context: RecipeContext,
@@ -54,8 +54,8 @@ export class Attempts<T> {
     this.#sortKeys = sortKeys;
     this.#handler = handler;
     this.#maxAttempts = attempts;
-    this.#timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of work');
-    this.#retry = retry;
+    this.#timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of work');
+    this.#retryCallback = retry;
     this.#onEnd = onEnd;
   }
 
@@ -72,7 +72,7 @@ export class Attempts<T> {
   }
 
   abortCancelled(): void {
-    for (const { job, controller } of this.#running) {
+    for (const { job, controller } of this.#runningAttempts) {
       if (this.#isCancelled(job)) controller.abort(new ClientError('Aborted', 'notApplied', 'The job was cancelled.'));
     }
   }
@@ -86,43 +86,43 @@ export class Attempts<T> {
       const error =
         job.error ??
         `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process.`;
-      this.#report(job, startedAt, 'failed', error);
+      this.#reportJobEnd(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
     const { heldKey } = job.list.registration;
     const controller = new LinkedController(heldKey.signal);
     const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
     const running: RunningAttempt = { job, controller, trackedSignal, postponedMs: null };
-    this.#running.add(running);
+    this.#runningAttempts.add(running);
     try {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
       const isInterrupted =
         heldKey.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
-      this.#report(job, startedAt, isInterrupted ? 'interrupted' : 'done');
+      this.#reportJobEnd(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
       // A lost registration, a closing store or a cancellation does not count as a failure of the job.
       if (heldKey.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
-        this.#report(job, startedAt, 'interrupted', error);
+        this.#reportJobEnd(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
       const outcome = this.#handleFailure(job, attempt + 1, error);
-      this.#report(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
+      this.#reportJobEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
       return outcome;
     } finally {
-      this.#running.delete(running);
+      this.#runningAttempts.delete(running);
       controller.release();
     }
   }
 
   #isCancelled({ list, position }: ClaimedJob): boolean {
-    return list.registration.has(cancellationKey(this.#keys, list.key, position));
+    return list.registration.registryHasKey(cancellationKey(this.#keys, list.key, position));
   }
 
   async #callHandler(running: RunningAttempt): Promise<unknown> {
     const { list, position, entry, payload } = running.job;
     const keys = this.#keys;
-    const heldCondition = (): Condition =>
+    const ownershipCondition = (): Condition =>
       allOf(
         createdAt(list.key, list.createRevision),
         key(markerKey(list.key, position)).isAbsent(),
@@ -137,20 +137,20 @@ export class Attempts<T> {
         return running.trackedSignal.access();
       },
       get held() {
-        return heldCondition();
+        return ownershipCondition();
       },
       get done() {
-        return del(`${keys.data}${entry.job}`);
+        return del(`${keys.payloads}${entry.job}`);
       },
       postpone: (duration) => {
-        running.postponedMs = milliseconds(duration, 'The argument of postpone');
+        running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
       },
       report: async (progress) => {
         const write = put(progressKey(list.key, position), toJson(progress));
         const { signal } = list.registration.heldKey;
         try {
           await retryUntilAnswered(this.#context, signal, (limits) =>
-            this.#context.store.txn([heldCondition()], [write], [], limits),
+            this.#context.store.txn([ownershipCondition()], [write], [], limits),
           );
         } catch (error) {
           // Do not throw if the job was lost: callers often do not await `report`, and learn of the loss from the
@@ -183,14 +183,21 @@ export class Attempts<T> {
 
   /** Requeues a job without charging an attempt. If `afterMs` is null, the job keeps its sort key. */
   #release({ entry }: ClaimedJob, afterMs: number | null): Outcome {
-    return { type: 'requeue', next: afterMs === null ? entry : moveEntry(entry, this.#sortKeys.create(afterMs)) };
+    return {
+      type: 'requeue',
+      nextEntry: afterMs === null ? entry : withSortKey(entry, this.#sortKeys.create(afterMs)),
+    };
   }
 
   #handleFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
     const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
     const text = errorText(error);
     if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
-    return { type: 'requeue', next: { ...moveEntry(job.entry, this.#sortKeys.create(waitMs)), attempt }, error: text };
+    return {
+      type: 'requeue',
+      nextEntry: { ...withSortKey(job.entry, this.#sortKeys.create(waitMs)), attempt },
+      error: text,
+    };
   }
 
   /**
@@ -199,11 +206,13 @@ export class Attempts<T> {
    */
   #retryDelayMs(error: unknown, attempt: number): number | null {
     try {
-      const customDelay = this.#retry?.(error, attempt);
+      const customDelay = this.#retryCallback?.(error, attempt);
       // An async callback is invalid, but its rejection must not crash the process.
       Promise.resolve(customDelay).catch(() => undefined);
       if (customDelay !== undefined)
-        return customDelay === null ? null : milliseconds(customDelay, 'The return value of the option retry of work');
+        return customDelay === null
+          ? null
+          : toMilliseconds(customDelay, 'The return value of the option retry of work');
     } catch (callbackError) {
       warnCallbackFailed('retry of work', callbackError);
     }
@@ -224,7 +233,12 @@ export class Attempts<T> {
     };
   }
 
-  #report({ entry, payload }: ClaimedJob, startedAt: Moment, outcome: JobEnd<T>['outcome'], error?: unknown): void {
+  #reportJobEnd(
+    { entry, payload }: ClaimedJob,
+    startedAt: Moment,
+    outcome: JobEnd<T>['outcome'],
+    error?: unknown,
+  ): void {
     const tookMs = startedAt.elapsedMs();
     const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);

@@ -48,21 +48,21 @@ export interface OpenClaim {
   readonly progress: Entry | undefined;
 }
 
-export function markerKey(list: string, position: number): string {
-  return `${list}${position}`;
+export function markerKey(listKey: string, position: number): string {
+  return `${listKey}${position}`;
 }
 
-export function startedKey(list: string, position: number): string {
-  return `${list}started/${position}`;
+export function startedKey(listKey: string, position: number): string {
+  return `${listKey}started/${position}`;
 }
 
-export function progressKey(list: string, position: number): string {
-  return `${list}progress/${position}`;
+export function progressKey(listKey: string, position: number): string {
+  return `${listKey}progress/${position}`;
 }
 
 /** The key that tells the list's worker that a job was cancelled. */
-export function cancellationKey(keys: QueueKeys, list: string, position: number): string {
-  return `${keys.workers}${list.slice(keys.claims.length)}${position}`;
+export function cancellationKey(keys: QueueKeys, listKey: string, position: number): string {
+  return `${keys.workers}${listKey.slice(keys.claims.length)}${position}`;
 }
 
 /** Extracts the worker's name from a key below `folder`, a prefix of claim lists. */
@@ -70,9 +70,9 @@ export function parseWorkerName(folder: string, key: string): string {
   return key.slice(folder.length, key.indexOf('/', folder.length));
 }
 
-export function formatList(jobs: readonly ListedJob[], ms: number): string {
+export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): string {
   const list: StoredList = {
-    ms,
+    ms: claimedMs,
     jobs: jobs.map(({ entry, recordsStart }) => [entry.sortKey, toStoredFields(entry), recordsStart ? 1 : 0]),
   };
   return JSON.stringify(list);
@@ -102,11 +102,11 @@ export function requeue(
   keys: QueueKeys,
   sortKeys: SortKeyGenerator,
   claimedEntry: JobEntry,
-  next: JobEntry,
+  newEntry: JobEntry,
   error?: string,
 ): Operation {
-  const operations = [putWaiting(keys, error === undefined ? next : { ...next, hasError: true })];
-  if (next.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, next));
+  const operations = [putWaiting(keys, error === undefined ? newEntry : { ...newEntry, hasError: true })];
+  if (newEntry.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, newEntry));
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
   return when([jobExists(keys, claimedEntry)], operations, [
     ...deleteJob(keys, claimedEntry),

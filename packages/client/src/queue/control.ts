@@ -3,7 +3,7 @@
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { BulkOptions, JobDetails, Queue } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
 import { type JobEntry, waitingSinceMs } from './entries.ts';
@@ -76,21 +76,26 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     checkOptions('waiting', options, ['limit']);
     const { limit = DEFAULT_LIST_LIMIT } = options;
     const nowMs = this.#context.clock.wallMs();
-    const [legacy, current] = await Promise.all([this.#legacy.waiting(limit, nowMs), this.#lookup.waiting(limit)]);
+    const [legacy, current] = await Promise.all([
+      this.#legacy.listWaiting(limit, nowMs),
+      this.#lookup.listWaiting(limit),
+    ]);
     const listOrder = (job: JobEntry | JobView): string => {
       const rank = parseDueMs(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
       return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
-    const readyOrDelayed = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
+    const readyOrDelayed = [...legacy.readyOrDelayed, ...current.readyOrDelayed].sort((a, b) =>
+      listOrder(a) < listOrder(b) ? -1 : 1,
+    );
     const firstJobs = [...readyOrDelayed, ...legacy.backlog, ...current.backlog].slice(0, limit);
-    const views = await this.#lookup.load(firstJobs.filter((job) => 'job' in job));
+    const views = await this.#lookup.loadViews(firstJobs.filter((job) => 'job' in job));
     return firstJobs
       .flatMap((job) => ('job' in job ? (views.get(job) ?? []) : job))
       .map((view) => this.#describeWaiting(view));
   }
 
   async running(): ReturnType<Queue<T>['running']> {
-    return (await Promise.all([this.#listLegacyRunning(), this.#lookup.running()]))
+    return (await Promise.all([this.#listLegacyRunning(), this.#lookup.listRunning()]))
       .flat()
       .map((view) => this.#describeRunning(view));
   }
@@ -110,7 +115,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async reschedule(id: string, options: Parameters<Queue<T>['reschedule']>[1]): Promise<boolean> {
     checkOptions('reschedule', options, ['after']);
-    const afterMs = milliseconds(options.after, 'The option after of reschedule');
+    const afterMs = toMilliseconds(options.after, 'The option after of reschedule');
     checkName(id, 'A job');
     for (;;) {
       const [job] = (await this.#findNewest(id, false)).waiting;
@@ -157,19 +162,19 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
    * Returns the jobs with this id, newest first. The result includes at most one legacy job, and only if it is waiting,
    * because running legacy jobs cannot be changed.
    */
-  async find(id: string, withClaims: boolean): Promise<FoundJobs> {
+  async find(id: string, includeRunning: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
     // Workers convert legacy jobs concurrently, so legacy jobs must be read first or one could be missed.
     const legacy = mayBeLegacy ? await this.#legacy.findWaiting(id, this.#context.clock.wallMs()) : null;
-    const { waiting, running } = await this.#lookup.find(id, withClaims);
+    const { waiting, running } = await this.#lookup.find(id, includeRunning);
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };
   }
 
   /** Like `find`, but skips the scan of legacy jobs if a newer job is waiting. */
-  async #findNewest(id: string, withClaims: boolean): Promise<FoundJobs> {
+  async #findNewest(id: string, includeRunning: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
-    const jobs = await this.#lookup.find(id, withClaims);
-    return jobs.waiting.length > 0 || !mayBeLegacy ? jobs : this.find(id, withClaims);
+    const jobs = await this.#lookup.find(id, includeRunning);
+    return jobs.waiting.length > 0 || !mayBeLegacy ? jobs : this.find(id, includeRunning);
   }
 
   /** Resolves with false if a job has moved or was claimed since it was read. The caller must then look it up again. */
@@ -179,15 +184,15 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   #hasLegacyWaiting(): Promise<boolean> {
     const { lanes, backlog, firstLayoutJobs } = this.#keys.legacy;
-    return this.#hasAny([...lanes, backlog, firstLayoutJobs]);
+    return this.#hasKeysIn([...lanes, backlog, firstLayoutJobs]);
   }
 
   async #listLegacyRunning(): Promise<readonly JobView[]> {
     const { claims, firstLayoutJobs } = this.#keys.legacy;
-    return (await this.#hasAny([claims, firstLayoutJobs])) ? this.#legacy.running() : [];
+    return (await this.#hasKeysIn([claims, firstLayoutJobs])) ? this.#legacy.listRunning() : [];
   }
 
-  async #hasAny(folders: readonly string[]): Promise<boolean> {
+  async #hasKeysIn(folders: readonly string[]): Promise<boolean> {
     const reads = folders.map((prefix) => getWithLimits({ prefix }, { limit: 1, keysOnly: true }));
     return (await this.#context.store.txn([], reads)).read.some(({ count }) => count > 0);
   }

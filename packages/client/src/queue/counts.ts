@@ -16,7 +16,7 @@ export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']
   readonly failed: number;
   readonly workers: number;
   /** How long the oldest claimable job has been ready, or null if there is none. */
-  readonly readyForMs: number | null;
+  readonly oldestReadyAgeMs: number | null;
 }
 
 export async function countJobs(
@@ -32,7 +32,7 @@ export async function countJobs(
     [],
     [
       ...countedFolders.map((prefix) =>
-        getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) }),
+        getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.readyIndex) }),
       ),
       get({ prefix: keys.claims }),
       get({ prefix: legacy.claims }),
@@ -44,7 +44,7 @@ export async function countJobs(
   const [claims = [], legacyClaims = [], firstLayoutEntries = [], registry = []] = read
     .slice(countedFolders.length)
     .map(({ entries }) => entries);
-  const claimedJobs = await lookup.load(
+  const claimedJobs = await lookup.loadViews(
     parseOpenClaims(claims).map(({ entry }) => entry),
     true,
   );
@@ -59,7 +59,7 @@ export async function countJobs(
   ];
   const nowMs = clock.wallMs();
   const frontEntries = [...lanes, ...admissibleFolders].flatMap((folder) => resultFor(folder).entries.map(parseEntry));
-  const readyMs = frontEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
+  const readySinceTimesMs = frontEntries.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
     waiting: [...lanes, ...backlogs].reduce(
       (sum, folder) => sum + resultFor(folder).count,
@@ -69,6 +69,6 @@ export async function countJobs(
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: resultFor(keys.failed).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
-    readyForMs: readyMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readyMs)),
+    oldestReadyAgeMs: readySinceTimesMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readySinceTimesMs)),
   };
 }

@@ -8,7 +8,7 @@ import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
 import { getWithLimits, readAtomically } from './transactions.ts';
 
 /** A folder with more keys than this is *deep*: the store is slow to count it. */
-const DEEP_KEYS = 1_000;
+const DEEP_FOLDER_THRESHOLD = 1_000;
 const FIRST_WINDOW_MS = 1_000;
 const WINDOW_GROWTH = 32;
 /** After this many consecutive short pages, the next read has no upper time bound. */
@@ -29,9 +29,9 @@ export interface PageRequest {
  */
 export class FolderCursor {
   readonly #folder: string;
-  #lastMs = 0;
+  #lastTimestampMs = 0;
   #windowMs = Number.POSITIVE_INFINITY;
-  #shortReads = 0;
+  #shortReadCount = 0;
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -43,24 +43,27 @@ export class FolderCursor {
 
   buildRead({ limit, fromMs, toMs = Number.POSITIVE_INFINITY, keysOnly = false }: PageRequest): Operation {
     const folder = this.#folder;
-    const endMs = Math.min(toMs, Math.max(this.#lastMs, fromMs ?? 0) + this.#windowMs);
+    const endMs = Math.min(toMs, Math.max(this.#lastTimestampMs, fromMs ?? 0) + this.#windowMs);
     const from = fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`;
     const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : folderEnd(folder);
     return getWithLimits({ from, to }, { limit, keysOnly });
   }
 
   /** Returns false if the time window may have truncated the page, which must then be read again. */
-  accept({ fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest, { entries, more, count }: RangeResult): boolean {
+  acceptPage(
+    { fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest,
+    { entries, more, count }: RangeResult,
+  ): boolean {
     const last = entries.at(-1);
     if (more && last !== undefined) {
-      this.#lastMs = parseTimestamp(extractSortKey(last.key));
-      if (count > DEEP_KEYS + entries.length)
+      this.#lastTimestampMs = parseTimestamp(extractSortKey(last.key));
+      if (count > DEEP_FOLDER_THRESHOLD + entries.length)
         this.#windowMs = this.isDeep ? Math.ceil(this.#windowMs / 2) : FIRST_WINDOW_MS;
-    } else if (this.isDeep && Math.max(this.#lastMs, fromMs) + this.#windowMs < toMs) {
-      this.#windowMs *= ++this.#shortReads < MAX_SHORT_READS ? WINDOW_GROWTH : Number.POSITIVE_INFINITY;
+    } else if (this.isDeep && Math.max(this.#lastTimestampMs, fromMs) + this.#windowMs < toMs) {
+      this.#windowMs *= ++this.#shortReadCount < MAX_SHORT_READS ? WINDOW_GROWTH : Number.POSITIVE_INFINITY;
       return false;
     }
-    this.#shortReads = 0;
+    this.#shortReadCount = 0;
     return true;
   }
 }
@@ -78,9 +81,9 @@ export async function readPages(
   for (;;) {
     const reads = [...requests.map((request) => request.cursor.buildRead(request)), ...otherReads];
     const results = await readAtomically(context, signal, reads);
-    const completeness = requests.map((request, index) =>
-      request.cursor.accept(request, results[index] as RangeResult),
+    const isPageComplete = requests.map((request, index) =>
+      request.cursor.acceptPage(request, results[index] as RangeResult),
     );
-    if (!completeness.includes(false)) return results;
+    if (!isPageComplete.includes(false)) return results;
   }
 }

@@ -4,14 +4,14 @@
  */
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
-import type { Attempts } from './attempts.ts';
+import type { AttemptRunner } from './attempts.ts';
 import type { WorkerScope } from './duty.ts';
 import { LegacyConverter } from './legacy/converter.ts';
 import type { JobPermits } from './permits.ts';
 import { applyQuarantine } from './quarantine.ts';
 import { ReadyIndex } from './ready-index.ts';
-import { type Ack, type ClaimedJob, type Round, Rounds } from './rounds.ts';
-import { type Demand, type Selection, select } from './selection.ts';
+import { type Ack, type ClaimedJob, type Round, RoundWriter } from './rounds.ts';
+import { type Demand, type Selection, selectJobs } from './selection.ts';
 import type { Slots } from './slots.ts';
 import { takeBatch } from './transactions.ts';
 
@@ -32,25 +32,25 @@ const ACK_BYTES = 3_200;
  */
 const DEAD_LETTER_BYTES = 16_000;
 /** Index entries to read per wanted job and per worker. */
-const PAGE_FACTOR = 1.25;
+const INDEX_OVERREAD_FACTOR = 1.25;
 const MIN_CLAIM_MS = 10;
 
 export class Dispatcher<T> {
   readonly alarm: Alarm;
   readonly #scope: WorkerScope;
   readonly #slots: Slots<T>;
-  readonly #attempts: Attempts<T>;
+  readonly #attempts: AttemptRunner<T>;
   readonly #permits: JobPermits | null;
   readonly #index: ReadyIndex;
   readonly #legacy: LegacyConverter;
-  readonly #rounds: Rounds;
-  readonly #acks: Ack[] = [];
-  #ackAtMs = 0;
+  readonly #rounds: RoundWriter;
+  readonly #pendingAcks: Ack[] = [];
+  #ackDeadlineMs = 0;
   #averageRoundMs = 0;
   /** Scales down the batch size. It is halved each time the server rejects a request as too large. */
   #batchScale = 1;
 
-  constructor(scope: WorkerScope, slots: Slots<T>, attempts: Attempts<T>, permits: JobPermits | null) {
+  constructor(scope: WorkerScope, slots: Slots<T>, attempts: AttemptRunner<T>, permits: JobPermits | null) {
     this.alarm = new Alarm(scope.context.clock);
     this.#scope = scope;
     this.#slots = slots;
@@ -58,13 +58,14 @@ export class Dispatcher<T> {
     this.#permits = permits;
     this.#index = new ReadyIndex(scope, this.alarm.ring);
     this.#legacy = new LegacyConverter(scope, this.#index, this.alarm);
-    this.#rounds = new Rounds(scope);
+    this.#rounds = new RoundWriter(scope);
   }
 
   onJobEnded(ack: Ack): void {
     // Ignore jobs that were claimed under an earlier registration, because the rescuer requeues them.
     if (ack.claim.list.registration === this.#scope.registration) {
-      if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
+      if (this.#pendingAcks.push(ack) === 1)
+        this.#ackDeadlineMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
     this.alarm.ring();
   }
@@ -83,7 +84,8 @@ export class Dispatcher<T> {
     try {
       while (!registration.isLost) {
         if (signal.aborted || registration.isPaused || this.#slots.releaseInMs <= 0) this.#slots.releasePrefetched();
-        if (signal.aborted && this.#slots.isIdle && this.#acks.length === 0 && !this.#rounds.hasEmptyLists) return;
+        if (signal.aborted && this.#slots.isIdle && this.#pendingAcks.length === 0 && !this.#rounds.hasEmptyLists)
+          return;
         const candidates = await this.#chooseCandidates();
         if (candidates.length === 0) this.#permits?.settle(0);
         const msUntilWrite = this.#msUntilNextWrite();
@@ -103,9 +105,9 @@ export class Dispatcher<T> {
   #msUntilNextWrite(): number {
     const { context, signal } = this.#scope;
     if (this.#rounds.hasEmptyLists || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
-    if (this.#acks.length === 0) return this.#slots.recordInMs;
+    if (this.#pendingAcks.length === 0) return this.#slots.recordStartsInMs;
     return this.#slots.hasPrefetched
-      ? Math.min(this.#slots.recordInMs, this.#ackAtMs - context.clock.monotonicMs())
+      ? Math.min(this.#slots.recordStartsInMs, this.#ackDeadlineMs - context.clock.monotonicMs())
       : 0;
   }
 
@@ -119,9 +121,11 @@ export class Dispatcher<T> {
 
   async #refreshIndex(wantedCount: number): Promise<void> {
     const { registration, signal } = this.#scope;
-    await this.#index.refresh(wantedCount * registration.workerCount * PAGE_FACTOR).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    await this.#index
+      .refresh(wantedCount * registration.workerCount * INDEX_OVERREAD_FACTOR)
+      .catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      });
   }
 
   async #chooseCandidates(): Promise<Round['candidates']> {
@@ -139,12 +143,14 @@ export class Dispatcher<T> {
     // More jobs may have ended during the reads.
     const demand = this.#computeDemand();
     if (demand.total === 0) return [];
-    const { chosen, retryInMs } = this.#select(demand);
-    if (chosen.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
-    return chosen.slice(0, this.#permits?.acquire(chosen.length, this.alarm.ring)).map((candidate, index) => ({
-      ...candidate,
-      recordsStart: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
-    }));
+    const { jobsToClaim, retryInMs } = this.#select(demand);
+    if (jobsToClaim.length === 0) this.alarm.ringIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
+    return jobsToClaim
+      .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.ring))
+      .map((candidate, index) => ({
+        ...candidate,
+        recordsStart: index < demand.freeSlots && this.#attempts.mayRecordStartWithClaim(candidate.entry),
+      }));
   }
 
   #select(demand: Demand): Selection {
@@ -153,29 +159,30 @@ export class Dispatcher<T> {
     const nowMs = context.clock.monotonicMs();
     const { needsQuarantine } = this.#attempts;
     const state = { heldJobs: this.#slots.heldJobs, hasFreeSlot: demand.freeSlots > 0, rank, nowMs, needsQuarantine };
-    const quarantine = applyQuarantine(this.#legacy.filterBeforeUnconverted(this.#index.lanes()), state);
-    if (quarantine.exclusiveJob !== undefined) return { chosen: [quarantine.exclusiveJob], retryInMs: 0 };
+    const quarantine = applyQuarantine(this.#legacy.excludeOvertakingJobs(this.#index.lanes()), state);
+    if (quarantine.exclusiveJob !== undefined) return { jobsToClaim: [quarantine.exclusiveJob], retryInMs: 0 };
     const selectionContext = {
       rank,
       workerCount,
-      isLive: this.#index.isLive,
+      hasLiveView: this.#index.isLive,
       nowMs,
-      claimMs: MIN_CLAIM_MS + 2 * this.#averageRoundMs,
+      claimLatencyMs: MIN_CLAIM_MS + 2 * this.#averageRoundMs,
     };
-    const { chosen, retryInMs } = select(quarantine.lanes, demand, selectionContext);
-    return { chosen, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
+    const { jobsToClaim, retryInMs } = selectJobs(quarantine.lanes, demand, selectionContext);
+    return { jobsToClaim, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
   }
 
   async #runRound(chosen: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
-    const acks = takeBatch(this.#acks, estimateAckBytes, ROUND_ACK_BUDGET_BYTES * this.#batchScale);
+    const acks = takeBatch(this.#pendingAcks, estimateAckBytes, ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
-    const isFull =
-      this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
+    const isRoundFull =
+      this.#pendingAcks.length > 0 ||
+      acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
     // Skip jobs that this round acks: a stale index view can list a job that the round requeues, and a transaction must
     // not both put and delete a key.
-    const candidates = isFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
+    const candidates = isRoundFull ? [] : chosen.filter(({ entry }) => !ackedJobs.has(entry.job));
     const unrecordedStarts = this.#slots
       .takeUnrecordedStarts()
       .filter(({ list }) => list.registration === registration);
@@ -188,23 +195,23 @@ export class Dispatcher<T> {
       // page.
       const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#averageRoundMs);
       const [jobs] = await Promise.all([
-        this.#rounds.load(claims),
+        this.#rounds.loadPayloads(claims),
         areJobsShort && this.#refreshIndex(candidates.length),
       ]);
       for (const [index, claim] of claims.entries())
         if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
-      this.#start(jobs.filter((job) => job !== null));
+      this.#startJobs(jobs.filter((job) => job !== null));
     } catch (error) {
       const isTooLarge = error instanceof ClientError && error.code === 'TooLarge';
       if (!isTooLarge || acks.length + candidates.length <= 1) throw error;
       this.#batchScale /= 2;
-      this.#acks.unshift(...acks);
+      this.#pendingAcks.unshift(...acks);
     }
   }
 
-  #start(jobs: readonly ClaimedJob[]): void {
+  #startJobs(jobs: readonly ClaimedJob[]): void {
     if (this.#permits?.isExpired === true) {
-      for (const claim of jobs) this.onJobEnded({ claim, outcome: { type: 'requeue', next: claim.entry } });
+      for (const claim of jobs) this.onJobEnded({ claim, outcome: { type: 'requeue', nextEntry: claim.entry } });
       this.#permits.settle(0);
       return;
     }

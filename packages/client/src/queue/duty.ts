@@ -33,7 +33,7 @@ export function startDuty(
   const run = async (): Promise<void> => {
     const backoff = new Backoff(clock);
     for (await alarm.wait(); !signal.aborted; await alarm.wait()) {
-      if (registration.standbyMs > 0) await clock.sleep(registration.standbyMs, signal, true);
+      if (registration.standbyDelayMs > 0) await clock.sleep(registration.standbyDelayMs, signal, true);
       try {
         let next = await step();
         while (next === 'again') next = await step();

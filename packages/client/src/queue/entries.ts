@@ -95,34 +95,45 @@ export function encodeName(name: string): string {
 export function createJob(
   keys: QueueKeys,
   job: NewJob,
-  isPadded = true,
+  shouldPad = true,
 ): { readonly entry: JobEntry; readonly payload: Operation } {
   const { id, sortKey, trace, priority, atOnce, json } = job;
-  const name = encodeName(id);
-  const metadata = { id: name.includes('#') ? id : undefined, key: job.key, atOnce, priority, trace, turn: job.turn };
-  const text = formatJob(metadata, json, isPadded);
+  const encodedId = encodeName(id);
+  const metadata = {
+    id: encodedId.includes('#') ? id : undefined,
+    key: job.key,
+    atOnce,
+    priority,
+    trace,
+    turn: job.turn,
+  };
+  const text = formatJob(metadata, json, shouldPad);
   const entry: JobEntry = {
     sortKey,
     // A generated id equals the sort key, so it is stored only once.
-    job: `${name}/${name === sortKey ? '' : sortKey}`,
+    job: `${encodedId}/${encodedId === sortKey ? '' : sortKey}`,
     priority,
     group: job.key === undefined ? undefined : encodeName(job.key),
     limit: atOnce,
     bytes: text.length < SMALL_PAYLOAD_BYTES ? undefined : text.length,
   };
-  return { entry, payload: put(`${keys.data}${entry.job}`, text) };
+  return { entry, payload: put(`${keys.payloads}${entry.job}`, text) };
 }
 
 /** Serializes `metadata` with an added field `value`, whose content is the already serialized `json`. */
-export function formatJob(metadata: object, json: string, isPadded = true): string {
+export function formatJob(metadata: object, json: string, shouldPad = true): string {
   const fields = JSON.stringify(metadata).slice(1, -1);
   const text = `{${fields}${fields === '' ? '' : ','}"value":${json}}`;
-  return isPadded && text.length >= LARGE_PAYLOAD_BYTES ? text + ' '.repeat(PADDING_BYTES) : text;
+  return shouldPad && text.length >= LARGE_PAYLOAD_BYTES ? text + ' '.repeat(PADDING_BYTES) : text;
 }
 
-export function parsePayload(job: string, stored: Entry): Payload {
+export function parsePayload(jobPath: string, stored: Entry): Payload {
   const payload: Partial<Payload> = parseObject<Payload>(stored) ?? { value: new TextDecoder().decode(stored.bytes) };
-  return { ...payload, id: payload.id ?? decodeURIComponent(job.slice(0, job.indexOf('/'))), value: payload.value };
+  return {
+    ...payload,
+    id: payload.id ?? decodeURIComponent(jobPath.slice(0, jobPath.indexOf('/'))),
+    value: payload.value,
+  };
 }
 
 /**
@@ -138,7 +149,7 @@ export function parseObject<T>(stored: Entry): Partial<T> | null {
   }
 }
 
-export function moveEntry(entry: JobEntry, sortKey: string): JobEntry {
+export function withSortKey(entry: JobEntry, sortKey: string): JobEntry {
   return { ...entry, sortKey, joinedMs: undefined };
 }
 
@@ -147,8 +158,8 @@ export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' |
   return joinedMs ?? parseTimestamp(sortKey);
 }
 
-export function parseOriginalSortKey(job: string): string {
-  return extractSortKey(job) || job.slice(0, -1);
+export function parseOriginalSortKey(jobPath: string): string {
+  return extractSortKey(jobPath) || jobPath.slice(0, -1);
 }
 
 /**
@@ -179,17 +190,17 @@ export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
 
 /** Records a job's new sort key, so that its entry can be found by the job's id. */
 export function putNewSortKey(keys: QueueKeys, { job, sortKey }: JobEntry): Operation {
-  return put(`${keys.moved}${job}`, sortKey);
+  return put(`${keys.newSortKeys}${job}`, sortKey);
 }
 
 export function jobExists(keys: QueueKeys, { job }: JobEntry): Condition {
-  return key(`${keys.data}${job}`).exists();
+  return key(`${keys.payloads}${job}`).exists();
 }
 
 /** Deletes all keys of a job except its entry. */
 export function deleteJob(keys: QueueKeys, { job, sortKey, hasError }: JobEntry): Operation[] {
-  const operations = [del(`${keys.data}${job}`)];
-  if (sortKey !== parseOriginalSortKey(job)) operations.push(del(`${keys.moved}${job}`));
+  const operations = [del(`${keys.payloads}${job}`)];
+  if (sortKey !== parseOriginalSortKey(job)) operations.push(del(`${keys.newSortKeys}${job}`));
   if (hasError) operations.push(del(`${keys.errors}${job}`));
   return operations;
 }

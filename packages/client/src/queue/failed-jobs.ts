@@ -3,13 +3,13 @@
 import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
 import type { BulkOptions, Entry } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { parseObject, type StoredJobOptions } from './entries.ts';
 import { folderEnd, type QueueKeys } from './keys.ts';
 import { type QueuedJob, runLayoutProbes, storeJobs } from './new-jobs.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
-import { chunk, compare, getWithLimits, isUnchanged, pack, takeBatch, when } from './transactions.ts';
+import { chunk, compare, getWithLimits, isUnchanged, packOperations, takeBatch, when } from './transactions.ts';
 
 /** Maximum jobs that one transaction reads or changes. */
 const BATCH_JOBS = 32;
@@ -44,14 +44,14 @@ export class FailedJobs {
   }
 
   async get(id: string): Promise<(FailedJob & { readonly id: string }) | null> {
-    const newest = (await this.#readAll(id)).at(-1);
+    const newest = (await this.#readById(id)).at(-1);
     return newest === undefined ? null : this.#parse(newest);
   }
 
   /** Resolves with false if no such job has failed. */
   async applyAction(action: Action, id: string): Promise<boolean> {
     let changedCount = 0;
-    for (const stored of await this.#readAll(id)) changedCount += await this.#commit(action, [stored], undefined);
+    for (const stored of await this.#readById(id)) changedCount += await this.#commit(action, [stored], undefined);
     return changedCount > 0;
   }
 
@@ -62,15 +62,15 @@ export class FailedJobs {
   async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
     const methodName = `${action}All`;
     checkOptions(methodName, options, ['signal'], {
-      olderThan: (value, name) => void milliseconds(value as number, name),
+      olderThan: (value, name) => void toMilliseconds(value as number, name),
     });
     const { store, clock } = this.#context;
     const { olderThan, signal } = options;
     const cutoffMs =
       olderThan === undefined
         ? null
-        : clock.wallMs() - milliseconds(olderThan, `The option olderThan of ${methodName}`);
-    const isOld = (stored: Entry): boolean =>
+        : clock.wallMs() - toMilliseconds(olderThan, `The option olderThan of ${methodName}`);
+    const isOldEnough = (stored: Entry): boolean =>
       cutoffMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= cutoffMs;
     if (signal?.aborted) throw abortError(signal);
     const { read } = await store.txn([], [getWithLimits({ prefix: this.#keys.failed }, { keysOnly: true })], [], {
@@ -78,14 +78,14 @@ export class FailedJobs {
     });
     const listedEntries = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
     let changedCount = 0;
-    for (const part of chunk(
+    for (const batch of chunk(
       listedEntries.sort((a, b) => a.revision - b.revision),
       BATCH_JOBS,
     )) {
       if (signal?.aborted) throw abortError(signal);
       const needsValues = action === 'retry' || cutoffMs !== null;
-      const currentEntries = needsValues ? await this.#readUnchanged(part, signal) : part;
-      for (const remaining = currentEntries.filter(isOld); remaining.length > 0; ) {
+      const currentEntries = needsValues ? await this.#readUnchanged(batch, signal) : batch;
+      for (const remaining = currentEntries.filter(isOldEnough); remaining.length > 0; ) {
         changedCount += await this.#commit(
           action,
           takeBatch(remaining, ({ key, bytes }) => 1.2 * bytes.length + 8 * key.length),
@@ -97,9 +97,9 @@ export class FailedJobs {
   }
 
   /** Returns the dead letters with this id, oldest first. */
-  async #readAll(id: string): Promise<Entry[]> {
-    const name = this.#deadLetterKey(id);
-    const { read } = await this.#context.store.txn([], [get(name), get({ prefix: `${name}#` })]);
+  async #readById(id: string): Promise<Entry[]> {
+    const deadLetterKey = this.#deadLetterKey(id);
+    const { read } = await this.#context.store.txn([], [get(deadLetterKey), get({ prefix: `${deadLetterKey}#` })]);
     return read
       .flatMap(({ entries }) => entries)
       .filter((stored) => this.#belongsToQueue(stored))
@@ -128,7 +128,7 @@ export class FailedJobs {
       const jobs = batch.map((stored) => this.#toNewJob(stored));
       operations.push(...storeJobs(this.#sortKeys, jobs, await runLayoutProbes(store, jobs, { signal })));
     }
-    if ((await store.txn(conditions, pack(operations), [], { signal })).succeeded) return batch.length;
+    if ((await store.txn(conditions, packOperations(operations), [], { signal })).succeeded) return batch.length;
     let changedCount = 0;
     if (batch.length > 1) for (const stored of batch) changedCount += await this.#commit(action, [stored], signal);
     return changedCount;
@@ -149,7 +149,7 @@ export class FailedJobs {
 
   /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
   #deleteDedupKey(stored: Entry): Operation {
-    const idKey = `${this.#keys.ids}${this.#parseEncodedId(stored)}`;
+    const idKey = `${this.#keys.idDedup}${this.#parseEncodedId(stored)}`;
     return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
   }
 

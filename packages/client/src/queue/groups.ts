@@ -53,11 +53,11 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const [first, ...others] = entries as readonly [JobEntry, ...JobEntry[]];
   const group = first.group as string;
   const backlog = `${keys.backlog}${group}/`;
-  const slots = key(`${keys.slots}${group}`);
-  const hasNoBacklog = key(`${keys.backlogged}${group}`).isAbsent();
-  const markBacklogged = put(`${keys.backlogged}${group}`, '');
+  const slotsKey = key(`${keys.slots}${group}`);
+  const hasNoBacklog = key(`${keys.backlogMarkers}${group}`).isAbsent();
+  const markBacklogged = put(`${keys.backlogMarkers}${group}`, '');
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
-  const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
+  const isLegacy: Comparison = { ...(slotsKey.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // If other jobs are waiting, either no slot is free or an admission is already pending.
   const mayHaveFreeSlot = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admitOperations = [
@@ -68,7 +68,7 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   if ((others[0]?.limit ?? 1) > 1) admitOperations.push(wakeUp);
   const appendOperations = [putEntry(backlog, first), markBacklogged, when(mayHaveFreeSlot, [wakeUp])];
   return [
-    when([slots.isAbsent(), hasNoBacklog], admitOperations, appendOperations),
+    when([slotsKey.isAbsent(), hasNoBacklog], admitOperations, appendOperations),
     ...others.map((entry) => putEntry(backlog, entry)),
   ];
 }

@@ -44,12 +44,12 @@ test.each(['normal', 'high', 'low'] as const)(
     await queue.pause();
     await queue.addAll(['ann', 'ann', 'bob', 'cy'].map((key) => ({ value: key, key, priority })));
     await clock.sleep(3_600 * SECOND);
-    const started: string[] = [];
-    void queue.work(({ value }) => clock.sleep(started.push(value) * 100));
+    const startedValues: string[] = [];
+    void queue.work(({ value }) => clock.sleep(startedValues.push(value) * 100));
     await clock.sleep(SECOND);
     await queue.resume();
     await clock.sleep(5 * SECOND);
-    expect(started.toSorted()).toEqual(['ann', 'ann', 'bob', 'cy']);
+    expect(startedValues.toSorted()).toEqual(['ann', 'ann', 'bob', 'cy']);
   },
 );
 
@@ -127,19 +127,19 @@ test('addAll of large jobs keeps pace with a slow link', async () => {
   expect(await queue.addAll(Array.from({ length: 120 }, () => ({ value: 'x'.repeat(100_000) })))).toBe(120);
 });
 
-test('readyForMs counts a keyed job that no worker has seen, unless a running job blocks it', async () => {
+test('oldestReadyAgeMs counts a keyed job that no worker has seen, unless a running job blocks it', async () => {
   const store = connect();
   const control = new QueueControl({ store, clock }, new QueueKeys('a'), new SortKeyGenerator(clock));
   await store.queue('a').addAll([1, 2].map((value) => ({ value, key: 'ann' })));
   await clock.sleep(60 * SECOND);
-  expect((await control.counts()).readyForMs).toBeGreaterThanOrEqual(60 * SECOND);
+  expect((await control.counts()).oldestReadyAgeMs).toBeGreaterThanOrEqual(60 * SECOND);
   const stop = new AbortController();
   void store.queue('a').work(() => clock.sleep(60 * SECOND), { signal: stop.signal });
   await clock.sleep(SECOND);
-  expect((await control.counts()).readyForMs).toBeNull();
+  expect((await control.counts()).oldestReadyAgeMs).toBeNull();
   stop.abort();
   await clock.sleep(120 * SECOND);
-  expect((await control.counts()).readyForMs).toBeGreaterThanOrEqual(60 * SECOND);
+  expect((await control.counts()).oldestReadyAgeMs).toBeGreaterThanOrEqual(60 * SECOND);
 });
 
 test('a burst of replacements on a slow store leaves the last value, and only one call reports a new job', async () => {
@@ -185,12 +185,12 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
   const waitedMs: number[] = [];
   void queue.work(() => clock.sleep(SECOND), { onEnd: (end) => void waitedMs.push(end.waitedMs) });
   await clock.sleep(60.5 * SECOND);
-  const { readyForMs } = await new QueueControl(
+  const { oldestReadyAgeMs } = await new QueueControl(
     { store, clock },
     new QueueKeys('a'),
     new SortKeyGenerator(clock),
   ).counts();
-  expect(readyForMs).toBeGreaterThanOrEqual(60 * SECOND);
+  expect(oldestReadyAgeMs).toBeGreaterThanOrEqual(60 * SECOND);
   expect(waitedMs.at(-1)).toBeGreaterThanOrEqual(58 * SECOND);
 });
 

@@ -30,14 +30,14 @@ export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 export class QueueKeys {
   readonly name: string;
   readonly root: string;
-  readonly data: string;
-  readonly index: string;
-  readonly later: string;
+  readonly payloads: string;
+  readonly readyIndex: string;
+  readonly schedulerInbox: string;
   readonly delayed: string;
   readonly wakeups: string;
   readonly backlog: string;
-  readonly backlogged: string;
-  readonly moved: string;
+  readonly backlogMarkers: string;
+  readonly newSortKeys: string;
   readonly errors: string;
   readonly claims: string;
   readonly rounds: string;
@@ -45,8 +45,8 @@ export class QueueKeys {
   readonly paused: string;
   readonly slots: string;
   readonly failed: string;
-  readonly ids: string;
-  readonly adds: string;
+  readonly idDedup: string;
+  readonly requestDedup: string;
   readonly legacy: LegacyKeys;
 
   constructor(name: string) {
@@ -55,39 +55,39 @@ export class QueueKeys {
     const queuePrefix = `queues/${encodeURIComponent(name)}/`;
     const root = `${queuePrefix}.v3/`;
     this.root = root;
-    this.data = `${root}data/`;
-    this.index = `${root}index/`;
-    this.later = `${root}later/`;
-    this.delayed = `${this.later}delayed/`;
-    this.wakeups = `${this.later}wakeups/`;
+    this.payloads = `${root}data/`;
+    this.readyIndex = `${root}index/`;
+    this.schedulerInbox = `${root}later/`;
+    this.delayed = `${this.schedulerInbox}delayed/`;
+    this.wakeups = `${this.schedulerInbox}wakeups/`;
     this.backlog = `${root}backlog/`;
-    this.backlogged = `${root}backlogged/`;
-    this.moved = `${root}moved/`;
+    this.backlogMarkers = `${root}backlogged/`;
+    this.newSortKeys = `${root}moved/`;
     this.errors = `${root}errors/`;
     this.claims = `${root}claims/`;
     this.rounds = `${root}rounds/`;
     this.workers = `${queuePrefix}workers.v3/`;
     this.paused = `${queuePrefix}workers/paused`;
     this.slots = `${queuePrefix}turns/`;
-    this.adds = `${queuePrefix}adds/`;
+    this.requestDedup = `${queuePrefix}adds/`;
     // The first layout did not encode the name.
     this.failed = `queues/${name}/failed/`;
-    this.ids = `queues/${name}/ids/`;
+    this.idDedup = `queues/${name}/ids/`;
     this.legacy = new LegacyKeys(name, queuePrefix);
   }
 
   /** The prefixes of all keys of this queue. */
   get folders(): readonly string[] {
-    return [this.root, this.workers, this.slots, this.adds, this.failed, this.ids, ...this.legacy.folders];
+    return [this.root, this.workers, this.slots, this.requestDedup, this.failed, this.idDedup, ...this.legacy.folders];
   }
 
   /** Whether a key in the worker registry of either layout is a worker's registration. */
-  isRegistration(name: string): boolean {
-    return name !== this.paused && !name.includes('/', this.workers.length);
+  isRegistration(key: string): boolean {
+    return key !== this.paused && !key.includes('/', this.workers.length);
   }
 
   lane(priority: Priority = 'normal'): string {
-    return `${this.index}${priority}/`;
+    return `${this.readyIndex}${priority}/`;
   }
 }
 

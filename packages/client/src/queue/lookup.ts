@@ -7,7 +7,6 @@ import {
   encodeName,
   type JobEntry,
   jobExists,
-  moveEntry,
   parseEntry,
   parseOriginalSortKey,
   parsePayload,
@@ -15,6 +14,7 @@ import {
   putWaiting,
   SMALL_PAYLOAD_BYTES,
   type StoredJobOptions,
+  withSortKey,
 } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
@@ -92,19 +92,19 @@ export class JobLookup {
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const keys = this.#keys;
-    const name = `${encodeName(id)}/`;
-    const folders = [keys.data, keys.moved, keys.errors];
+    const idPrefix = `${encodeName(id)}/`;
+    const folders = [keys.payloads, keys.newSortKeys, keys.errors];
     for (;;) {
       const [payloads, movedEntries, errors] = await this.#read(
-        folders.map((folder) => get({ prefix: `${folder}${name}` })),
+        folders.map((folder) => get({ prefix: `${folder}${idPrefix}` })),
       );
       const jobs = (payloads ?? [])
         .toSorted((a, b) => b.createRevision - a.createRevision)
         .flatMap((stored) => {
-          const job = stored.key.slice(keys.data.length);
+          const job = stored.key.slice(keys.payloads.length);
           const payload = parsePayload(job, stored);
           const sortKey =
-            movedEntries?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
+            movedEntries?.find((entry) => entry.key === `${keys.newSortKeys}${job}`)?.text ?? parseOriginalSortKey(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
           return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });
@@ -118,8 +118,8 @@ export class JobLookup {
         );
         const claimReads = withClaims ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
         const results = await this.#read([
-          get(`${keys.moved}${job}`),
-          ...entryKeys.map((each) => get(each)),
+          get(`${keys.newSortKeys}${job}`),
+          ...entryKeys.map((entryKey) => get(entryKey)),
           ...claimReads,
         ]);
         const [claims = [], workers = []] = results.splice(1 + entryKeys.length);
@@ -146,16 +146,16 @@ export class JobLookup {
   }
 
   /** Returns the first waiting entries. The entries in `backlog` are waiting for a slot of their group. */
-  async waiting(limit: number): Promise<{ readonly front: JobEntry[]; readonly backlog: JobEntry[] }> {
+  async listWaiting(limit: number): Promise<{ readonly readyOrDelayed: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#keys;
     const folders = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
     const [backlog = [], ...front] = await this.#read(folders.map((prefix) => getWithLimits({ prefix }, { limit })));
-    return { front: front.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
+    return { readyOrDelayed: front.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
   }
 
-  async running(): Promise<JobView[]> {
+  async listRunning(): Promise<JobView[]> {
     const claims = parseOpenClaims((await this.#store.range({ prefix: this.#keys.claims })).entries);
-    const views = await this.load(claims.map(({ entry }) => entry));
+    const views = await this.loadViews(claims.map(({ entry }) => entry));
     return claims.flatMap((claim) => {
       const view = views.get(claim.entry);
       return view === undefined ? [] : [withClaim(view, claim)];
@@ -166,17 +166,20 @@ export class JobLookup {
    * Reads the payloads. Finished jobs are missing from the result. With `keysOnly`, only a job's presence in the result
    * is meaningful.
    */
-  async load(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
-    const { data, errors } = this.#keys;
+  async loadViews(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
+    const { payloads, errors } = this.#keys;
     const views = new Map<JobEntry, JobView>();
     for (const remaining = [...entries]; remaining.length > 0; ) {
       const batch = takeBatch(remaining, ({ bytes = 0 }) => Math.max(bytes, MIN_READ_BYTES));
-      const names = batch.flatMap(({ job, hasError }) => [`${data}${job}`, ...(hasError ? [`${errors}${job}`] : [])]);
-      const results = await this.#read(names.map((name) => getWithLimits(name, { keysOnly })));
+      const keysToRead = batch.flatMap(({ job, hasError }) => [
+        `${payloads}${job}`,
+        ...(hasError ? [`${errors}${job}`] : []),
+      ]);
+      const results = await this.#read(keysToRead.map((name) => getWithLimits(name, { keysOnly })));
       const byKey = new Map(results.flat().map((stored) => [stored.key, stored]));
       for (const entry of batch) {
         const { job, sortKey, joinedMs, attempt = 0 } = entry;
-        const stored = byKey.get(`${data}${job}`);
+        const stored = byKey.get(`${payloads}${job}`);
         if (stored !== undefined)
           views.set(entry, {
             ...parsePayload(job, stored),
@@ -199,7 +202,7 @@ export class JobLookup {
     const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
-      const movedEntry = moveEntry(entry, sortKeys.create(afterMs));
+      const movedEntry = withSortKey(entry, sortKeys.create(afterMs));
       // A job whose backoff is cut short keeps its slot, or the later jobs of its group would overtake it (Q5).
       if ((entry.isAdmitted || entry.turn !== undefined) && isDueNoLater(movedEntry.sortKey, entry.sortKey)) {
         return {
@@ -207,10 +210,10 @@ export class JobLookup {
           operations: [del(stored.key), putNewSortKey(keys, movedEntry), putWaiting(keys, movedEntry)],
         };
       }
-      const next = { ...movedEntry, group, isAdmitted: undefined, turn: undefined };
+      const rescheduled = { ...movedEntry, group, isAdmitted: undefined, turn: undefined };
       return {
         conditions,
-        operations: [...leaveOperations, putNewSortKey(keys, next), ...enqueue(keys, sortKeys, [next])],
+        operations: [...leaveOperations, putNewSortKey(keys, rescheduled), ...enqueue(keys, sortKeys, [rescheduled])],
       };
     };
     return { view, removal: { conditions, operations: [...leaveOperations, ...deleteJob(keys, entry)] }, reschedule };
@@ -219,19 +222,19 @@ export class JobLookup {
   /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
   #buildCancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
     const keys = this.#keys;
-    const name = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
-    const registration = workers.find((worker) => worker.key === name);
+    const registrationKey = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
+    const registration = workers.find((worker) => worker.key === registrationKey);
     const conditions = [
       createdAt(list.key, list.createRevision),
       key(markerKey(list.key, position)).isAbsent(),
       jobExists(keys, entry),
     ];
-    const operations = [del(`${keys.data}${entry.job}`)];
+    const operations = [del(`${keys.payloads}${entry.job}`)];
     if (registration !== undefined) {
       const cancellation = put(cancellationKey(keys, list.key, position), '', {
         lease: { id: registration.lease } as Lease,
       });
-      operations.push(when([key(name).exists()], [cancellation]));
+      operations.push(when([key(registrationKey).exists()], [cancellation]));
     }
     return { conditions, operations };
   }

@@ -6,7 +6,7 @@ import { ContractContext } from '@polder/test-support/contracts/world';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Job, JobEnd, Queue } from '../store/types.ts';
-import { virtualWorld } from '../testing/worlds.ts';
+import { createVirtualWorld } from '../testing/worlds.ts';
 
 const SECOND = 1_000;
 
@@ -19,7 +19,7 @@ test.each([
 ])(
   'a rate limit holds in every window, and throughput stays close to it: %j',
   async ({ limit, perMs, workers, concurrency, keys, jobMs }) => {
-    const context = new ContractContext(await virtualWorld());
+    const context = new ContractContext(await createVirtualWorld());
     onTestFinished(() => context.close());
     const { clock } = context.world;
     const WINDOWS = 6;
@@ -27,9 +27,9 @@ test.each([
       keys === 0 ? { value } : { value, key: `key ${value % keys}` },
     );
     const producer = (await context.open()).queue('mail');
-    const startsMs: number[] = [];
+    const startTimesMs: number[] = [];
     const handler = async (): Promise<void> => {
-      startsMs.push(clock.monotonicMs());
+      startTimesMs.push(clock.monotonicMs());
       await clock.sleep(jobMs);
     };
     const stop = new AbortController();
@@ -43,26 +43,26 @@ test.each([
     await clock.sleep(1.5 * WINDOWS * perMs);
     stop.abort();
     await Promise.all(workerRuns);
-    expect(startsMs).toHaveLength(jobs.length);
-    const spansMs = startsMs.slice(limit).map((ms, index) => ms - (startsMs[index] ?? 0));
+    expect(startTimesMs).toHaveLength(jobs.length);
+    const spansMs = startTimesMs.slice(limit).map((ms, index) => ms - (startTimesMs[index] ?? 0));
     expect(Math.min(...spansMs)).toBeGreaterThanOrEqual(perMs);
   },
 );
 
 test('a cancelled job that ignores its signal is not reported as done', async () => {
-  const context = new ContractContext(await virtualWorld());
+  const context = new ContractContext(await createVirtualWorld());
   onTestFinished(() => context.close());
   const queue = (await context.open()).queue('mail');
   await queue.add(1);
   const stop = new AbortController();
-  const ends: JobEnd<unknown>[] = [];
+  const jobEnds: JobEnd<unknown>[] = [];
   const handler = async ({ id }: Job<unknown>): Promise<void> => {
     await queue.cancel(id, { running: true });
     await context.world.clock.sleep(SECOND);
     stop.abort();
   };
-  await queue.work(handler, { signal: stop.signal, onEnd: (end) => void ends.push(end) });
-  expect([ends, await queue.status()]).toMatchObject([[{ outcome: 'interrupted' }], { waiting: 0, running: 0 }]);
+  await queue.work(handler, { signal: stop.signal, onEnd: (end) => void jobEnds.push(end) });
+  expect([jobEnds, await queue.status()]).toMatchObject([[{ outcome: 'interrupted' }], { waiting: 0, running: 0 }]);
 });
 
 const IDS = ['a', 'b', 'c/1', 'd', 'e'];
@@ -125,10 +125,11 @@ class Model {
 
   /** Runs two workers for five seconds. `outcomes` says how the job of each id ends. */
   async work(outcomes: Step['outcomes']): Promise<void> {
-    const wrongStarts: string[] = [];
+    const wronglyStartedIds: string[] = [];
     const handler = async ({ id, value, postpone }: Job<number>): Promise<void> => {
       const [job, outcome] = [this.jobs.get(id), outcomes[IDS.indexOf(id)]];
-      if (job?.state !== 'waiting' || job.value !== value || this.#isBlocked(job)) return void wrongStarts.push(id);
+      if (job?.state !== 'waiting' || job.value !== value || this.#isBlocked(job))
+        return void wronglyStartedIds.push(id);
       if (outcome === 'fail' || outcome === 'postpone') job.state = outcome === 'fail' ? 'failed' : 'postponed';
       else this.jobs.delete(id);
       if (outcome === 'fail') throw new Error('no');
@@ -143,10 +144,10 @@ class Model {
     stop.abort();
     await Promise.all(workerRuns);
     const stalled = [...this.jobs].filter(([, job]) => job.state === 'waiting' && !this.#isBlocked(job));
-    expect({ wrongStarts, stalled }).toEqual({ wrongStarts: [], stalled: [] });
+    expect({ wrongStarts: wronglyStartedIds, stalled }).toEqual({ wrongStarts: [], stalled: [] });
   }
 
-  async compare(): Promise<void> {
+  async expectQueueMatches(): Promise<void> {
     for (const id of IDS) {
       const [actual, job] = [await this.#queue.get(id), this.jobs.get(id)];
       const state = job?.state === 'postponed' ? 'delayed' : job?.state;
@@ -164,14 +165,14 @@ class Model {
 
 test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no residue', async () => {
   const property = fc.asyncProperty(fc.array(STEP, { minLength: 1, maxLength: 40, size: 'max' }), async (steps) => {
-    const context = new ContractContext(await virtualWorld());
+    const context = new ContractContext(await createVirtualWorld());
     try {
       const store = await context.open();
       const queue = store.queue<number>('mail');
       const model = new Model(context, queue);
       for (const [value, step] of steps.entries()) {
         await model.apply(step, value);
-        await model.compare();
+        await model.expectQueueMatches();
       }
       for (const id of IDS) await queue.cancel(id);
       await queue.discardAll();
@@ -187,7 +188,7 @@ test('Q11, Q12: after random calls, a queue agrees with a model, and leaves no r
 });
 
 test('after the period of a rate limit is shortened, permits of the old period no longer count', async () => {
-  const context = new ContractContext(await virtualWorld());
+  const context = new ContractContext(await createVirtualWorld());
   onTestFinished(() => context.close());
   const store = await context.open();
   await store.queue('mail').addAll(['a', 'b', 'c'].map((value) => ({ value })));
@@ -195,16 +196,16 @@ test('after the period of a rate limit is shortened, permits of the old period n
   for (const per of ['10m', '1s']) {
     const stop = new AbortController();
     const queue = store.queue('mail', { rateLimit: { limit: 1, per } });
-    const workerRuns = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
+    const workerRun = queue.work(({ value }) => void started.push(value), { signal: stop.signal });
     await context.world.clock.sleep(5 * SECOND);
     stop.abort();
-    await workerRuns;
+    await workerRun;
   }
   expect(started).toEqual(['a', 'b', 'c']);
 });
 
 test('a waiting worker gets the permits that another worker returns unused', async () => {
-  const context = new ContractContext(await virtualWorld());
+  const context = new ContractContext(await createVirtualWorld());
   onTestFinished(() => context.close());
   const store = await context.open();
   const queue = store.queue('mail', { rateLimit: { limit: 5, per: '1h' } });

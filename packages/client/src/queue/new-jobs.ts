@@ -27,7 +27,7 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
   if (key === undefined) return [workers];
   const prefix = `${keys.legacy.backlog}${encodeURIComponent(key)}/`;
-  const marker = `${keys.backlogged}${encodeName(key)}`;
+  const marker = `${keys.backlogMarkers}${encodeName(key)}`;
   return [workers, [prefix, { prefix }], [marker, marker]];
 }
 
@@ -37,10 +37,10 @@ export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
  */
 function needsLegacyLayout(job: QueuedJob, probeHits: ProbeHits): boolean {
   if (probeHits.size === 0) return false;
-  const [hasWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbes(job).map(([name]) =>
+  const [hasLegacyWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbes(job).map(([name]) =>
     probeHits.has(name),
   );
-  return hasLegacyBacklog || (hasWorkers && !hasBacklog);
+  return hasLegacyBacklog || (hasLegacyWorkers && !hasBacklog);
 }
 
 /**

@@ -15,7 +15,7 @@ const PERMIT_VALIDITY_MS = 5_000;
  * Number of time slices per rate limit period. A worker records all permits of one slice under one key, so that a high
  * limit does not need one key per permit.
  */
-const SLICES = 20;
+const SLICES_PER_PERIOD = 20;
 
 /** The used permits that are recorded under one key. They count against the limit for one period after the last use. */
 interface Slice {
@@ -49,7 +49,7 @@ export class JobPermits {
       `${scope.keys.root}permits/${perMs}`,
       limit,
       perMs,
-      PERMIT_VALIDITY_MS + perMs / SLICES,
+      PERMIT_VALIDITY_MS + perMs / SLICES_PER_PERIOD,
     );
     this.#onFailed = onFailed;
   }
@@ -84,8 +84,9 @@ export class JobPermits {
   /** Records used permits. Never rejects: a failed write only overcounts the permits in use, which is safe. */
   async #record(newSlice: Slice): Promise<void> {
     const { context } = this.#scope;
-    const isOpen = this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES;
-    const slice = isOpen ? (this.#slice as Slice) : newSlice;
+    const isSliceOpen =
+      this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES_PER_PERIOD;
+    const slice = isSliceOpen ? (this.#slice as Slice) : newSlice;
     this.#slice = slice;
     if (slice === newSlice) void this.#expire(newSlice);
     else Object.assign(slice, { usedCount: slice.usedCount + newSlice.usedCount, lastUseMs: newSlice.lastUseMs });

@@ -16,7 +16,7 @@ import {
 } from './new-jobs.ts';
 import { SharedLease } from './shared-lease.ts';
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
-import { MAX_BATCH_BYTES, pack } from './transactions.ts';
+import { MAX_BATCH_BYTES, packOperations } from './transactions.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -63,16 +63,16 @@ export class Producer {
   readonly #sortKeys: SortKeyGenerator;
   /** The lease for the dedup keys of caller-supplied ids, which are kept for a day. */
   readonly #idLease: SharedLease;
-  readonly #addLease: SharedLease;
+  readonly #markerLease: SharedLease;
   #pending: PendingAdd[] = [];
   readonly #inFlight = new Set<readonly PendingAdd[]>();
-  readonly #transactions = new WeakMap<Transaction, TransactionAdds>();
+  readonly #addsByTransaction = new WeakMap<Transaction, TransactionAdds>();
 
   constructor(context: RecipeContext, sortKeys: SortKeyGenerator) {
     this.#context = context;
     this.#sortKeys = sortKeys;
     this.#idLease = new SharedLease(context, 25 * HOUR_MS, HOUR_MS);
-    this.#addLease = new SharedLease(context, 10 * MINUTE_MS, MINUTE_MS);
+    this.#markerLease = new SharedLease(context, 10 * MINUTE_MS, MINUTE_MS);
   }
 
   /** Resolves with false if the id is a duplicate. Rejects when `signal` is aborted. */
@@ -99,8 +99,8 @@ export class Producer {
     { idKey, ...job }: AddRequest,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const adds = this.#transactions.get(transaction) ?? { jobs: [], probedNames: new Set(), probeHits: new Set() };
-    this.#transactions.set(transaction, adds);
+    const adds = this.#addsByTransaction.get(transaction) ?? { jobs: [], probedNames: new Set(), probeHits: new Set() };
+    this.#addsByTransaction.set(transaction, adds);
     if (idKey !== null && (await transaction.get(idKey)) !== null) return false;
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
     const probes = layoutProbes(job).map(([name]) => name);
@@ -140,12 +140,12 @@ export class Producer {
     return {
       operation: true,
       type: 'txn',
-      key: keyBytes(`${keys.adds}${sortKey}`),
+      key: keyBytes(`${keys.requestDedup}${sortKey}`),
       when: [],
       // Built once, at the commit.
       get success() {
         const ordered = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
-        return pack(storeJobs(sortKeys, ordered, probeHits));
+        return packOperations(storeJobs(sortKeys, ordered, probeHits));
       },
       failure: [],
     };
@@ -211,9 +211,9 @@ export class Producer {
     // Stop retrying when the last caller stops waiting. Otherwise, after an outage, the retries would store jobs that
     // the program has since added again.
     const retryController = new LinkedController(this.#context.closing);
-    let callers = batch.length;
+    let waitingCallers = batch.length;
     const onAbandoned = (): void => {
-      if (--callers === 0) retryController.abort();
+      if (--waitingCallers === 0) retryController.abort();
     };
     for (const pending of batch) pending.onAbandoned = onAbandoned;
     try {
@@ -271,7 +271,7 @@ export class Producer {
   ): Promise<ReadonlySet<string> | null> {
     const [first] = batch as readonly [AddRequest];
     const soleIdKey = batch.length === 1 && replacement === undefined ? first.idKey : null;
-    const markerKey = soleIdKey ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
+    const markerKey = soleIdKey ?? `${first.keys.requestDedup}${this.#sortKeys.nextSuffix()}`;
     const guardKeys = [
       ...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])]),
     ];
@@ -284,9 +284,9 @@ export class Producer {
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
       if (soleIdKey === null)
-        operations.push(put(markerKey, first.sortKey, { lease: await this.#addLease.get(signal) }));
+        operations.push(put(markerKey, first.sortKey, { lease: await this.#markerLease.get(signal) }));
       // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
-      const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
+      const success = [...packOperations(operations.slice(0, -1)), ...operations.slice(-1)];
       const allConditions = [...conditions, ...layoutConditions(batch, probeHits)];
       try {
         const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
@@ -308,7 +308,7 @@ export class Producer {
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
         this.#idLease.invalidate();
-        this.#addLease.invalidate();
+        this.#markerLease.invalidate();
       }
     }
   }

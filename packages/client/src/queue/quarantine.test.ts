@@ -28,12 +28,12 @@ function connect() {
  * Partitions a worker after it has started these jobs. Then starts a second worker, whose jobs run for an hour unless
  * they are `short`.
  */
-async function loseWorker(rescuedValues: readonly string[]) {
+async function failOverToNewWorker(rescuedValues: readonly string[]) {
   const [doomedWorker, { queue }] = [connect(), connect()];
   await queue.addAll(rescuedValues.map((value) => ({ value })));
   void doomedWorker.queue.work(() => new Promise(() => undefined), { concurrency: 10, attempts: 2, ttl: '2s' });
   await clock.sleep(SECOND);
-  doomedWorker.member.cut();
+  doomedWorker.member.partition();
   const started: string[] = [];
   await queue.add('long');
   void queue.work(({ value }) => clock.sleep(started.push(value) && value === 'short' ? 0 : HOUR), {
@@ -44,7 +44,7 @@ async function loseWorker(rescuedValues: readonly string[]) {
 }
 
 test('the last attempt of a rescued job neither waits for a long job nor holds up others (Q8)', async () => {
-  const { queue, started } = await loseWorker(['rescued']);
+  const { queue, started } = await failOverToNewWorker(['rescued']);
   for (let round = 0; round < 5; round++) {
     await queue.add('short');
     await clock.sleep(2 * SECOND);
@@ -54,7 +54,7 @@ test('the last attempt of a rescued job neither waits for a long job nor holds u
 });
 
 test('the last attempts of two rescued jobs do not share a worker', async () => {
-  const { started } = await loseWorker(['first', 'second']);
+  const { started } = await failOverToNewWorker(['first', 'second']);
   await clock.sleep(HOUR - SECOND);
   expect(started).toEqual(['long', 'first']);
   await clock.sleep(10 * SECOND);

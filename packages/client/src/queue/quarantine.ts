@@ -41,7 +41,7 @@ export function applyQuarantine(
     return { lanes: allowedLanes, retryInMs: Number.POSITIVE_INFINITY };
   // The worker of rank 0 drains its jobs to make room. The other workers wait longer, and take over if rank 0 cannot
   // claim the job.
-  const waitMs = heldJobs.length === 0 ? 0 : quarantinedJob.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
+  const waitMs = heldJobs.length === 0 ? 0 : quarantinedJob.firstSeenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : allowedLanes, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { exclusiveJob: quarantinedJob } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };
 }

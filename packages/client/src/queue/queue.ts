@@ -1,11 +1,11 @@
 import { checkName, toJson } from '../recipes/shared/arguments.ts';
 import { abortError, asLongRunning, type RecipeContext, withDeadline } from '../recipes/shared/context.ts';
 import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
-import { ClientError, misused, wrongArgument } from '../support/error.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { ClientError, misuseError, wrongArgument } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
-import { activeTrace } from '../telemetry/spans.ts';
+import { activeTraceparent } from '../telemetry/spans.ts';
 import type { QueueControl } from './control.ts';
 import { OUTCOME_UNKNOWN_ADVICE, type StoredJobOptions } from './entries.ts';
 import { MAX_GROUP_LIMIT } from './groups.ts';
@@ -88,20 +88,22 @@ class StoredQueue<T> implements Queue<T> {
       },
     );
     const { context, sortKeys } = this.#queues;
-    const afterMs = milliseconds(options.after ?? 0, 'The option after of add');
+    const afterMs = toMilliseconds(options.after ?? 0, 'The option after of add');
     const sortKey = sortKeys.create(afterMs);
     const id = options.id ?? sortKey;
     checkName(id, 'A job');
     const keys = this.#keys;
-    const idKey = options.id === undefined ? null : `${keys.ids}${encodeURIComponent(id)}`;
-    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobOptions(options), trace: activeTrace(), json };
+    const idKey = options.id === undefined ? null : `${keys.idDedup}${encodeURIComponent(id)}`;
+    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobOptions(options), trace: activeTraceparent(), json };
     const { transaction, replace = false } = options;
     if (replace && (idKey === null || transaction !== undefined)) {
-      throw misused('The option replace of add needs an id, and does not work in a transaction.');
+      throw misuseError('The option replace of add needs an id, and does not work in a transaction.');
     }
     // Check for `include`, because a store passed by mistake also has `get`.
     if (transaction !== undefined && typeof (transaction as Partial<Transaction> | null)?.include !== 'function') {
-      throw misused('The option transaction of add must be the transaction that `transact` passes to its function.');
+      throw misuseError(
+        'The option transaction of add must be the transaction that `transact` passes to its function.',
+      );
     }
     const timeoutError = (): ClientError => {
       const text = 'No member responded in time.';
@@ -109,7 +111,7 @@ class StoredQueue<T> implements Queue<T> {
       return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
     };
     if (options.signal?.aborted === true) throw abortError(options.signal);
-    const timeoutMs = milliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option timeout of add');
+    const timeoutMs = toMilliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option timeout of add');
     const mayCoalesce = options.signal === undefined && options.timeout === undefined;
     const isNew = await withDeadline(context, { signal: options.signal, timeoutMs, timeoutError }, async (signal) => {
       if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
@@ -261,22 +263,22 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
   checkOptions('rateLimit', options, ['limit', 'per']);
   const { limit, per } = options;
   if (limit === undefined)
-    throw misused("The option rateLimit of queue needs a limit, as in { limit: 10, per: '1s' }.");
-  const perMs = milliseconds(per, 'The option per of rateLimit');
+    throw misuseError("The option rateLimit of queue needs a limit, as in { limit: 10, per: '1s' }.");
+  const perMs = toMilliseconds(per, 'The option per of rateLimit');
   if (perMs === 0)
-    throw misused("The option per of rateLimit is 0, which limits nothing. Use a duration such as '1s'.");
+    throw misuseError("The option per of rateLimit is 0, which limits nothing. Use a duration such as '1s'.");
   return { limit, perMs };
 }
 
 function parseJobOptions({ key, concurrency, priority }: AddOptions): StoredJobOptions {
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
-    throw misused(
+    throw misuseError(
       `The option concurrency of add limits the jobs of one key. It needs the option key, and must be at most ${MAX_GROUP_LIMIT}.`,
     );
   }
   if (![undefined, 'high', 'normal', 'low'].includes(priority)) {
-    throw misused(`The option priority of add is ${String(priority)}. Use 'high', 'normal' or 'low'.`);
+    throw misuseError(`The option priority of add is ${String(priority)}. Use 'high', 'normal' or 'low'.`);
   }
   return { key, atOnce: concurrency, priority: priority === 'normal' ? undefined : priority };
 }

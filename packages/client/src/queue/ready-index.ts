@@ -11,8 +11,8 @@ import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
 import { extractSortKey, parseTimestamp } from './sort-keys.ts';
 
-const MIN_PAGE = 16;
-const MAX_PAGE = 512;
+const MIN_PAGE_SIZE = 16;
+const MAX_PAGE_SIZE = 512;
 const MAX_LIVE_ENTRIES = 600;
 /** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
@@ -32,7 +32,7 @@ export interface Candidate {
   readonly revision: number;
   readonly entry: JobEntry;
   /** When this worker first saw the entry, by its monotonic clock. */
-  readonly seenMs: number;
+  readonly firstSeenMs: number;
 }
 
 interface Lane {
@@ -47,7 +47,7 @@ export class ReadyIndex {
   readonly #onChange: () => void;
   readonly #lanes: readonly Lane[];
   #candidates = new Map<string, Candidate>();
-  #watch: LinkedController | null = null;
+  #watchController: LinkedController | null = null;
   #pageExpiresMs = 0;
   #nextFullReadMs = 0;
 
@@ -63,7 +63,7 @@ export class ReadyIndex {
   }
 
   get isLive(): boolean {
-    return this.#watch !== null;
+    return this.#watchController !== null;
   }
 
   /**
@@ -85,7 +85,7 @@ export class ReadyIndex {
     if (this.isLive || clock.monotonicMs() < this.#pageExpiresMs) return;
     // Quarantined jobs may stay at the front for a long time, and must not hide the other jobs.
     const quarantinedCount = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
-    const limit = Math.min(MAX_PAGE, Math.max(MIN_PAGE, Math.ceil(size))) + quarantinedCount;
+    const limit = Math.min(MAX_PAGE_SIZE, Math.max(MIN_PAGE_SIZE, Math.ceil(size))) + quarantinedCount;
     const isFullyRead = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       await this.#read(limit, false);
@@ -93,9 +93,9 @@ export class ReadyIndex {
     }
     const startedMs = clock.monotonicMs();
     const revision = await this.#read(limit, true);
-    const tookMs = clock.monotonicMs() - startedMs;
-    this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * tookMs);
-    if (isFullyRead()) void this.#follow(revision);
+    const elapsedMs = clock.monotonicMs() - startedMs;
+    this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * elapsedMs);
+    if (isFullyRead()) void this.#watchIndex(revision);
   }
 
   /**
@@ -103,10 +103,10 @@ export class ReadyIndex {
    * harmlessly.
    */
   insert(key: string, revision: number, entry: JobEntry): void {
-    const seenMs = this.#scope.context.clock.monotonicMs();
+    const firstSeenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
     lane.floorMs = Math.min(lane.floorMs, parseTimestamp(entry.sortKey));
-    if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, seenMs });
+    if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, firstSeenMs });
   }
 
   /** Must be called after a claim, whether it succeeded or not. */
@@ -119,19 +119,19 @@ export class ReadyIndex {
 
   /** Discards the live view, so that the next `refresh` reads the index from its start. */
   reset(): void {
-    this.#watch?.abort();
-    this.#watch = null;
+    this.#watchController?.abort();
+    this.#watchController = null;
     this.#pageExpiresMs = 0;
     this.#nextFullReadMs = 0;
   }
 
-  async #read(limit: number, isFull: boolean): Promise<number> {
+  async #read(limit: number, isFullRead: boolean): Promise<number> {
     const { context, signal } = this.#scope;
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
     const requests = this.#lanes.map(({ cursor, floorMs }, index) => ({
       cursor,
       limit: firstIncompleteLane >= 0 && index > firstIncompleteLane ? 1 : limit,
-      fromMs: isFull ? undefined : floorMs,
+      fromMs: isFullRead ? undefined : floorMs,
     }));
     const pages = await readPages(context, signal, requests);
     const previous = this.#candidates;
@@ -152,20 +152,20 @@ export class ReadyIndex {
     const { key, revision } = stored;
     if (previous?.revision === revision) this.#candidates.set(key, previous);
     else {
-      const seenMs = this.#scope.context.clock.monotonicMs();
-      this.#candidates.set(key, { key, revision, entry: parseEntry(stored), seenMs });
+      const firstSeenMs = this.#scope.context.clock.monotonicMs();
+      this.#candidates.set(key, { key, revision, entry: parseEntry(stored), firstSeenMs });
     }
   }
 
-  async #follow(revision: number): Promise<void> {
+  async #watchIndex(revision: number): Promise<void> {
     const { context, keys, signal } = this.#scope;
     const watch = new LinkedController(signal);
-    this.#watch = watch;
+    this.#watchController = watch;
     const options = { from: revision + 1, signal: watch.signal, isBackground: true };
     try {
       let shouldNotify = false;
-      for await (const change of context.store.watch({ prefix: keys.index }, options)) {
-        if (this.#watch !== watch || this.#candidates.size > MAX_LIVE_ENTRIES) break;
+      for await (const change of context.store.watch({ prefix: keys.readyIndex }, options)) {
+        if (this.#watchController !== watch || this.#candidates.size > MAX_LIVE_ENTRIES) break;
         this.#apply(change);
         shouldNotify ||= change.type === 'put' || this.#candidates.size > 0;
         // Notify only after the last change of a revision, so that jobs that were added together are claimed together.
@@ -178,7 +178,7 @@ export class ReadyIndex {
       await context.clock.sleep(WATCH_RETRY_MS, watch.signal, true);
     }
     watch.release();
-    if (this.#watch !== watch) return;
+    if (this.#watchController !== watch) return;
     this.reset();
     this.#onChange();
   }

@@ -3,7 +3,7 @@
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { HeldKey } from '../recipes/shared/held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from '../recipes/shared/leases.ts';
-import { listAndWatch, type OnState, type State } from '../recipes/shared/list-and-watch.ts';
+import { listAndWatch, type RangeState, type StateListener } from '../recipes/shared/list-and-watch.ts';
 import { get, key, put } from '../store/operations.ts';
 import type { Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
@@ -43,7 +43,7 @@ export class Registration {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #stopWatching = new AbortController();
-  #state: State = new Map();
+  #state: RangeState = new Map();
 
   private constructor(context: RecipeContext, keys: QueueKeys, lease: Lease, createRevision: number) {
     this.#context = context;
@@ -94,11 +94,11 @@ export class Registration {
     return this.#state.has(this.#keys.paused);
   }
 
-  get standbyMs(): number {
+  get standbyDelayMs(): number {
     return this.rank === 0 ? 0 : Math.min(MAX_STANDBY_MS, STANDBY_MS + this.rank * STANDBY_PER_RANK_MS);
   }
 
-  has(name: string): boolean {
+  registryHasKey(name: string): boolean {
     return this.#state.has(name);
   }
 
@@ -107,7 +107,7 @@ export class Registration {
     const keys = this.#keys;
     const { workers, legacy, paused } = keys;
     const ownKey = `${workers}${this.name}`;
-    const onState: OnState = (state, revision, changedKeys) => {
+    const onState: StateListener = (state, revision, changedKeys) => {
       this.#state = state;
       if (!state.has(ownKey) && revision >= this.heldKey.token) this.heldKey.onDeleted();
       const activeWorkers = [...state.values()].filter(

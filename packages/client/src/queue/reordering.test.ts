@@ -36,7 +36,9 @@ test.each([
     await Promise.all(
       Array.from({ length: workers }, () => connect().work(handler, { concurrency, signal: stop.signal })),
     );
-    const overtakers = started.map((value, index) => started.slice(0, index).filter((other) => other > value).length);
-    expect(Math.max(...overtakers)).toBeLessThanOrEqual(max);
+    const overtakenCounts = started.map(
+      (value, index) => started.slice(0, index).filter((other) => other > value).length,
+    );
+    expect(Math.max(...overtakenCounts)).toBeLessThanOrEqual(max);
   },
 );

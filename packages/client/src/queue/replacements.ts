@@ -32,8 +32,8 @@ export class Replacements {
    * must not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
-    const names = [job.idKey, groupKey(job)].filter((name) => name !== null);
-    const earlierCalls = names.map((name) => this.#lastCalls.get(name));
+    const orderingKeys = [job.idKey, groupKey(job)].filter((name) => name !== null);
+    const earlierCalls = orderingKeys.map((name) => this.#lastCalls.get(name));
     const [lastCall] = earlierCalls;
     if (
       mayCoalesce &&
@@ -50,9 +50,9 @@ export class Replacements {
       return this.#replace(pending.job, signal);
     });
     const pending: PendingReplacement = { job, canCoalesce: mayCoalesce, isNew };
-    for (const name of names) this.#lastCalls.set(name, pending);
+    for (const name of orderingKeys) this.#lastCalls.set(name, pending);
     const result = isNew.finally(() => {
-      for (const name of names) if (this.#lastCalls.get(name) === pending) this.#lastCalls.delete(name);
+      for (const name of orderingKeys) if (this.#lastCalls.get(name) === pending) this.#lastCalls.delete(name);
     });
     return unlessAborted(result, signal);
   }

@@ -7,7 +7,7 @@ import type { Alarm } from './alarm.ts';
 import { parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
-import { chunk, getWithLimits, pack, readAtomically } from './transactions.ts';
+import { chunk, getWithLimits, packOperations, readAtomically } from './transactions.ts';
 
 const LISTS_IN_FLIGHT = 16;
 
@@ -38,10 +38,10 @@ export function startRescuer(scope: WorkerScope): Alarm {
       [layout.claimsPrefix, layout.workersPrefix].map((prefix) => getWithLimits({ prefix }, { keysOnly: true })),
     );
     const results = await readAtomically(context, signal, reads);
-    const names = results.flatMap(({ entries }) => entries.map((entry) => entry.key));
-    const existingKeys = new Set(names);
+    const storedKeys = results.flatMap(({ entries }) => entries.map((entry) => entry.key));
+    const existingKeys = new Set(storedKeys);
     const orphans = layouts.flatMap((layout) =>
-      names
+      storedKeys
         .filter((name) => name.startsWith(layout.claimsPrefix) && name.endsWith('/'))
         .filter((list) => !existingKeys.has(`${layout.workersPrefix}${parseWorkerName(layout.claimsPrefix, list)}`))
         .map((list) => ({ layout, list })),
@@ -63,12 +63,12 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
     // A legacy worker can still mark a job as finished, and that job must not run again.
     unchangedSince({ prefix }, listRange.revision),
   ];
-  const operations = pack([del({ prefix }), ...(await layout.requeueAll(listRange))]);
+  const operations = packOperations([del({ prefix }), ...(await layout.requeueAll(listRange))]);
   await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
 }
 
-function requeueClaims({ keys, sortKeys }: WorkerScope, stored: readonly Entry[]): Operation[] {
-  return parseOpenClaims(stored).map(({ entry, hasStarted }) => {
+function requeueClaims({ keys, sortKeys }: WorkerScope, listEntries: readonly Entry[]): Operation[] {
+  return parseOpenClaims(listEntries).map(({ entry, hasStarted }) => {
     const { attempt = 0, crashes = 0 } = entry;
     const counters = hasStarted ? { attempt: attempt + 1, crashes: crashes + 1 } : {};
     return requeue(keys, sortKeys, entry, { ...entry, ...counters, isSuspect: true });

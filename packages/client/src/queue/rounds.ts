@@ -9,13 +9,13 @@ import { type Condition, del, get, key, type Operation, put } from '../store/ope
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { Admission } from './admission.ts';
-import { cancellationKey, formatList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
+import { cancellationKey, formatClaimList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
 import type { WorkerScope } from './duty.ts';
 import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
 import type { Candidate } from './ready-index.ts';
 import { type Registration, STOPPING } from './registry.ts';
-import { compare, getWithLimits, pack, readAtomically, when } from './transactions.ts';
+import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
 
 export interface ClaimList {
   readonly key: string;
@@ -40,7 +40,7 @@ export interface ClaimedJob extends Claim {
 /** What happens to a claimed job when it is acked. */
 export type Outcome =
   | { readonly type: 'remove' }
-  | { readonly type: 'requeue'; readonly next: JobEntry; readonly error?: string }
+  | { readonly type: 'requeue'; readonly nextEntry: JobEntry; readonly error?: string }
   | { readonly type: 'deadLetter'; readonly key: string; readonly record: string };
 
 export interface Ack {
@@ -57,7 +57,7 @@ export interface Round {
   readonly isStopping: boolean;
 }
 
-export class Rounds {
+export class RoundWriter {
   readonly #scope: WorkerScope;
   readonly #admission: Admission;
   /** Claim lists in which every claim failed. The next round deletes them. */
@@ -81,10 +81,10 @@ export class Rounds {
     const operations = unrecordedStarts.map(({ list, position }) => put(startedKey(list.key, position), ''));
     if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
-    if (candidates.length > 0) operations.push(this.#claim(listKey, candidates));
+    if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates));
     let createdEntries: readonly Entry[] | null = null;
     while (createdEntries === null) {
-      const [deadLetters, acknowledgements] = await Promise.all([this.#deadLetter(acks), this.#acknowledge(acks)]);
+      const [deadLetters, acknowledgements] = await Promise.all([this.#buildDeadLetters(acks), this.#buildAcks(acks)]);
       const allOperations = [...deadLetters.operations, ...acknowledgements, ...operations];
       createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
@@ -106,9 +106,9 @@ export class Rounds {
   }
 
   /** Reads the payloads of claimed jobs. The result has null for a job that was removed after its claim. */
-  async load(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
+  async loadPayloads(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
-    const signal = registration.heldKey.leaseLost;
+    const signal = registration.heldKey.leaseLostSignal;
     const readAll = async (
       folder: string,
       subset: readonly Claim[],
@@ -119,7 +119,7 @@ export class Rounds {
       return new Map(subset.map((claim, index) => [claim, results[index]?.entries[0]]));
     };
     const [payloads, errors] = await Promise.all([
-      readAll(keys.data, claims),
+      readAll(keys.payloads, claims),
       readAll(
         keys.errors,
         claims.filter(({ entry }) => entry.hasError),
@@ -138,10 +138,10 @@ export class Rounds {
   }
 
   /** Each entry is claimed independently, so that losing one to another worker does not fail the rest. */
-  #claim(listKey: string, candidates: Round['candidates']): Operation {
+  #buildClaim(listKey: string, candidates: Round['candidates']): Operation {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();
-    const putList = put(listKey, formatList(candidates, context.clock.wallMs()));
+    const putList = put(listKey, formatClaimList(candidates, context.clock.wallMs()));
     const isUnclaimed = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
     const first = candidates[0] as Candidate;
     // Read the written keys back to learn which branches ran. Single keys are much cheaper to read than the list's
@@ -152,17 +152,17 @@ export class Rounds {
       const marker = markerKey(listKey, position);
       return when([isUnclaimed(candidate)], [del(candidate.key)], [put(marker, ''), get(marker)]);
     });
-    return when([isNotPaused], pack([...listOperations, ...claims]));
+    return when([isNotPaused], packOperations([...listOperations, ...claims]));
   }
 
   /** Builds the writes that dead-letter jobs. An earlier dead letter with the same id is not overwritten (Q1). */
-  async #deadLetter(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
+  async #buildDeadLetters(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
     const { context, keys, sortKeys, registration } = this.#scope;
     const deadLetters = acks.flatMap(({ claim, outcome }) =>
       outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : [],
     );
     if (deadLetters.length === 0) return { conditions: [], operations: [] };
-    const signal = registration.heldKey.leaseLost;
+    const signal = registration.heldKey.leaseLostSignal;
     const reads = deadLetters.map((each) => getWithLimits(each.key, { keysOnly: true }));
     const results = await readAtomically(context, signal, reads);
     const unusedKeys = new Set(deadLetters.filter((_, index) => results[index]?.count === 0).map((each) => each.key));
@@ -176,21 +176,21 @@ export class Rounds {
     return { conditions, operations };
   }
 
-  async #acknowledge(acks: readonly Ack[]): Promise<Operation[]> {
+  async #buildAcks(acks: readonly Ack[]): Promise<Operation[]> {
     const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const slotReleases: WakeUp[] = [];
     for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.list)) {
-      const isLast = listAcks.length === list.unackedCount;
-      if (isLast) operations.push(del({ prefix: list.key }));
+      const completesList = listAcks.length === list.unackedCount;
+      if (completesList) operations.push(del({ prefix: list.key }));
       for (const { claim, outcome } of listAcks) {
         const { entry, position } = claim;
         const cancellation = cancellationKey(keys, list.key, position);
-        if (registration.has(cancellation)) operations.push(del(cancellation));
+        if (registration.registryHasKey(cancellation)) operations.push(del(cancellation));
         const needsMarker = outcome.type === 'requeue' || entry.group !== undefined;
-        if (!isLast && needsMarker) operations.push(put(markerKey(list.key, position), ''));
+        if (!completesList && needsMarker) operations.push(put(markerKey(list.key, position), ''));
         if (outcome.type === 'requeue') {
-          operations.push(requeue(keys, sortKeys, entry, outcome.next, outcome.error));
+          operations.push(requeue(keys, sortKeys, entry, outcome.nextEntry, outcome.error));
           continue;
         }
         operations.push(...deleteJob(keys, entry));
@@ -199,7 +199,7 @@ export class Rounds {
       }
     }
     if (slotReleases.length > 0)
-      operations.push(...(await this.#admission.prepare(slotReleases, registration.heldKey.leaseLost)));
+      operations.push(...(await this.#admission.prepare(slotReleases, registration.heldKey.leaseLostSignal)));
     return operations;
   }
 
@@ -214,22 +214,22 @@ export class Rounds {
   ): Promise<readonly Entry[] | null> {
     const { context, keys, registration } = this.#scope;
     const { heldKey, lease } = registration;
-    const name = `${keys.rounds}${registration.name}`;
-    const next = String(this.#roundNumber + 1);
-    const conditions = [heldKey.held, key(name).is(String(this.#roundNumber)), ...extraConditions];
-    const success = [put(name, next, { lease }), ...pack(operations)];
+    const roundKey = `${keys.rounds}${registration.name}`;
+    const nextRound = String(this.#roundNumber + 1);
+    const conditions = [heldKey.held, key(roundKey).is(String(this.#roundNumber)), ...extraConditions];
+    const success = [put(roundKey, nextRound, { lease }), ...packOperations(operations)];
     const failure = [
-      get(name),
+      get(roundKey),
       get(`${keys.workers}${registration.name}`),
       getWithLimits({ prefix: listKey }, { keysOnly: true }),
     ];
     try {
-      const { succeeded, read } = await retryUntilAnswered(context, heldKey.leaseLost, (limits) =>
+      const { succeeded, read } = await retryUntilAnswered(context, heldKey.leaseLostSignal, (limits) =>
         context.store.txn(conditions, success, failure, limits),
       );
       // An earlier attempt may have committed, and only its response was lost.
       const [roundEntry, registrationEntry] = read.map(({ entries }) => entries[0]);
-      if (succeeded || (roundEntry?.text === next && registrationEntry !== undefined)) {
+      if (succeeded || (roundEntry?.text === nextRound && registrationEntry !== undefined)) {
         this.#roundNumber++;
         this.#emptyLists.length = 0;
         return read.slice(succeeded ? 0 : 2).flatMap(({ entries }) => entries);

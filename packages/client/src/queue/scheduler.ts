@@ -12,13 +12,13 @@ import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
 import { findJobsToExpedite, groupToJoin } from './overdue.ts';
 import { extractSortKey, parseDueMs } from './sort-keys.ts';
-import { chunk, isUnchanged, pack } from './transactions.ts';
+import { chunk, isUnchanged, packOperations } from './transactions.ts';
 
 /**
  * Maximum delayed jobs per transaction. Each job adds a condition, and nested transactions need the rest of the 128
  * operations.
  */
-const MAX_DELAYED = 64;
+const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
 /** How far ahead a read looks, which is also an idle scheduler's polling interval. */
 const LOOKAHEAD_MS = 60_000;
@@ -32,7 +32,7 @@ export function startScheduler(scope: WorkerScope): void {
   const scheduler = new Scheduler(scope);
   const { context, keys, registration } = scope;
   const alarm = startDuty(scope, () => scheduler.step());
-  void watchPuts(scope, { prefix: keys.later }, registration.heldKey.token, (change) =>
+  void watchPuts(scope, { prefix: keys.schedulerInbox }, registration.heldKey.token, (change) =>
     alarm.ringIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
   alarm.ring();
@@ -57,7 +57,7 @@ class Scheduler {
     const { context, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     const pages = await readPages(context, signal, [
-      { cursor: this.#delayedCursor, limit: MAX_DELAYED, toMs },
+      { cursor: this.#delayedCursor, limit: MAX_PROMOTIONS, toMs },
       { cursor: this.#wakeUpCursor, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
@@ -67,12 +67,12 @@ class Scheduler {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
     }
     const commitResults = await Promise.all([
-      delayed.length > 0 && this.#consume(delayed, this.#promote(delayed)),
+      delayed.length > 0 && this.#commitOnce(delayed, this.#buildPromotions(delayed)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
     // Another worker committed first, so this worker yields again for its standby delay (see `duty.ts`).
     if (!commitResults.includes(true)) return 0;
-    if (delayed.length === MAX_DELAYED) await this.#expedite();
+    if (delayed.length === MAX_PROMOTIONS) await this.#expedite();
     return 'again';
   }
 
@@ -83,12 +83,12 @@ class Scheduler {
     const expeditedJobs = await findJobsToExpedite(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
     // Stop at a conflict, or later jobs could overtake an earlier job of their group.
-    for (const batch of chunk(expeditedJobs, MAX_DELAYED))
-      if (!(await this.#consume(batch, this.#promote(batch)))) break;
+    for (const batch of chunk(expeditedJobs, MAX_PROMOTIONS))
+      if (!(await this.#commitOnce(batch, this.#buildPromotions(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;
   }
 
-  #promote(dueEntries: readonly Entry[]): Operation[] {
+  #buildPromotions(dueEntries: readonly Entry[]): Operation[] {
     const { keys, sortKeys } = this.#scope;
     const groups = Map.groupBy(dueEntries.map(parseEntry), groupToJoin);
     return [...groups].flatMap(([group, entries]) =>
@@ -103,14 +103,17 @@ class Scheduler {
       const { group, released = 0 } = parseObject<WakeUp>(entry) ?? {};
       return group === undefined ? [] : [{ group, released }];
     });
-    return this.#consume(triggerEntries, await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT));
+    return this.#commitOnce(
+      triggerEntries,
+      await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT),
+    );
   }
 
   /** Commits the operations at most once, because the same transaction deletes the keys that triggered them. */
-  async #consume(triggerEntries: readonly Entry[], operations: readonly Operation[]): Promise<boolean> {
+  async #commitOnce(triggerEntries: readonly Entry[], operations: readonly Operation[]): Promise<boolean> {
     const { context, signal } = this.#scope;
     const conditions = triggerEntries.map((entry) => isUnchanged(entry.key, entry));
-    const allOperations = pack([...triggerEntries.map((entry) => del(entry.key)), ...operations]);
+    const allOperations = packOperations([...triggerEntries.map((entry) => del(entry.key)), ...operations]);
     return (
       await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, allOperations, [], limits))
     ).succeeded;

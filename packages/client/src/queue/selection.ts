@@ -26,15 +26,15 @@ export interface SelectionContext {
    * Whether this worker sees other workers' claims as they happen. If so, waiting for those claims is cheaper than
    * colliding.
    */
-  readonly isLive: boolean;
+  readonly hasLiveView: boolean;
   readonly nowMs: number;
   /** Estimated time that a worker needs to claim a job. */
-  readonly claimMs: number;
+  readonly claimLatencyMs: number;
 }
 
 export interface Selection {
   /** The jobs to claim. The first `demand.freeSlots` of them start immediately. */
-  readonly chosen: readonly Candidate[];
+  readonly jobsToClaim: readonly Candidate[];
   /** Time until another candidate becomes eligible. */
   readonly retryInMs: number;
 }
@@ -42,20 +42,24 @@ export interface Selection {
 /**
  * Selects the jobs to claim. `lanes` holds the ready jobs by descending priority, as `ReadyIndex.lanes` returns them.
  */
-export function select(lanes: readonly (readonly Candidate[])[], demand: Demand, context: SelectionContext): Selection {
-  const { rank, workerCount, isLive, nowMs, claimMs } = context;
+export function selectJobs(
+  lanes: readonly (readonly Candidate[])[],
+  demand: Demand,
+  context: SelectionContext,
+): Selection {
+  const { rank, workerCount, hasLiveView, nowMs, claimLatencyMs } = context;
   const rankDistance = ({ entry }: Candidate): number =>
     (rank - ownerRank(entry.sortKey, workerCount) + workerCount) % workerCount;
   const stealDelayMs = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
-    const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
+    const liveDelayMs = Math.min(MAX_STEAL_DELAY_MS, claimLatencyMs * Math.log2(1 + distance));
     // This delay is uncapped, because a cap would make all workers compete for the same jobs whenever the store is
     // slow. The delay does not apply to free slots, which steal immediately.
-    const pagedDelayMs = STEAL_AFTER_MS + 2 * claimMs * distance;
-    return candidate.seenMs + (isLive ? liveDelayMs : pagedDelayMs) - nowMs;
+    const pagedDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
+    return candidate.firstSeenMs + (hasLiveView ? liveDelayMs : pagedDelayMs) - nowMs;
   };
-  const chosen: Candidate[] = [];
+  const jobsToClaim: Candidate[] = [];
   let retryInMs = Number.POSITIVE_INFINITY;
   for (const [index, lane] of lanes.entries()) {
     const otherShardJobs: Candidate[] = [];
@@ -67,19 +71,19 @@ export function select(lanes: readonly (readonly Candidate[])[], demand: Demand,
         continue;
       }
       const max = candidate.entry.isSuspect ? demand.freeSlots : demand.total;
-      if (chosen.length >= max) return { chosen: limitToBatchBytes(chosen), retryInMs };
-      chosen.push(candidate);
+      if (jobsToClaim.length >= max) return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
+      jobsToClaim.push(candidate);
     }
     if (otherShardJobs.length === 0) continue;
     // A lower-priority job must not start while these jobs are waiting, so steal them instead.
-    if (!isLive || lanes.slice(index + 1).some((lower) => lower.length > 0)) {
+    if (!hasLiveView || lanes.slice(index + 1).some((lower) => lower.length > 0)) {
       const byDistance = otherShardJobs.sort((a, b) => rankDistance(a) - rankDistance(b));
-      const stolen = byDistance.splice(0, Math.max(0, demand.freeSlots - chosen.length));
-      chosen.push(...stolen);
+      const stolen = byDistance.splice(0, Math.max(0, demand.freeSlots - jobsToClaim.length));
+      jobsToClaim.push(...stolen);
     }
     if (otherShardJobs.length > 0) break;
   }
-  return { chosen: limitToBatchBytes(chosen), retryInMs };
+  return { jobsToClaim: limitToBatchBytes(jobsToClaim), retryInMs };
 }
 
 function limitToBatchBytes(chosen: readonly Candidate[]): readonly Candidate[] {

@@ -75,9 +75,12 @@ test.each([
   async (workers, concurrency) => {
     const failure = Promise.withResolvers<void>();
     let isBroken = true;
-    const done: string[] = [];
+    const completedValues: string[] = [];
     for (let index = 0; index < workers; index++) {
-      void connect().work(({ value }) => (isBroken ? failure.promise : done.push(value)), { attempts: 1, concurrency });
+      void connect().work(({ value }) => (isBroken ? failure.promise : completedValues.push(value)), {
+        attempts: 1,
+        concurrency,
+      });
     }
     for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
     failure.reject(new Error('no'));
@@ -90,7 +93,7 @@ test.each([
     isBroken = false;
     expect([await queue.retry('doc'), await queue.retry('doc')]).toEqual([true, false]);
     await clock.sleep(SECOND);
-    expect(done.toSorted()).toEqual(['v1', 'v2', 'v3']);
+    expect(completedValues.toSorted()).toEqual(['v1', 'v2', 'v3']);
   },
 );
 

@@ -3,7 +3,7 @@
  * lease and registers again.
  */
 import type { Clock } from '../support/clock.ts';
-import type { Attempts } from './attempts.ts';
+import type { AttemptRunner } from './attempts.ts';
 import type { JobEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
 import { QUARANTINE_MS } from './quarantine.ts';
@@ -21,11 +21,11 @@ const MAX_PREFETCH_MS = 250;
 const MAX_PREFETCH = 64;
 const PREFETCH_PER_SAMPLE = 4;
 /** Prefetched jobs that have not started after this time are released to other workers. */
-const RELEASE_MS = 500;
+const RELEASE_AFTER_MS = 500;
 /** If the claim did not record a job as started, its start is recorded once it has run this long. */
-const RECORD_START_MS = 100;
+const RECORD_START_AFTER_MS = 100;
 /** Maximum jobs per claim. Their payloads are read in one transaction, which is limited to 128 operations. */
-const MAX_CLAIM = 100;
+const MAX_CLAIM_SIZE = 100;
 /** Weight of the newest duration in the moving average. */
 const SMOOTHING = 0.2;
 
@@ -37,7 +37,7 @@ interface HeldJob {
 
 export class Slots<T> {
   readonly #clock: Clock;
-  readonly #attempts: Attempts<T>;
+  readonly #attempts: AttemptRunner<T>;
   readonly #concurrency: number;
   readonly #stopSignal: AbortSignal;
   readonly #onEnded: (ack: Ack) => void;
@@ -46,7 +46,7 @@ export class Slots<T> {
   #prefetched: HeldJob[] = [];
   /** The time until which a quarantined job runs alone on this worker. */
   #exclusiveUntilMs = 0;
-  #averageMs = 0;
+  #averageJobMs = 0;
   /**
    * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because a single
    * short job is a poor estimate.
@@ -55,7 +55,7 @@ export class Slots<T> {
 
   constructor(
     clock: Clock,
-    attempts: Attempts<T>,
+    attempts: AttemptRunner<T>,
     concurrency: number,
     stop: AbortSignal,
     onEnded: (ack: Ack) => void,
@@ -85,13 +85,13 @@ export class Slots<T> {
 
   /** The time until the prefetched jobs must be released. */
   get releaseInMs(): number {
-    return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_MS - this.#clock.monotonicMs();
+    return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_AFTER_MS - this.#clock.monotonicMs();
   }
 
   /** The time until `takeUnrecordedStarts` has something to return. */
-  get recordInMs(): number {
+  get recordStartsInMs(): number {
     const [oldest] = this.#unrecordedStarts;
-    return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_MS - this.#clock.monotonicMs();
+    return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_AFTER_MS - this.#clock.monotonicMs();
   }
 
   canRunWithin(jobCount: number, ms: number): boolean {
@@ -111,11 +111,16 @@ export class Slots<T> {
    */
   computeDemand(roundMs: number | null): Demand {
     if (this.exclusiveForMs > 0) return { freeSlots: 0, total: 0 };
-    const freeSlots = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
-    const aheadMs = roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
-    const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#sampleCount, this.#estimateCompletions(aheadMs));
+    const freeSlots = Math.min(MAX_CLAIM_SIZE, this.#concurrency - this.#running.size);
+    const prefetchMs =
+      roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
+    const target = Math.min(
+      MAX_PREFETCH,
+      PREFETCH_PER_SAMPLE * this.#sampleCount,
+      this.#estimateCompletions(prefetchMs),
+    );
     const prefetchCount = this.#prefetched.length <= target / 2 ? target - this.#prefetched.length : 0;
-    return { freeSlots, total: Math.min(MAX_CLAIM, freeSlots + prefetchCount) };
+    return { freeSlots, total: Math.min(MAX_CLAIM_SIZE, freeSlots + prefetchCount) };
   }
 
   add(jobs: readonly ClaimedJob[]): void {
@@ -130,8 +135,8 @@ export class Slots<T> {
 
   /** Returns the running jobs whose start must be recorded now. */
   takeUnrecordedStarts(): readonly ClaimedJob[] {
-    const dueMs = this.#clock.monotonicMs() - RECORD_START_MS;
-    const dueJobs = [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM);
+    const dueMs = this.#clock.monotonicMs() - RECORD_START_AFTER_MS;
+    const dueJobs = [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM_SIZE);
     for (const heldJob of dueJobs) this.#unrecordedStarts.delete(heldJob);
     return dueJobs.map(({ job }) => job);
   }
@@ -147,11 +152,11 @@ export class Slots<T> {
   }
 
   #estimateCompletions(ms: number): number {
-    return Math.floor((this.#concurrency * ms) / Math.max(this.#averageMs, 0.01));
+    return Math.floor((this.#concurrency * ms) / Math.max(this.#averageJobMs, 0.01));
   }
 
   #release(job: ClaimedJob): void {
-    this.#onEnded({ claim: job, outcome: { type: 'requeue', next: job.entry } });
+    this.#onEnded({ claim: job, outcome: { type: 'requeue', nextEntry: job.entry } });
   }
 
   #fillSlots(): void {
@@ -171,8 +176,8 @@ export class Slots<T> {
     const isQuarantined = this.#attempts.needsQuarantine(job.entry);
     if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = heldJob.sinceMs + QUARANTINE_MS;
     const running = this.#attempts.run(job).then((outcome: Outcome) => {
-      const tookMs = this.#clock.monotonicMs() - heldJob.sinceMs;
-      this.#averageMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (tookMs - this.#averageMs);
+      const elapsedMs = this.#clock.monotonicMs() - heldJob.sinceMs;
+      this.#averageJobMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (elapsedMs - this.#averageJobMs);
       this.#running.delete(heldJob);
       this.#unrecordedStarts.delete(heldJob);
       if (isQuarantined) this.#exclusiveUntilMs = 0;

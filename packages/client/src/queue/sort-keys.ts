@@ -19,7 +19,7 @@ export class SortKeyGenerator {
   /** Identifies this process. It is random, because producers do not coordinate. */
   #processId = '';
   #counter = 0;
-  #lastMs = 0;
+  #lastTimestampMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -29,10 +29,11 @@ export class SortKeyGenerator {
   create(afterMs: number): string {
     const nowMs = this.#clock.wallMs();
     if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.nextSuffix()}`;
-    if (nowMs > this.#lastMs || nowMs < this.#lastMs - MAX_CLOCK_REWIND_MS) this.#lastMs = nowMs;
+    if (nowMs > this.#lastTimestampMs || nowMs < this.#lastTimestampMs - MAX_CLOCK_REWIND_MS)
+      this.#lastTimestampMs = nowMs;
     // The counter wraps around, which must not reverse the order within a millisecond.
-    if (this.#counter % 36 ** COUNTER_DIGITS === 0 && this.#counter > 0) this.#lastMs++;
-    return `${formatTime(this.#lastMs)}-${this.nextSuffix()}`;
+    if (this.#counter % 36 ** COUNTER_DIGITS === 0 && this.#counter > 0) this.#lastTimestampMs++;
+    return `${formatTime(this.#lastTimestampMs)}-${this.nextSuffix()}`;
   }
 
   nextSuffix(): string {

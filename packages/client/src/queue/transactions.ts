@@ -30,7 +30,7 @@ export function when(
  * nesting path to 128 (--max-txn-ops). Packing uses little of that budget, and leaves the rest for operations that are
  * themselves nested.
  */
-export function pack(operations: readonly Operation[]): readonly Operation[] {
+export function packOperations(operations: readonly Operation[]): readonly Operation[] {
   if (operations.length <= MAX_FLAT_OPERATIONS) return operations;
   return chunk(operations, Math.ceil(Math.sqrt(operations.length))).map((part) => when([], part));
 }

@@ -6,9 +6,9 @@
 import { type RecipeContext, trackPendingWork } from '../recipes/shared/context.ts';
 import { DEFAULT_TTL_MS } from '../recipes/shared/leases.ts';
 import type { Job, WorkOptions } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { Attempts } from './attempts.ts';
+import { AttemptRunner } from './attempts.ts';
 import { Dispatcher } from './dispatcher.ts';
 import type { WorkerScope } from './duty.ts';
 import type { QueueKeys } from './keys.ts';
@@ -37,7 +37,7 @@ export interface QueueBinding {
 
 export class Worker<T> {
   readonly #queue: QueueBinding;
-  readonly #attempts: Attempts<T>;
+  readonly #attempts: AttemptRunner<T>;
   readonly #slots: Slots<T>;
   readonly #ttlMs: number;
   /** Aborted when the caller's signal aborts, the store closes, or the worker fails. */
@@ -49,8 +49,8 @@ export class Worker<T> {
     const { context, keys, sortKeys } = queue;
     const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
-    this.#ttlMs = milliseconds(ttl, 'The option ttl of work');
-    this.#attempts = new Attempts(context, keys, sortKeys, handler, options);
+    this.#ttlMs = toMilliseconds(ttl, 'The option ttl of work');
+    this.#attempts = new AttemptRunner(context, keys, sortKeys, handler, options);
     this.#stopController = new LinkedController(context.closing, signal);
     this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stopController.signal, (ack) =>
       this.#dispatcher?.onJobEnded(ack),
@@ -100,7 +100,7 @@ export class Worker<T> {
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
     const dispatcher = new Dispatcher(scope, this.#slots, this.#attempts, permits);
     this.#dispatcher = dispatcher;
-    for (const signal of [claimController.signal, registration.heldKey.leaseLost]) {
+    for (const signal of [claimController.signal, registration.heldKey.leaseLostSignal]) {
       signal.addEventListener('abort', dispatcher.alarm.ring, { once: true });
     }
     const rescuer = startRescuer(scope);

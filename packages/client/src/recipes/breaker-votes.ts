@@ -5,7 +5,7 @@ import { ClientError, wrongArgument } from '../support/error.ts';
 import { checkFunction } from '../support/options.ts';
 import { type RecipeContext, retryUntilAnswered, withDeadline } from './shared/context.ts';
 import { grantLease } from './shared/leases.ts';
-import { listAndWatch, type State } from './shared/list-and-watch.ts';
+import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 
 const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
@@ -35,7 +35,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
       checkFunction(listener, 'The second argument of watch');
       const releaseController = new AbortController();
       const seenVotes = new SeenVotes(context, targetPrefix(target).length);
-      const onState = (state: State): void => listener(seenVotes.update(state));
+      const onState = (state: RangeState): void => listener(seenVotes.update(state));
       void listAndWatch(
         context,
         { prefix: targetPrefix(target) },
@@ -60,19 +60,19 @@ function encodeSegment(name: string, subject: string): string {
 class SeenVotes {
   readonly #context: RecipeContext;
   readonly #prefixLength: number;
-  #votes = new Map<number, Moment>();
+  #firstSeenByRevision = new Map<number, Moment>();
 
   constructor(context: RecipeContext, prefixLength: number) {
     this.#context = context;
     this.#prefixLength = prefixLength;
   }
 
-  update(state: State): readonly BreakerVote[] {
-    const previousVotes = this.#votes;
-    this.#votes = new Map();
+  update(state: RangeState): readonly BreakerVote[] {
+    const previousFirstSeen = this.#firstSeenByRevision;
+    this.#firstSeenByRevision = new Map();
     return [...state.values()].map((entry) => {
-      const firstSeen = previousVotes.get(entry.revision) ?? new Moment(this.#context.clock);
-      this.#votes.set(entry.revision, firstSeen);
+      const firstSeen = previousFirstSeen.get(entry.revision) ?? new Moment(this.#context.clock);
+      this.#firstSeenByRevision.set(entry.revision, firstSeen);
       const { sequence, forMs } = entry.json<Pick<BreakerVote, 'sequence' | 'forMs'>>();
       const observer = decodeURIComponent(entry.key.slice(this.#prefixLength));
       return { observer, sequence, forMs: Math.max(0, forMs - firstSeen.elapsedMs()) };

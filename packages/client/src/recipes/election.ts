@@ -1,13 +1,13 @@
 import { bytes } from '../store/operations.ts';
 import type { Held, Store } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { watchStates } from './follow.ts';
 import { checkName } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, trackPendingWork } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
-import { type State } from './shared/list-and-watch.ts';
+import { type RangeState } from './shared/list-and-watch.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
 type Work = (term: Held) => unknown;
@@ -24,7 +24,7 @@ export async function lead(
   checkOptions('lead', options, ['signal', 'ttl', 'value']);
   const { ttl = DEFAULT_TTL_MS, value = '', signal } = options;
   bytes(value);
-  await campaign(context, name, work, { value, signal, ttlMs: milliseconds(ttl, 'The option ttl of lead') });
+  await campaign(context, name, work, { value, signal, ttlMs: toMilliseconds(ttl, 'The option ttl of lead') });
 }
 
 interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'sharesPrefix'> {
@@ -85,7 +85,10 @@ export function leader(
   return watchLeaders(name, watchStates(context, { prefix: `${name}/` }, options.signal));
 }
 
-async function* watchLeaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
+async function* watchLeaders(
+  name: string,
+  states: AsyncIterable<RangeState>,
+): AsyncGenerator<Leader | null, void, void> {
   let lastLeader: Leader | null | undefined;
   for await (const state of states) {
     const next = findLeader(name, state);
@@ -95,7 +98,7 @@ async function* watchLeaders(name: string, states: AsyncIterable<State>): AsyncG
   }
 }
 
-function findLeader(name: string, candidates: State): Leader | null {
+function findLeader(name: string, candidates: RangeState): Leader | null {
   let oldest: { readonly createRevision: number; readonly text: string } | null = null;
   for (const entry of candidates.values()) {
     if (!isDirectChild(name, entry.key)) continue;

@@ -21,11 +21,11 @@ interface Client {
 }
 
 /** Opens clients, and injects faults until the caller stops them with the returned function. */
-function startFaultyClients(seed: number, size: number) {
+function startFaultyClients(seed: number, clientCount: number) {
   const clock = new VirtualClock(seed);
   const server = new VirtualServer(clock);
   let areFaultsStopped = false;
-  const clients = Array.from({ length: size }, (): Client => {
+  const clients = Array.from({ length: clientCount }, (): Client => {
     const process = server.connect();
     process.maxLatencyMs = 50;
     process.chooseFault = () =>
@@ -40,7 +40,7 @@ function startFaultyClients(seed: number, size: number) {
       if (clock.random() < 0.5) {
         process.pause(ms);
       } else {
-        process.cut();
+        process.partition();
         await clock.sleep(ms);
         process.heal();
       }
@@ -51,12 +51,12 @@ function startFaultyClients(seed: number, size: number) {
     areFaultsStopped = true;
     for (const { process } of clients) process.heal();
   };
-  return { clock, server, clients, calm: stopFaults };
+  return { clock, server, clients, stopFaults };
 }
 
 describe.each(SEEDS)('with seed %i', (seed) => {
   test('a lock has one holder at a time, and fencing tokens increase', async () => {
-    const { clock, clients, calm: stopFaults } = startFaultyClients(seed, 4);
+    const { clock, clients, stopFaults } = startFaultyClients(seed, 4);
     const currentHolders: Held[] = [];
     const writes: { readonly revision: number; readonly token: number }[] = [];
     const contendForLock = async ({ store, process }: Client): Promise<void> => {
@@ -88,7 +88,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('every job completes, and its fenced writes are applied exactly once', async () => {
-    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 4);
+    const { clock, server, clients, stopFaults } = startFaultyClients(seed, 4);
     const ids = Array.from({ length: 30 }, (_, index) => `job ${index}`);
     const observer = embeddedStore(server.connect(), { clock });
     const stop = new AbortController();
@@ -122,7 +122,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('updates of a value are applied once', async () => {
-    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 3);
+    const { clock, server, clients, stopFaults } = startFaultyClients(seed, 3);
     let [appliedCount, unknownCount] = [0, 0];
     await Promise.all(
       clients.map(async ({ store }) => {
@@ -154,7 +154,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('services stay registered, with one entry per id', async () => {
-    const { clock, server, clients, calm: stopFaults } = startFaultyClients(seed, 3);
+    const { clock, server, clients, stopFaults } = startFaultyClients(seed, 3);
     const registrations = await Promise.all(
       clients.map(async ({ store }, at) => {
         for (;;) {
@@ -166,7 +166,9 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     for (let port = 1; port <= 10; port++) {
       await clock.sleep(clock.random() * 20_000);
       // The newest value is stored eventually, even if its update timed out.
-      await Promise.all(registrations.map((each, at) => each.update({ at, port }).catch(() => undefined)));
+      await Promise.all(
+        registrations.map((registration, at) => registration.update({ at, port }).catch(() => undefined)),
+      );
     }
     stopFaults();
     await clock.sleep(60_000);
@@ -177,7 +179,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
   });
 
   test('semaphores and rate limits never exceed their limits', async () => {
-    const { clock, clients, calm: stopFaults } = startFaultyClients(seed, 4);
+    const { clock, clients, stopFaults } = startFaultyClients(seed, 4);
     const currentHolders = new Set<Held>();
     const permitTimes: number[] = [];
     const perMs = 20_000;

@@ -43,7 +43,7 @@ function delayNextWrite(): void {
   staleProcess.chooseFault = (request) => {
     if (request.type !== 'txn' || request.success.every(({ type }) => type === 'range')) return 'none';
     if (delayedRequests.length === 0) delayedRequests.push(request);
-    staleProcess.cut();
+    staleProcess.partition();
     return 'refused';
   };
 }
@@ -123,7 +123,7 @@ test('a job that completes while a rescue is in flight is not requeued', async (
   startWorker(staleStore, () => undefined);
   await clock.sleep(1_000);
   delayNextWrite();
-  deadProcess.cut();
+  deadProcess.partition();
   await waitUntil(() => delayedRequests.length > 0);
   const completion = await completions[0]?.();
   await deliverDelayedWrite();

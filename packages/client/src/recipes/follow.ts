@@ -5,7 +5,7 @@ import { checkOptions } from '../support/options.ts';
 import type { RecipeContext } from './shared/context.ts';
 import type { HealthProbe } from './shared/health-probe.ts';
 import { LatestValue } from './shared/latest-value.ts';
-import { listAndWatch, type State } from './shared/list-and-watch.ts';
+import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 
 /** The key prefix of all registered services. */
 export const SERVICES_PREFIX = 'services/';
@@ -17,7 +17,7 @@ export function follow(
   context: RecipeContext & { readonly probe: HealthProbe },
   span: Span,
   options: Parameters<Store['follow']>[1] = {},
-): AsyncIterable<State> {
+): AsyncIterable<RangeState> {
   const from = new TextDecoder().decode(spanOf(span).from);
   checkOptions('follow', options, ['signal']);
   return from.startsWith(SERVICES_PREFIX)
@@ -29,9 +29,9 @@ export async function* watchStates(
   context: RecipeContext,
   span: Span,
   signal?: AbortSignal,
-): AsyncGenerator<State, void, void> {
+): AsyncGenerator<RangeState, void, void> {
   const stopController = new LinkedController(context.closing, signal);
-  const latest = new LatestValue<State>();
+  const latest = new LatestValue<RangeState>();
   listAndWatch(context, span, { signal: stopController.signal }, (state) => latest.set(state)).then(
     // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
     () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
@@ -49,10 +49,10 @@ export async function* watchStates(
 /** All registered services that match a span. */
 class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
-  readonly #registeredServices: State;
+  readonly #registeredServices: RangeState;
 
   /** `previous` holds services that stay listed even if missing, until they have had time to register again. */
-  constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: State) {
+  constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: RangeState) {
     super([...previous, ...registered]);
     this.#probe = probe;
     this.#registeredServices = registered;
@@ -69,27 +69,27 @@ class Services extends Map<string, Entry> {
  */
 async function* followServices(
   context: RecipeContext & { readonly probe: HealthProbe },
-  key: string,
+  probeKey: string,
   span: Span,
   signal: AbortSignal | undefined,
-): AsyncGenerator<State, void, void> {
+): AsyncGenerator<RangeState, void, void> {
   const { probe, clock } = context;
   const stopController = new LinkedController(signal);
   const states = watchStates(context, span, stopController.signal);
-  let listedServices: State = new Map();
+  let listedServices: RangeState = new Map();
   let registered = listedServices;
-  let next: Promise<IteratorResult<State, void>> | null = null;
-  probe.addKey(key);
+  let nextState: Promise<IteratorResult<RangeState, void>> | null = null;
+  probe.addKey(probeKey);
   try {
     for (;;) {
-      next ??= states.next();
-      const isComplete = listedServices.size === registered.size;
-      const recheck = isComplete ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
-      const change = await Promise.race([next, ...recheck]);
+      nextState ??= states.next();
+      const areAllRegistered = listedServices.size === registered.size;
+      const recheck = areAllRegistered ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
+      const change = await Promise.race([nextState, ...recheck]);
       if (change !== undefined) {
         if (change.done === true) return;
         registered = change.value;
-        next = null;
+        nextState = null;
       } else if (probe.isRecovering) {
         continue;
       }
@@ -97,7 +97,7 @@ async function* followServices(
       yield listedServices;
     }
   } finally {
-    probe.removeKey(key);
+    probe.removeKey(probeKey);
     stopController.abort();
     stopController.release();
   }

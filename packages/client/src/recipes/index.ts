@@ -8,7 +8,7 @@ import { CommitMarkers } from '../store/commit-markers.ts';
 import { transact } from '../store/transact.ts';
 import type { BasicStore, Bytes, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
-import { misused, storeClosedError } from '../support/error.ts';
+import { misuseError, storeClosedError } from '../support/error.ts';
 import { breakerVotes } from './breaker-votes.ts';
 import { lead, leader } from './election.ts';
 import { follow } from './follow.ts';
@@ -108,7 +108,7 @@ export function withBrowserRecipes(
   };
   const unsupportedStubs = Object.keys(ROUTES).map((name) => {
     const reject = (): never => {
-      throw misused(
+      throw misuseError(
         `"${name}" is not available in a web page, because browsers suspend background pages. Use it on a server.`,
       );
     };

@@ -1,5 +1,5 @@
 import type { Held, Store } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext, withDeadline } from './shared/context.ts';
@@ -18,8 +18,8 @@ export async function lock(
   checkName(name, 'A lock');
   checkOptions('lock', options, ['signal', 'timeout', 'ttl', 'holders']);
   const { ttl = DEFAULT_TTL_MS, timeout, signal, holders } = options;
-  const ttlMs = milliseconds(ttl, 'The option ttl of lock');
-  const timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of lock');
+  const ttlMs = toMilliseconds(ttl, 'The option ttl of lock');
+  const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of lock');
   const isTryOnly = timeoutMs === 0;
   const limits = {
     signal,

@@ -44,7 +44,7 @@ test.each(TEMPORARY_ERRORS)(
   async (code, text) => {
     const { connection, store } = openStore();
     const exits: string[] = [];
-    const count = { terms: 0, runs: 0, jobs: 0 };
+    const counts = { terms: 0, runs: 0, jobs: 0 };
     const trackExit = (name: string, work: Promise<unknown>): void => {
       work.then(
         () => exits.push(name),
@@ -52,18 +52,18 @@ test.each(TEMPORARY_ERRORS)(
       );
     };
     const leadUntilLost = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
-      count.terms++;
+      counts.terms++;
       return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
     };
     trackExit('leader', store.lead('cron', leadUntilLost));
     trackExit('candidate', store.lead('cron', leadUntilLost));
     trackExit(
       'schedule',
-      store.schedule('report', () => void count.runs++, { every: '10s' }),
+      store.schedule('report', () => void counts.runs++, { every: '10s' }),
     );
     trackExit(
       'worker',
-      store.queue('mail').work(() => void count.jobs++),
+      store.queue('mail').work(() => void counts.jobs++),
     );
     const registration = await store.register('api', '1', '');
     for (let job = 0; job < 3; job++) await store.queue('mail').add(job, { after: job * MINUTE });
@@ -71,14 +71,14 @@ test.each(TEMPORARY_ERRORS)(
     // Reads still succeed, so that the recipes can see that they have lost their keys.
     connection.getRejection = (method) => (method === 'Range' ? null : new GrpcError(code, text));
     await clock.sleep(MINUTE);
-    const countsBefore = { ...count };
+    const countsBefore = { ...counts };
     connection.getRejection = () => null;
     await clock.sleep(2 * MINUTE);
     expect([exits, registration.lost.aborted]).toEqual([[], false]);
     expect((await store.range({ prefix: 'services/api/' })).entries).toHaveLength(1);
-    expect(count.terms).toBeGreaterThan(countsBefore.terms);
-    expect(count.runs).toBeGreaterThan(countsBefore.runs + 5);
-    expect(count.jobs).toBe(3);
+    expect(counts.terms).toBeGreaterThan(countsBefore.terms);
+    expect(counts.runs).toBeGreaterThan(countsBefore.runs + 5);
+    expect(counts.jobs).toBe(3);
   },
 );
 

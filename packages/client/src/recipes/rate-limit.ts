@@ -2,8 +2,8 @@ import { get, put } from '../store/operations.ts';
 import type { Change, Entry, Lease, RateLimit, RequestOptions, Store } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
-import { milliseconds } from '../support/duration.ts';
-import { ClientError, misused } from '../support/error.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
 import { checkName } from './shared/arguments.ts';
@@ -26,8 +26,8 @@ const MARGIN_MS = 1_000;
 export function rateLimit(context: RecipeContext, name: string, options: Parameters<Store['rateLimit']>[1]): RateLimit {
   checkName(name, 'A rate limit');
   checkOptions('rateLimit', options, ['limit', 'per']);
-  const perMs = milliseconds(options.per, 'The option per of rateLimit');
-  if (options.limit === undefined) throw misused('rateLimit needs the option `limit`.');
+  const perMs = toMilliseconds(options.per, 'The option per of rateLimit');
+  if (options.limit === undefined) throw misuseError('rateLimit needs the option `limit`.');
   return new SharedRateLimit(context, `rates/${name}`, options.limit, perMs);
 }
 
@@ -66,7 +66,7 @@ export class SharedRateLimit implements RateLimit {
   async take(options: RequestOptions = {}): Promise<void> {
     checkOptions('take', options, ['signal', 'timeout']);
     const { signal, timeout } = options;
-    const timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of take');
+    const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of take');
     const timeoutError = (): ClientError =>
       new ClientError(
         'Timeout',

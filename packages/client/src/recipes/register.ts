@@ -1,7 +1,7 @@
 import { key, put } from '../store/operations.ts';
 import type { GetResult, Lease, Registration, Store } from '../store/types.ts';
-import { milliseconds } from '../support/duration.ts';
-import { ClientError, misused } from '../support/error.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { SERVICES_PREFIX } from './follow.ts';
 import { checkName, toJson } from './shared/arguments.ts';
@@ -33,8 +33,8 @@ export async function register(
   checkName(service, 'A service');
   checkName(id, `A service of ${service}`);
   checkOptions('register', options, ['signal', 'timeout', 'ttl']);
-  const ttlMs = milliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
-  const timeoutMs = milliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
+  const ttlMs = toMilliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
+  const timeoutMs = toMilliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
   const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
   const limits = { signal: options.signal, timeoutMs, timeoutError: () => registration.timeoutError() };
   try {
@@ -55,7 +55,7 @@ class ServiceRegistration implements Registration {
   readonly #stopController = new AbortController();
   readonly #wakeUp = new WakeUpSignal();
   /** All leases that this registration ever had. An entry attached to any other lease belongs to another process. */
-  readonly #leases = new Set<bigint>();
+  readonly #ownLeaseIds = new Set<bigint>();
   #lease: Lease | null = null;
   #json: string;
   #isIdTaken = false;
@@ -96,7 +96,8 @@ class ServiceRegistration implements Registration {
   async update(value: unknown): Promise<void> {
     this.#json = toJson(value);
     if (this.lost.aborted) throw abortError(this.lost);
-    if (this.#stopController.signal.aborted) throw misused(`The registration ${this.#key} is closed. Register again.`);
+    if (this.#stopController.signal.aborted)
+      throw misuseError(`The registration ${this.#key} is closed. Register again.`);
     const write = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
     const timeoutError = (): ClientError => {
@@ -151,7 +152,7 @@ class ServiceRegistration implements Registration {
       const json = this.#json;
       const readResult = await retryUntilAnswered(this.#context, signal, () => store.get(this.#key, { signal }));
       const { entry } = readResult;
-      if (entry !== null && !this.#leases.has(entry.lease)) return readResult;
+      if (entry !== null && !this.#ownLeaseIds.has(entry.lease)) return readResult;
       if (entry?.lease === lease.id && entry.text === json) return null;
       try {
         // If an earlier attempt was applied, the condition fails and the next read finds the entry.
@@ -169,7 +170,7 @@ class ServiceRegistration implements Registration {
     if (this.#lease !== null && !this.#lease.lost.aborted) return this.#lease;
     const lease = await grantLease(this.#context, { signal, ttlMs: this.#ttlMs });
     lease.lost.addEventListener('abort', this.#wakeUp.notify, { once: true });
-    this.#leases.add(lease.id);
+    this.#ownLeaseIds.add(lease.id);
     this.#lease = lease;
     return lease;
   }

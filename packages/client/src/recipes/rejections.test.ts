@@ -27,8 +27,9 @@ afterEach(() => clock.stop());
 
 const DENIED = new ClientError('PermissionDenied', 'notApplied', 'The user may not use this key.');
 const NO_LEADER = new ClientError('NoLeader', 'notApplied', 'The member has no leader.');
-const otherProcess = (): Store => withRecipes(embeddedStore(server.connect(), { clock }), clock);
-const listKeys = async (prefix: string) => (await otherProcess().range({ prefix })).entries.map((entry) => entry.key);
+const connectOtherProcess = (): Store => withRecipes(embeddedStore(server.connect(), { clock }), clock);
+const listKeys = async (prefix: string) =>
+  (await connectOtherProcess().range({ prefix })).entries.map((entry) => entry.key);
 
 function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void {
   const watch = basicStore.watch.bind(basicStore);
@@ -39,7 +40,7 @@ function failWatches(error: ClientError, times = Number.POSITIVE_INFINITY): void
 
 describe('a waiter for a lock', () => {
   test('a waiter gets the lock although its first watches fail with NoLeader', async () => {
-    const lock = await otherProcess().lock('a');
+    const lock = await connectOtherProcess().lock('a');
     failWatches(NO_LEADER, 2);
     const pendingLock = store.lock('a');
     await clock.sleep(2_000);
@@ -48,7 +49,7 @@ describe('a waiter for a lock', () => {
   });
 
   test('a waiter reports a denied watch and leaves the queue', async () => {
-    await otherProcess().lock('a');
+    await connectOtherProcess().lock('a');
     const holderKeys = await listKeys('a/');
     failWatches(DENIED);
     await expect(store.lock('a')).rejects.toBe(DENIED);
@@ -58,8 +59,8 @@ describe('a waiter for a lock', () => {
 });
 
 test('a candidate for `a/b` is not reported as the leader of `a`', async () => {
-  await otherProcess().lock('a/b');
-  const outer = await otherProcess().lock('a');
+  await connectOtherProcess().lock('a/b');
+  const outer = await connectOtherProcess().lock('a');
   const { value } = await store.leader('a')[Symbol.asyncIterator]().next();
   expect(value).toMatchObject({ token: outer.token });
 });
@@ -118,13 +119,13 @@ describe('a transaction', () => {
 
 describe('a registration', () => {
   test('registering fails with Taken while another process holds the id, and leaves its entry intact', async () => {
-    await otherProcess().register('api', '1', 'first');
+    await connectOtherProcess().register('api', '1', 'first');
     expect(await failureOf(store.register('api', '1', 'second'))).toMatchObject({ code: 'Taken' });
     expect((await store.get('services/api/1')).entry?.json()).toBe('first');
   });
 
   test('registering fails with Timeout if no member responds', async () => {
-    connection.cut();
+    connection.partition();
     expect(await failureOf(store.register('api', '1', ''))).toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
   });
 
@@ -174,7 +175,7 @@ describe('a value', () => {
     await value.close();
     await value.close();
     const observed: number[] = [];
-    for await (const each of value) observed.push(each);
+    for await (const update of value) observed.push(update);
     expect(observed).toEqual([7]);
   });
 });
@@ -184,15 +185,15 @@ describe('breaker votes', () => {
 
   test('votes disappear when they are withdrawn', async () => {
     const votes = store.breakerVotes();
-    let current: readonly BreakerVote[] = [];
+    let currentVotes: readonly BreakerVote[] = [];
     votes.watch('payments', (observed) => {
-      current = observed;
+      currentVotes = observed;
     });
     await votes.cast('payments', vote);
     await votes.cast('payments', { ...vote, observer: 'web/2' });
     await votes.withdraw('payments', 'web/1');
     await clock.sleep(100);
-    expect(current.map(({ observer }) => observer)).toEqual(['web/2']);
+    expect(currentVotes.map(({ observer }) => observer)).toEqual(['web/2']);
   });
 
   test('votes are reported as an empty list when their watch is denied', async () => {
@@ -206,7 +207,7 @@ describe('breaker votes', () => {
   });
 
   test('casting a vote has an unknown outcome if no member responds', async () => {
-    connection.cut();
+    connection.partition();
     const error = await failureOf(store.breakerVotes().cast('payments', vote));
     expect(error).toMatchObject({ code: 'Timeout', outcome: 'unknown' });
   });
@@ -220,14 +221,14 @@ describe('a schedule', () => {
     const work = ({ token }: { token: number }): void => {
       if (tokens.push(token) === 2) stop.abort();
     };
-    const running = store.schedule('a', work, { every: '10s', signal: stop.signal });
+    const scheduleDone = store.schedule('a', work, { every: '10s', signal: stop.signal });
     await clock.sleep(1_000);
     basicStore.txn = async (...input) => {
       basicStore.txn = txn;
       await basicStore.delete({ prefix: 'schedules/a/' });
       return txn(...input);
     };
-    await running;
+    await scheduleDone;
     expect(new Set(tokens).size).toBe(2);
   });
 

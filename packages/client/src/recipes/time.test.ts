@@ -16,10 +16,10 @@ let server = new VirtualServer(clock);
 
 afterEach(() => clock.stop());
 
-function openClients(size: number) {
+function openClients(clientCount: number) {
   clock = new VirtualClock();
   server = new VirtualServer(clock);
-  return Array.from({ length: size }, () => {
+  return Array.from({ length: clientCount }, () => {
     const process = server.connect();
     return { process, store: withRecipes(embeddedStore(process, { clock: process.clock }), process.clock) };
   });
@@ -32,7 +32,7 @@ async function isEmpty(store: Store, prefix: string): Promise<boolean> {
 test('a lock survives an outage that is shorter than nine tenths of its lease', async () => {
   const [{ store, process }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const lock = await store.lock('index', { ttl: '30s' });
-  process.cut();
+  process.partition();
   await clock.sleep(15 * SECOND);
   process.heal();
   await clock.sleep(10 * 60 * SECOND);
@@ -50,7 +50,7 @@ test('if keep-alives go unanswered, the holder loses a lock before its successor
   lock.signal.addEventListener('abort', () => {
     lostAtMs = clock.monotonicMs();
   });
-  firstClient.process.cut();
+  firstClient.process.partition();
   await secondClient.store.lock('index');
   expect(lostAtMs).toBeLessThanOrEqual(27 * SECOND);
   expect(lostAtMs).toBeGreaterThan(26 * SECOND);
@@ -63,7 +63,7 @@ test('`release()` times out after 2 s without a response, and can be retried; di
     ReturnType<typeof openClients>[0],
   ];
   const lock = await firstClient.store.lock('index', { ttl: '1h' });
-  firstClient.process.cut();
+  firstClient.process.partition();
   await expect(lock.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
   await lock[Symbol.asyncDispose]();
   expect(clock.monotonicMs()).toBe(4 * SECOND);
@@ -80,11 +80,11 @@ test.each([
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
-  const acquired = await acquire(firstClient.store);
-  let revokesToSilence = 2;
+  const resource = await acquire(firstClient.store);
+  let revokesToDrop = 2;
   firstClient.process.chooseFault = (request) =>
-    request.type === 'leaseRevoke' && request.id !== 0n && revokesToSilence-- > 0 ? 'silence' : 'none';
-  await acquired[Symbol.asyncDispose]();
+    request.type === 'leaseRevoke' && request.id !== 0n && revokesToDrop-- > 0 ? 'silence' : 'none';
+  await resource[Symbol.asyncDispose]();
   await acquire(secondClient.store);
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
@@ -95,7 +95,7 @@ test('work that is still running at close keeps its lease, so that no successor 
     ReturnType<typeof openClients>[0],
   ];
   let endedAtMs = 0;
-  const leading = firstClient.store.lead('cron', async () => {
+  const leadDone = firstClient.store.lead('cron', async () => {
     await clock.sleep(6 * SECOND);
     endedAtMs = clock.monotonicMs();
   });
@@ -103,7 +103,7 @@ test('work that is still running at close keeps its lease, so that no successor 
   await firstClient.store.close();
   expect(clock.monotonicMs()).toBe(3 * SECOND);
   await secondClient.store.lead('cron', () => expect(endedAtMs).toBe(6 * SECOND));
-  await leading;
+  await leadDone;
 });
 
 test('closing waits 2 s for a held lock, but does not wait for a lost lock', async () => {
@@ -167,12 +167,12 @@ test('jobs that share a worker with a poison job are not dead-lettered', async (
   const clients = openClients(8);
   const [{ store }] = clients as [ReturnType<typeof openClients>[0]];
   for (const id of ['deadly', 'a', 'b', 'c']) await store.queue('mail').add(id, { id });
-  const done: string[] = [];
+  const completedIds: string[] = [];
   for (const { store, process } of clients) {
     void store.queue('mail').work(
       async ({ id }) => {
         await process.clock.sleep(id === 'deadly' ? 200 : 1_500);
-        if (id !== 'deadly') return void done.push(id);
+        if (id !== 'deadly') return void completedIds.push(id);
         process.pause(1_000 * HOUR);
         await process.clock.sleep(1);
       },
@@ -181,7 +181,7 @@ test('jobs that share a worker with a poison job are not dead-lettered', async (
     // Simulates a supervisor that starts the next process after this one has crashed.
     await clock.sleep(30 * SECOND);
   }
-  expect(done.toSorted()).toEqual(['a', 'b', 'c']);
+  expect(completedIds.toSorted()).toEqual(['a', 'b', 'c']);
   const observer = withRecipes(embeddedStore(server.connect(), { clock }), clock);
   expect((await observer.queue('mail').failed()).map(({ id }) => id)).toEqual(['deadly']);
 });
@@ -202,16 +202,16 @@ test('a worker does not start jobs whose claims expired while another job blocke
 
 test('jobs delayed by a day cause no writes while they wait', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
-  let started = 0;
-  void store.queue('mail').work(() => void started++, { concurrency: 64 });
+  let startCount = 0;
+  void store.queue('mail').work(() => void startCount++, { concurrency: 64 });
   await Promise.all(Array.from({ length: 300 }, (_, index) => store.queue('mail').add(index, { after: '1d' })));
   // Waits for the leases of the adds' dedup keys to expire.
   await clock.sleep(HOUR);
   const { revision } = server;
   await clock.sleep(22 * HOUR);
-  expect([server.revision, started]).toEqual([revision, 0]);
+  expect([server.revision, startCount]).toEqual([revision, 0]);
   await clock.sleep(2 * HOUR);
-  expect(started).toBe(300);
+  expect(startCount).toBe(300);
 });
 
 test('an idle worker stops immediately, even if no member responds', async () => {
@@ -219,10 +219,10 @@ test('an idle worker stops immediately, even if no member responds', async () =>
   const queue = store.queue('mail');
   for (const id of ['1', '2']) await queue.add('x', { id });
   const stop = new AbortController();
-  const working = queue.work(() => process.cut(), { signal: stop.signal });
+  const workerDone = queue.work(() => process.partition(), { signal: stop.signal });
   await clock.sleep(60 * SECOND);
   stop.abort();
-  await Promise.race([working, clock.sleep(HOUR)]);
+  await Promise.race([workerDone, clock.sleep(HOUR)]);
   expect(clock.monotonicMs()).toBeLessThan(61 * SECOND);
 });
 
@@ -269,7 +269,7 @@ test('a value reports when it may be stale', async () => {
   const limit = await store.value('limit', { parse: Number, initial: 1 });
   await clock.sleep(HOUR);
   expect(limit.isCurrent).toBe(true);
-  process.cut();
+  process.partition();
   await clock.sleep(14 * SECOND);
   expect([limit.isCurrent, limit.value]).toEqual([false, 1]);
   process.heal();
@@ -284,19 +284,19 @@ test('a transaction that times out reports its total timeout, or Conflict if it 
   ];
   let isSilent = false;
   firstClient.process.chooseFault = ({ type }) => (isSilent && type === 'txn' ? 'silence' : 'none');
-  const add = (work: () => Promise<unknown>) =>
+  const runTransaction = (work: () => Promise<unknown>) =>
     firstClient.store.transact(async (t) => {
       await t.get('a');
       await work();
       t.put('a', '1');
     });
-  const conflictingCall = add(async () => {
+  const conflictingCall = runTransaction(async () => {
     await clock.sleep(2 * SECOND);
     await secondClient.store.put('a', '2');
   });
   await expect(conflictingCall).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
   isSilent = true;
-  const unansweredCall = add(() => clock.sleep(SECOND));
+  const unansweredCall = runTransaction(() => clock.sleep(SECOND));
   await expect(unansweredCall).rejects.toMatchObject({
     outcome: 'unknown',
     message: expect.stringContaining('5000 ms'),
@@ -309,7 +309,7 @@ test('an update that was written never fails with the outcome notApplied', async
   let isWritten = false;
   process.chooseFault = ({ type }) => {
     // The read that follows the write gets no response.
-    if (isWritten) process.cut();
+    if (isWritten) process.partition();
     isWritten ||= type === 'txn';
     return 'none';
   };
@@ -376,14 +376,14 @@ test('the id of a finished job is deduplicated for a day', async () => {
 test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', async () => {
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   await store.queue('mail').add('x');
-  const started: number[] = [];
+  const startTimesMs: number[] = [];
   const fail = (): never => {
-    started.push(clock.monotonicMs());
+    startTimesMs.push(clock.monotonicMs());
     throw new Error('always');
   };
   void store.queue('mail').work(fail, { attempts: 6 });
   await clock.sleep(120 * SECOND);
-  const delays = started.slice(1).map((ms, index) => (ms - (started[index] ?? 0)) / SECOND);
+  const delays = startTimesMs.slice(1).map((ms, index) => (ms - (startTimesMs[index] ?? 0)) / SECOND);
   expect(delays).toHaveLength(5);
   for (const [index, wait] of delays.entries()) {
     // Leases count whole seconds, and the server checks them twice a second.
@@ -403,7 +403,7 @@ test.each([
   ];
   await firstClient.store.queue('mail').add('x', { after: '1h' });
   let startedMs = 0;
-  const work = (): void => {
+  const startWorkers = (): void => {
     for (const { store } of [firstClient, secondClient]) {
       void store.queue('mail').work(() => {
         startedMs = clock.monotonicMs();
@@ -411,7 +411,7 @@ test.each([
     }
   };
   if (hasWorkers) {
-    work();
+    startWorkers();
     for (let change = 0; change < 3; change++) {
       await clock.sleep(HOUR / 4);
       server.changeLeader();
@@ -419,7 +419,7 @@ test.each([
     await clock.sleep(HOUR / 2);
   } else {
     await clock.sleep(1.1 * HOUR);
-    work();
+    startWorkers();
     await clock.sleep(SECOND);
   }
   expect(startedMs).toBeGreaterThanOrEqual(HOUR);
@@ -446,10 +446,10 @@ test('the id of a discarded job is free again, unless a later job has it', async
   const queue = store.queue<string>('orders');
   const stop = new AbortController();
   await queue.addAll(['a', 'b'].map((id) => ({ value: 'wrong', id })));
-  const working = queue.work(() => Promise.reject(new Error('no amount')), { attempts: 1, signal: stop.signal });
+  const workerDone = queue.work(() => Promise.reject(new Error('no amount')), { attempts: 1, signal: stop.signal });
   await clock.sleep(SECOND);
   stop.abort();
-  await working;
+  await workerDone;
   const isNew = async (id: string): Promise<boolean> => (await queue.add('corrected', { id })).isNew;
   expect([await isNew('a'), await queue.discard('a'), await isNew('a'), await isNew('a')]).toEqual([
     false,
@@ -475,7 +475,7 @@ test('a schedule keeps its cadence when another process takes over', async () =>
   firstClient.process.pause(24 * HOUR);
   await clock.sleep(HOUR);
   secondClient.process.pause(1);
-  firstClient.process.cut();
+  firstClient.process.partition();
   await clock.sleep(HOUR);
   expect(runs).toHaveLength(5);
   for (const [index, ms] of runs.entries()) expect(Math.abs(ms - index * HOUR)).toBeLessThan(SECOND);
@@ -517,11 +517,11 @@ test('services stay listed during an outage, and until they have had time to reg
     ...ReturnType<typeof openClients>,
   ];
   for (const [index, { store }] of services.entries()) await store.register('api', String(index), '');
-  const seen: string[] = [];
+  const observedLists: string[] = [];
   let isOld: boolean | undefined;
   void (async () => {
     for await (const list of caller.store.follow({ prefix: 'services/api/' })) {
-      seen.push(
+      observedLists.push(
         [...list.keys()]
           .toSorted()
           .map((key) => key.at(-1))
@@ -531,14 +531,14 @@ test('services stay listed during an outage, and until they have had time to reg
     }
   })();
   await clock.sleep(SECOND);
-  expect([seen, isOld]).toEqual([['012'], false]);
-  for (const { process } of [caller, ...services]) process.cut();
+  expect([observedLists, isOld]).toEqual([['012'], false]);
+  for (const { process } of [caller, ...services]) process.partition();
   await clock.sleep(60 * SECOND);
   // The last service dies during the outage.
   services[2]?.process.pause(HOUR);
   for (const { process } of [caller, ...services]) process.heal();
   await clock.sleep(5 * SECOND);
-  expect([new Set(seen), isOld]).toEqual([new Set(['012']), true]);
+  expect([new Set(observedLists), isOld]).toEqual([new Set(['012']), true]);
   await clock.sleep(10 * SECOND);
-  expect([seen.at(-1), isOld]).toEqual(['01', false]);
+  expect([observedLists.at(-1), isOld]).toEqual(['01', false]);
 });

@@ -51,7 +51,7 @@ class WatchedValue<T> implements Value<T> {
     this.#apply(entry, revision);
     this.#hasChanged = false;
     context.probe.addKey(key);
-    void this.#follow();
+    void this.#watchKey();
   }
 
   get value(): T {
@@ -115,7 +115,7 @@ class WatchedValue<T> implements Value<T> {
     return this.close();
   }
 
-  async #follow(): Promise<void> {
+  async #watchKey(): Promise<void> {
     const { closing } = this.#context;
     const onClose = (): void => this.#finish({ error: closing.reason });
     closing.addEventListener('abort', onClose, { once: true, signal: this.#stopController.signal });

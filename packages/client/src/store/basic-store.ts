@@ -1,6 +1,6 @@
 /** Implements the primitives of a store on top of any transport. */
 import { yieldToEventLoop } from '../support/clock.ts';
-import { milliseconds } from '../support/duration.ts';
+import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import type { MemberOperation } from '../transport/in-process/embedded-member.ts';
 import { toEntry, type WireEntry } from './entry.ts';
@@ -9,7 +9,7 @@ import {
   bytes,
   type Comparison,
   type Condition,
-  checkParts,
+  checkTxnArgument,
   comparisonsOf,
   type KeySpan,
   keyBytes,
@@ -65,7 +65,7 @@ export interface StoreResponse extends RangeResponse {
   readonly deleted: number;
   readonly succeeded: boolean;
   /** One result for each read in the transaction, including nested ones. */
-  readonly read: readonly RangeResponse[];
+  readonly readResults: readonly RangeResponse[];
 }
 
 /**
@@ -74,7 +74,7 @@ export interface StoreResponse extends RangeResponse {
  */
 export interface Transport {
   /** Aborted when the transport is closed. Its reason is the error that later calls throw. */
-  readonly closed: AbortSignal;
+  readonly closeSignal: AbortSignal;
   /** Sends a request. Failures that are known to have had no effect are retried until the timeout. */
   call(
     request: StoreRequest,
@@ -123,14 +123,14 @@ export class TransportStore implements BasicStore {
   async put(key: Bytes, value: Bytes, options: Parameters<BasicStore['put']>[2] = {}): Promise<{ revision: number }> {
     checkOptions('put', options, ['signal', 'timeout', 'lease']);
     const lease = options.lease?.id ?? NO_LEASE;
-    const request = { type: 'put', key: this.#keyspace.key(keyBytes(key)), value: bytes(value), lease } as const;
+    const request = { type: 'put', key: this.#keyspace.prefixKey(keyBytes(key)), value: bytes(value), lease } as const;
     const { revision } = await this.#transport.call(request, options);
     return { revision };
   }
 
   async delete(keyOrSpan: Bytes | Span, options: RequestOptions = {}): Promise<{ revision: number; deleted: number }> {
     checkOptions('delete', options, ['signal', 'timeout']);
-    const request = { type: 'deleteRange', ...this.#keyspace.range(spanOf(keyOrSpan)) } as const;
+    const request = { type: 'deleteRange', ...this.#keyspace.prefixRange(spanOf(keyOrSpan)) } as const;
     const { revision, deleted } = await this.#transport.call(request, options);
     return { revision, deleted };
   }
@@ -141,18 +141,18 @@ export class TransportStore implements BasicStore {
     otherwise: readonly Operation[] = [],
     options: RequestOptions = {},
   ): Promise<TxnResult> {
-    checkParts(when, 'The first argument of txn', 'condition');
-    checkParts(then, 'The second argument of txn', 'operation');
-    checkParts(otherwise, 'The third argument of txn', 'operation');
+    checkTxnArgument(when, 'The first argument of txn', 'condition');
+    checkTxnArgument(then, 'The second argument of txn', 'operation');
+    checkTxnArgument(otherwise, 'The third argument of txn', 'operation');
     checkOptions('txn', options, ['signal', 'timeout']);
-    const { succeeded, revision, read } = await this.#transport.call(
+    const { succeeded, revision, readResults } = await this.#transport.call(
       this.#toTxnRequest(when, then, otherwise),
       options,
     );
     return {
       succeeded,
       revision,
-      read: read.map(({ kvs, more, count }) => ({
+      read: readResults.map(({ kvs, more, count }) => ({
         entries: this.#toEntries(kvs),
         more,
         count: Number(count),
@@ -164,12 +164,12 @@ export class TransportStore implements BasicStore {
   watch(keyOrSpan: Bytes | Span, options: Parameters<BasicStore['watch']>[1] = {}): AsyncIterable<Change> {
     checkOptions('watch', options, ['signal', 'from', 'previous', 'isBackground']);
     const { prefixBytes } = this.#keyspace;
-    return this.#transport.watch(this.#keyspace.range(spanOf(keyOrSpan)), { ...options, prefixBytes });
+    return this.#transport.watch(this.#keyspace.prefixRange(spanOf(keyOrSpan)), { ...options, prefixBytes });
   }
 
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
     checkOptions('lease', options, ['ttl', 'isRenewed']);
-    const ttlSeconds = Math.max(1, Math.ceil(milliseconds(options.ttl, 'The option ttl of lease') / 1_000));
+    const ttlSeconds = Math.max(1, Math.ceil(toMilliseconds(options.ttl, 'The option ttl of lease') / 1_000));
     return this.#transport.lease({ ttlSeconds, isRenewed: options.isRenewed ?? true });
   }
 
@@ -188,7 +188,7 @@ export class TransportStore implements BasicStore {
     const response = await this.#transport.call(
       {
         type: 'range',
-        ...this.#keyspace.range(span),
+        ...this.#keyspace.prefixRange(span),
         ...(revision === undefined ? {} : { revision }),
         ...(limit === undefined ? {} : { limit }),
       },
@@ -221,14 +221,14 @@ export class TransportStore implements BasicStore {
   #toRequest(step: Step): StoreRequest {
     if (step.type === 'put') {
       const { key, value, lease } = step;
-      return { type: 'put', key: this.#keyspace.key(key), value, lease };
+      return { type: 'put', key: this.#keyspace.prefixKey(key), value, lease };
     }
     if (step.type === 'txn') return this.#toTxnRequest(step.when, step.success, step.failure);
-    if (step.type === 'delete') return { type: 'deleteRange', ...this.#keyspace.range(step.span) };
-    return { type: 'range', ...this.#keyspace.range(step.span), ...step.limits };
+    if (step.type === 'delete') return { type: 'deleteRange', ...this.#keyspace.prefixRange(step.span) };
+    return { type: 'range', ...this.#keyspace.prefixRange(step.span), ...step.limits };
   }
 
   #toStoreComparison({ span, result, target, value }: Comparison): StoreComparison {
-    return { ...this.#keyspace.range(span), result, target, value };
+    return { ...this.#keyspace.prefixRange(span), result, target, value };
   }
 }

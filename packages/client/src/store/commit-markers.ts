@@ -19,7 +19,7 @@ const FENCED = 'never';
 
 /** A marker key. It serves one transaction at a time. */
 interface Marker {
-  readonly name: string;
+  readonly key: string;
   readonly lease: Lease;
   /** Revision of the marker's last write, or 0 if it was never written. */
   revision: number;
@@ -54,12 +54,12 @@ export class CommitMarkers {
     const lease = await this.#ensureLease();
     const marker = await this.#acquire(lease, requestOptions);
     const id = String(this.#random());
-    const putMarker = put(marker.name, id, { lease });
+    const putMarker = put(marker.key, id, { lease });
     try {
       const result = await this.#store.txn(
         [...when, isMarkerUnchanged(marker)],
         [...then, putMarker],
-        [get(marker.name)],
+        [get(marker.key)],
         requestOptions(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
@@ -92,8 +92,8 @@ export class CommitMarkers {
       this.#freeMarkers.unshift(marker);
       break;
     }
-    const name = `${PREFIX}${lease.id.toString(16)}/${++this.#createdCount}`;
-    return { name, lease, revision: 0, isInDoubt: false };
+    const key = `${PREFIX}${lease.id.toString(16)}/${++this.#createdCount}`;
+    return { key, lease, revision: 0, isInDoubt: false };
   }
 
   /** Returns whether the transaction `id` committed. If it did not, it never will. */
@@ -103,11 +103,11 @@ export class CommitMarkers {
     requestOptions: () => RequestOptions,
     lostResponseError: unknown,
   ): Promise<boolean> {
-    const change = put(marker.name, FENCED, { lease: marker.lease });
+    const putFence = put(marker.key, FENCED, { lease: marker.lease });
     for (;;) {
       let result: TxnResult;
       try {
-        result = await this.#store.txn([isMarkerUnchanged(marker)], [change], [get(marker.name)], requestOptions());
+        result = await this.#store.txn([isMarkerUnchanged(marker)], [putFence], [get(marker.key)], requestOptions());
       } catch (error) {
         // The response to this attempt was lost too.
         if (hasUnknownOutcome(error)) continue;
@@ -135,10 +135,10 @@ export class CommitMarkers {
   }
 }
 
-function isMarkerUnchanged({ name, revision }: Marker): Condition {
+function isMarkerUnchanged({ key, revision }: Marker): Condition {
   const comparison: Comparison = {
     condition: true,
-    span: { from: keyBytes(name), to: null },
+    span: { from: keyBytes(key), to: null },
     result: 'equal',
     target: 'mod',
     value: revision,

@@ -7,7 +7,7 @@ afterEach(closeMembers);
 
 test('the CORRUPT alarm rejects remote and in-process writes as not applied, until it is disarmed', async () => {
   const { leader } = await startCluster({ transport: 'mixed' });
-  const alarm = (action: string) =>
+  const sendAlarmAction = (action: string) =>
     fetch(`${leader.clientUrl}/v3/maintenance/alarm`, {
       method: 'POST',
       body: JSON.stringify({ action, alarm: 'CORRUPT' }),
@@ -15,11 +15,11 @@ test('the CORRUPT alarm rejects remote and in-process writes as not applied, unt
   const remote = await connect([leader.clientUrl ?? ''], { timeout: '60s' });
   onTestFinished(() => remote.close());
   const stores = [remote, inProcess(leader)];
-  await expect.poll(async () => (await alarm('ACTIVATE')).ok).toBe(true);
+  await expect.poll(async () => (await sendAlarmAction('ACTIVATE')).ok).toBe(true);
   for (const store of stores) {
     await expect(store.put('k', 'v')).rejects.toMatchObject({ code: 'CorruptCluster', outcome: 'notApplied' });
     expect((await store.get('k')).entry).toBeNull();
   }
-  await expect.poll(async () => (await alarm('DEACTIVATE')).ok).toBe(true);
+  await expect.poll(async () => (await sendAlarmAction('DEACTIVATE')).ok).toBe(true);
   for (const store of stores) await store.put('k', 'v');
 });

@@ -1,4 +1,4 @@
-import { misused } from '../support/error.ts';
+import { misuseError } from '../support/error.ts';
 import type { Change, Entry } from './types.ts';
 
 /** An entry as an in-process member returns it. */
@@ -74,7 +74,7 @@ class DecodedEntry implements Entry {
     try {
       return VALUE_DECODER.decode(this.bytes);
     } catch {
-      throw misused(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
+      throw misuseError(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
     }
   }
 
@@ -82,7 +82,7 @@ class DecodedEntry implements Entry {
     try {
       return JSON.parse(this.text) as T;
     } catch (cause) {
-      throw misused(`The value of ${this.key} is not JSON: ${(cause as Error).message}`);
+      throw misuseError(`The value of ${this.key} is not JSON: ${(cause as Error).message}`);
     }
   }
 }

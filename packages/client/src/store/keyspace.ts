@@ -2,7 +2,7 @@
 import { afterPrefix, bytes, type KeySpan } from './operations.ts';
 
 /** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
-const ZERO = new Uint8Array([0]);
+const ZERO_BYTE = new Uint8Array([0]);
 const NO_BYTES = new Uint8Array(0);
 const EMPTY_RANGE: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
@@ -23,7 +23,7 @@ export class Keyspace {
     return this.#prefix.length;
   }
 
-  key(key: Uint8Array): Uint8Array {
+  prefixKey(key: Uint8Array): Uint8Array {
     if (this.#prefix.length === 0) return key;
     const prefixed = new Uint8Array(this.#prefix.length + key.length);
     prefixed.set(this.#prefix);
@@ -31,12 +31,12 @@ export class Keyspace {
     return prefixed;
   }
 
-  range({ from, to }: KeySpan): KeyRange {
-    const key = this.key(from);
+  prefixRange({ from, to }: KeySpan): KeyRange {
+    const key = this.prefixKey(from);
     if (to === null) return { key, rangeEnd: NO_BYTES };
-    const end = to.length === 0 ? afterPrefix(this.#prefix) : this.key(to);
+    const end = to.length === 0 ? afterPrefix(this.#prefix) : this.prefixKey(to);
     // A range that ends at the smallest key is empty, but etcd would read that end as "unbounded".
     if (to.length > 0 && end.length === 1 && end[0] === 0) return EMPTY_RANGE;
-    return { key: key.length === 0 ? ZERO : key, rangeEnd: end.length === 0 ? ZERO : end };
+    return { key: key.length === 0 ? ZERO_BYTE : key, rangeEnd: end.length === 0 ? ZERO_BYTE : end };
   }
 }

@@ -1,6 +1,6 @@
 /** The conditions and operations of a transaction. They are plain data, so that every transport can send them. */
 
-import { misused, wrongArgument } from '../support/error.ts';
+import { misuseError, wrongArgument } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
@@ -40,7 +40,7 @@ export function comparisonsOf(condition: Condition): readonly Comparison[] {
 }
 
 /** Throws `Misused` unless `parts` is an array of conditions, or of operations. */
-export function checkParts(parts: unknown, name: string, kind: 'condition' | 'operation'): void {
+export function checkTxnArgument(parts: unknown, name: string, kind: 'condition' | 'operation'): void {
   const usage = "store.txn([key('a').isAbsent()], [put('a', '1')], [get('a')])";
   if (!Array.isArray(parts)) throw wrongArgument(name, parts, `an array of ${kind}s`, usage);
   for (const part of parts as readonly Partial<Condition & Operation>[]) {
@@ -183,12 +183,12 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   }
   // Empty bytes mean "unbounded", but an empty string is probably an unset variable, so reject it.
   if (keyOrSpan.to === '')
-    throw misused('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
+    throw misuseError('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
   return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
 }
 
 /** Returns the first key after `key`. */
-export function afterKey(key: Uint8Array): Uint8Array {
+export function successorKey(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
@@ -207,7 +207,7 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function keyBytes(name: Bytes): Uint8Array {
   const key = bytes(name);
-  if (key.length === 0) throw misused('A key is empty. Keys must have at least one character.');
+  if (key.length === 0) throw misuseError('A key is empty. Keys must have at least one character.');
   if (typeof name !== 'string') checkUtf8(key);
   return key;
 }
@@ -217,7 +217,7 @@ function checkUtf8(key: Uint8Array): void {
   try {
     UTF8.decode(key);
   } catch {
-    throw misused('A key is not valid UTF-8. Encode it first, for example in base64.');
+    throw misuseError('A key is not valid UTF-8. Encode it first, for example in base64.');
   }
 }
 
@@ -226,6 +226,6 @@ export function bytes(value: Bytes): Uint8Array {
   if (typeof value !== 'string')
     throw wrongArgument('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
   if (!value.isWellFormed())
-    throw misused('A string has a lone surrogate, which UTF-8 cannot store. Pass bytes instead.');
+    throw misuseError('A string has a lone surrogate, which UTF-8 cannot store. Pass bytes instead.');
   return new TextEncoder().encode(value);
 }

@@ -6,8 +6,8 @@
 import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
-import { milliseconds } from '../support/duration.ts';
-import { ClientError, misused, wrongArgument } from '../support/error.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { ClientError, misuseError, wrongArgument } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import type { CommitMarkers } from './commit-markers.ts';
 import { toEntry } from './entry.ts';
@@ -36,11 +36,11 @@ export async function transact<T>(
   checkFunction(work, 'The first argument of transact');
   checkOptions('transact', options, ['signal', 'timeout', 'once']);
   const { signal, timeout = TIMEOUT_MS, once = false } = options;
-  const timeoutMs = milliseconds(timeout, 'The option timeout of transact');
+  const timeoutMs = toMilliseconds(timeout, 'The option timeout of transact');
   const startedAt = new Moment(clock);
   const remainingMs = (): number => Math.max(0, timeoutMs - startedAt.elapsedMs());
   const backoff = new Backoff(clock, BACKOFF);
-  let slowestMs = 0;
+  let slowestAttemptMs = 0;
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
@@ -55,10 +55,10 @@ export async function transact<T>(
       if (!isTimeout) throw error;
       throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(timeoutMs) : timeoutError(timeoutMs, error);
     }
-    slowestMs = Math.max(slowestMs, remainingAtStartMs - remainingMs());
+    slowestAttemptMs = Math.max(slowestAttemptMs, remainingAtStartMs - remainingMs());
     const waitMs = backoff.nextDelayMs();
     // Give up early, because an attempt that times out during its commit has an unknown outcome.
-    if (waitMs + slowestMs >= remainingMs()) throw conflictError(timeoutMs);
+    if (waitMs + slowestAttemptMs >= remainingMs()) throw conflictError(timeoutMs);
     await clock.sleep(waitMs, signal);
   }
 }
@@ -86,14 +86,14 @@ class Attempt implements Transaction {
   readonly #store: BasicStore;
   readonly #requestOptions: () => RequestOptions;
   /** Revision that all reads see. The first read determines it. */
-  #revision: Promise<number> | null = null;
+  #snapshotRevision: Promise<number> | null = null;
   /** Whether a compaction removed that revision before the last read. */
   #isCompacted = false;
   /**
    * One condition for each key or range that was read. They are deduplicated, because the number of conditions per
    * transaction is limited.
    */
-  readonly #conditions = new Map<string, Condition>();
+  readonly #readConditions = new Map<string, Condition>();
   readonly #includedConditions: Condition[] = [];
   /** The buffered writes, by key. */
   readonly #writes = new Map<string, Step>();
@@ -136,7 +136,7 @@ class Attempt implements Transaction {
     this.#addRevisionCondition(keys, 'less', revision + 1);
     for (const { keyBytes: from, revision: modRevision } of entries)
       this.#addRevisionCondition({ from, to: null }, 'equal', modRevision);
-    return this.#withWrites(keys, entries);
+    return this.#overlayWrites(keys, entries);
   }
 
   put(key: Bytes, value: Bytes): void {
@@ -158,7 +158,9 @@ class Attempt implements Transaction {
       }
       const step = part as Step;
       if (!canInclude(step))
-        throw misused('`include` does not accept a put with a lease, a `get`, or a `del` of several keys. Use `txn`.');
+        throw misuseError(
+          '`include` does not accept a put with a lease, a `get`, or a `del` of several keys. Use `txn`.',
+        );
       this.#writes.set(stepKey(step).join(), step);
     }
   }
@@ -168,7 +170,7 @@ class Attempt implements Transaction {
     const writes = [...this.#writes.values()];
     // A read-only transaction needs no commit, because all its reads saw one revision.
     if (writes.length + this.#includedConditions.length === 0) return true;
-    const conditions = [...this.#conditions.values(), ...this.#includedConditions];
+    const conditions = [...this.#readConditions.values(), ...this.#includedConditions];
     const result = await (markers === null
       ? this.#store.txn(conditions, writes, [], requestOptions()).catch(nullIfLeaseLost)
       : markers.commit(conditions, writes, requestOptions));
@@ -185,7 +187,7 @@ class Attempt implements Transaction {
   #addRevisionCondition(span: KeySpan, result: Comparison['result'], revision: number): void {
     const { from, to } = span;
     const comparison: Comparison = { condition: true, span, result, target: 'mod', value: revision };
-    this.#conditions.set(to === null ? from.join() : `${from.join()}-${to.join()}`, comparison);
+    this.#readConditions.set(to === null ? from.join() : `${from.join()}-${to.join()}`, comparison);
   }
 
   async #read(
@@ -193,14 +195,14 @@ class Attempt implements Transaction {
       requestOptions: RequestOptions & { readonly revision?: number | undefined },
     ) => Promise<Omit<RangeResult, 'count'>>,
   ): Promise<Omit<RangeResult, 'count'>> {
-    if (this.#revision === null) {
+    if (this.#snapshotRevision === null) {
       const first = read(this.#requestOptions());
-      this.#revision = first.then(({ revision }) => revision);
+      this.#snapshotRevision = first.then(({ revision }) => revision);
       // Avoid an unhandled rejection. The caller of the first read gets the error.
-      this.#revision.catch(() => undefined);
+      this.#snapshotRevision.catch(() => undefined);
       return first;
     }
-    const revision = await this.#revision;
+    const revision = await this.#snapshotRevision;
     try {
       return { ...(await read({ ...this.#requestOptions(), revision })), revision };
     } catch (error) {
@@ -209,7 +211,7 @@ class Attempt implements Transaction {
     }
   }
 
-  #withWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
+  #overlayWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
     const ownWrites = [...this.#writes].filter(([, step]) => spanContains(span, stepKey(step)));
     if (ownWrites.length === 0) return [...entries];
     // Indexed by bytes, because the keys of other clients may not be valid UTF-8.

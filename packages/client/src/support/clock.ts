@@ -31,14 +31,14 @@ export const systemClock: Clock = {
         resolve();
       };
       let remainingMs = Math.max(0, ms);
-      const wait = (): ReturnType<typeof setTimeout> => {
-        const partMs = Math.min(remainingMs, MAX_TIMER_MS);
-        remainingMs -= partMs;
-        const next = setTimeout(remainingMs > 0 ? () => (timer = wait()) : wake, partMs);
+      const startTimer = (): ReturnType<typeof setTimeout> => {
+        const timerMs = Math.min(remainingMs, MAX_TIMER_MS);
+        remainingMs -= timerMs;
+        const next = setTimeout(remainingMs > 0 ? () => (timer = startTimer()) : wake, timerMs);
         if (isBackground) next.unref();
         return next;
       };
-      let timer = wait();
+      let timer = startTimer();
       signal?.addEventListener('abort', wake, { once: true });
     }),
 };

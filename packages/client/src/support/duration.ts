@@ -1,20 +1,20 @@
 import { parseDuration } from '@polder/resilience/duration';
 import type { Duration } from '../store/types.ts';
-import { misused, typeOf } from './error.ts';
+import { describeType, misuseError } from './error.ts';
 
 /** The longest delay that a timer supports, 24 days. A timer with a longer delay would fire immediately. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Converts a timeout to milliseconds, capped at what a timer supports. */
 export function toTimeoutMs(timeout: Duration, subject: string): number {
-  return Math.min(MAX_TIMER_MS, milliseconds(timeout, subject));
+  return Math.min(MAX_TIMER_MS, toMilliseconds(timeout, subject));
 }
 
 /** Converts a duration to milliseconds, or throws an error that begins with `subject`, such as "The option ttl". */
-export function milliseconds(duration: Duration, subject: string): number {
+export function toMilliseconds(duration: Duration, subject: string): number {
   const ms = typeof duration === 'number' ? duration : parseDuration(duration);
   if (Number.isFinite(ms) && ms >= 0) return ms;
   const value =
-    typeof duration === 'string' || typeof duration === 'number' ? `"${duration}"` : `(${typeOf(duration)})`;
-  throw misused(`${subject} has the invalid duration ${value}. Use milliseconds or a string such as "5s".`);
+    typeof duration === 'string' || typeof duration === 'number' ? `"${duration}"` : `(${describeType(duration)})`;
+  throw misuseError(`${subject} has the invalid duration ${value}. Use milliseconds or a string such as "5s".`);
 }

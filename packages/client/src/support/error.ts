@@ -61,7 +61,7 @@ export function redactAddress(address: unknown): string {
 }
 
 /** Creates the error for an invalid argument. Nothing was sent. */
-export function misused(message: string): ClientError {
+export function misuseError(message: string): ClientError {
   return new ClientError('Misused', 'notApplied', message);
 }
 
@@ -70,11 +70,11 @@ export function misused(message: string): ClientError {
  * is an example of a correct call.
  */
 export function wrongArgument(name: string, value: unknown, expected: string, usage: string): ClientError {
-  return misused(`${name} must be ${expected}, but is ${typeOf(value)}. Usage: ${usage}`);
+  return misuseError(`${name} must be ${expected}, but is ${describeType(value)}. Usage: ${usage}`);
 }
 
 /** Describes the type of a value, with its article. */
-export function typeOf(value: unknown): string {
+export function describeType(value: unknown): string {
   if (value === undefined || value === null) return value === null ? 'null' : 'missing';
   if (typeof value !== 'object') return value === '' ? 'empty' : `a ${typeof value}`;
   if (Array.isArray(value)) return 'an array';

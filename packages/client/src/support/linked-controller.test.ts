@@ -4,9 +4,9 @@ import { LinkedController } from './linked-controller.ts';
 
 it('linked controllers share one listener per signal, which is removed when all are released', () => {
   const { signal } = new AbortController();
-  const linked = Array.from({ length: 3 }, () => new LinkedController(signal));
+  const controllers = Array.from({ length: 3 }, () => new LinkedController(signal));
   expect(getEventListeners(signal, 'abort')).toHaveLength(1);
-  for (const each of linked) each.release();
+  for (const controller of controllers) controller.release();
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 

@@ -16,16 +16,16 @@ it('accepts atOnce as an alias of concurrency, in add and in work', async () => 
   await queue.addAll([1, 2].map((value) => ({ value, key: 'ann', atOnce: 2 })));
   const stop = new AbortController();
   const bothStarted = Promise.withResolvers<void>();
-  let started = 0;
+  let startCount = 0;
   const handler = (): Promise<void> => {
-    if (++started === 2) bothStarted.resolve();
+    if (++startCount === 2) bothStarted.resolve();
     return bothStarted.promise;
   };
-  const working = queue.work(handler, { atOnce: 2, signal: stop.signal });
+  const workerDone = queue.work(handler, { atOnce: 2, signal: stop.signal });
   await bothStarted.promise;
   stop.abort();
-  await working;
-  expect(started).toBe(2);
+  await workerDone;
+  expect(startCount).toBe(2);
 });
 
 it('accepts mayBeOld as an alias of allowStale', async () => {

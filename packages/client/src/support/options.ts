@@ -1,27 +1,27 @@
 /** Validates options at run time, for callers that are not type-checked. */
 
 import type { Duration } from '../store/types.ts';
-import { milliseconds } from './duration.ts';
-import { misused, typeOf, wrongArgument } from './error.ts';
+import { toMilliseconds } from './duration.ts';
+import { describeType, misuseError, wrongArgument } from './error.ts';
 
 type Validator = (value: unknown, name: string) => void;
 
 const requireInteger = (min: number): Validator => {
   return (value, name) => {
     if (Number.isSafeInteger(value) && (value as number) >= min) return;
-    throw misused(`${name} is ${String(value)}. Use an integer of at least ${min}.`);
+    throw misuseError(`${name} is ${String(value)}. Use an integer of at least ${min}.`);
   };
 };
 export const requireType = (type: string): Validator => {
   return (value, name) => {
     if (typeof value !== type)
-      throw misused(`${name} is ${String(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
+      throw misuseError(`${name} is ${String(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
   };
 };
 export const requireSignal: Validator = (value, name) => {
-  if (!(value instanceof AbortSignal)) throw misused(`${name} must be an AbortSignal.`);
+  if (!(value instanceof AbortSignal)) throw misuseError(`${name} must be an AbortSignal.`);
 };
-const requireDuration: Validator = (value, name) => void milliseconds(value as Duration, name);
+const requireDuration: Validator = (value, name) => void toMilliseconds(value as Duration, name);
 
 /** Accepts an object whose fields are strings and have the allowed names. */
 function requireStringFields(allowed: readonly string[]): Validator {
@@ -30,7 +30,7 @@ function requireStringFields(allowed: readonly string[]): Validator {
     const isValid = ([key, text]: readonly [string, unknown]): boolean =>
       allowed.includes(key) && (text === undefined || typeof text === 'string');
     if (!entries.every(isValid))
-      throw misused(`${name} must be an object with the string fields ${allowed.join(', ')}.`);
+      throw misuseError(`${name} must be an object with the string fields ${allowed.join(', ')}.`);
   };
 }
 
@@ -65,7 +65,7 @@ const SHARED_VALIDATORS = {
   onEnd: requireType('function'),
   lease: (value, name) => {
     if (typeof (value as { readonly id?: unknown } | null)?.id !== 'bigint') {
-      throw misused(`${name} must be a lease, such as the result of \`await store.lease(…)\`.`);
+      throw misuseError(`${name} must be a lease, such as the result of \`await store.lease(…)\`.`);
     }
   },
   initial: () => undefined,
@@ -99,14 +99,14 @@ export function checkOptions<Options extends object>(
   functionName: string,
   options: Options,
   sharedOptionNames: readonly OptionName[],
-  callChecks?: Readonly<Record<string, Validator>>,
+  extraValidators?: Readonly<Record<string, Validator>>,
 ): Options {
   const allowed: readonly string[] =
-    callChecks === undefined ? sharedOptionNames : [...sharedOptionNames, ...Object.keys(callChecks)];
+    extraValidators === undefined ? sharedOptionNames : [...sharedOptionNames, ...Object.keys(extraValidators)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
     // Only the type is shown, because a string may contain a password.
-    throw misused(
-      `The options of ${functionName} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`,
+    throw misuseError(
+      `The options of ${functionName} are ${describeType(options)}. Pass an object such as { ${allowed.join(', ')} }.`,
     );
   }
   let resolved = options;
@@ -114,13 +114,18 @@ export function checkOptions<Options extends object>(
     const name = ALIASES.get(passedName) ?? passedName;
     if (!allowed.includes(name)) {
       const hint = allowed.length === 0 ? 'It takes no options.' : `Its options are ${allowed.join(', ')}.`;
-      throw misused(`${functionName} has no option "${passedName}". ${hint}`);
+      throw misuseError(`${functionName} has no option "${passedName}". ${hint}`);
     }
     if (value === undefined) continue;
-    (callChecks?.[name] ?? SHARED_VALIDATORS[name as OptionName])(value, `The option ${passedName} of ${functionName}`);
+    (extraValidators?.[name] ?? SHARED_VALIDATORS[name as OptionName])(
+      value,
+      `The option ${passedName} of ${functionName}`,
+    );
     if (name === passedName) continue;
     if (Reflect.get(options, name) !== undefined) {
-      throw misused(`${functionName} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`);
+      throw misuseError(
+        `${functionName} got both ${name} and its deprecated alias ${passedName}. Remove ${passedName}.`,
+      );
     }
     resolved = { ...resolved, [name]: value };
   }
@@ -129,7 +134,7 @@ export function checkOptions<Options extends object>(
 
 /** Throws `Misused` unless the value is a function. `name` identifies the argument in the error. */
 export function checkFunction(value: unknown, name: string): void {
-  if (typeof value !== 'function') throw misused(`${name} is ${typeOf(value)}. It must be a function.`);
+  if (typeof value !== 'function') throw misuseError(`${name} is ${describeType(value)}. It must be a function.`);
 }
 
 /** Throws `Misused` unless the value is a store. `usage` is an example of a correct call. */

@@ -37,7 +37,7 @@ export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) =
     setJobId: (id) => span.setAttribute('messaging.message.id', id),
     setJobCount: (count) => span.setAttribute('messaging.batch.message_count', count),
   };
-  return runAndEnd(
+  return runAndEndSpan(
     span,
     () => run(sendSpan),
     (error) => (error instanceof ClientError ? error.code : errorTypeName(error)),
@@ -64,11 +64,11 @@ export async function inJobSpan(
     },
     links: producerContext === null ? [] : [{ context: producerContext }],
   });
-  return runAndEnd(span, run, errorTypeName);
+  return runAndEndSpan(span, run, errorTypeName);
 }
 
 /** Makes `span` the active span during `run`, and ends it with the outcome. */
-async function runAndEnd<T>(span: Span, run: () => Promise<T>, errorType: (error: unknown) => string): Promise<T> {
+async function runAndEndSpan<T>(span: Span, run: () => Promise<T>, errorType: (error: unknown) => string): Promise<T> {
   const { context } = openTelemetry();
   try {
     return await (context === undefined ? run() : context.with(context.active().setValue(activeSpanKey, span), run));

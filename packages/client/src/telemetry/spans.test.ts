@@ -20,23 +20,23 @@ test('each RPC span is a child of the caller’s span and the parent of the memb
   contexts.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   propagation.setGlobalPropagator(new W3CTraceContextPropagator());
 
-  const program = trace.getTracer('program').startSpan('program');
-  await contexts.with(trace.setSpan(contexts.active(), program), async () => {
+  const callerSpan = trace.getTracer('program').startSpan('program');
+  await contexts.with(trace.setSpan(contexts.active(), callerSpan), async () => {
     await store.put('a', '1');
     await expect(store.get('a', { revision: 1_000 })).rejects.toMatchObject({ code: 'Reset' });
   });
-  program.end();
+  callerSpan.end();
 
   const findSpan = (name: string): ReadableSpan | undefined =>
     exporter.getFinishedSpans().find((span) => span.name === name);
   await expect.poll(() => findSpan('polder.propose')).toBeDefined();
-  const put = findSpan('etcdserverpb.KV/Put');
+  const putSpan = findSpan('etcdserverpb.KV/Put');
   const failedSpan = findSpan('etcdserverpb.KV/Range');
-  expect(put?.parentSpanContext?.spanId).toBe(program.spanContext().spanId);
-  expect(findSpan('polder.propose')?.parentSpanContext?.spanId).toBe(put?.spanContext().spanId);
-  expect(put?.spanContext().traceId).toBe(program.spanContext().traceId);
+  expect(putSpan?.parentSpanContext?.spanId).toBe(callerSpan.spanContext().spanId);
+  expect(findSpan('polder.propose')?.parentSpanContext?.spanId).toBe(putSpan?.spanContext().spanId);
+  expect(putSpan?.spanContext().traceId).toBe(callerSpan.spanContext().traceId);
   const address = { 'server.address': '127.0.0.1', 'server.port': Number(new URL(member.clientUrl ?? '').port) };
-  expect(put?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });
+  expect(putSpan?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });
   expect(failedSpan?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 11 });
   expect(failedSpan).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Reset' } });
 });

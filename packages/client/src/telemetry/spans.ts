@@ -34,7 +34,7 @@ export function openTelemetry(): OpenTelemetry {
 export const activeSpanKey = Symbol.for('OpenTelemetry Context Key SPAN');
 
 /** Returns the active span as a W3C `traceparent`, or undefined if there is none. */
-export function activeTrace(): string | undefined {
+export function activeTraceparent(): string | undefined {
   const span = openTelemetry().context?.active().getValue(activeSpanKey) as Span | undefined;
   return span === undefined ? undefined : toTraceMetadata(span.spanContext())['traceparent'];
 }

@@ -42,8 +42,8 @@ export class ScriptedServer {
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   leaderlessResponses = 0;
   /** The error that every put and transaction gets. `writeCount` counts those requests. */
-  writeStatus = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
-  writes = 0;
+  writeError = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
+  writeCount = 0;
 
   private constructor(server: Http2Server) {
     this.#server = server;
@@ -85,15 +85,15 @@ export class ScriptedServer {
       case '/etcdserverpb.Cluster/MemberList':
         if (this.leaderlessResponses-- > 0)
           return call.end(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
-        return call.reply(this.#members());
+        return call.reply(this.#handleMemberList());
       case '/etcdserverpb.KV/Range':
-        return call.reply(this.#range());
+        return call.reply(this.#handleRange());
       case '/etcdserverpb.KV/Put':
       case '/etcdserverpb.KV/Txn':
-        this.writes++;
-        return call.end(this.writeStatus);
+        this.writeCount++;
+        return call.end(this.writeError);
       case '/etcdserverpb.Watch/Watch':
-        return this.#watch(request, call);
+        return this.#handleWatch(request, call);
       default:
         return call.end(new GrpcError(GrpcCode.unimplemented, `The script has no method ${path}.`));
     }
@@ -108,17 +108,17 @@ export class ScriptedServer {
     return AuthenticateResponse.encode({ header: this.#header(), token: 'token' }).finish();
   }
 
-  #members(): Uint8Array {
+  #handleMemberList(): Uint8Array {
     if (this.addresses.length > 0) this.memberListResponses++;
     const member = { ID: 1n, name: 'm1', peerURLs: [], clientURLs: this.addresses, isLearner: false };
     return MemberListResponse.encode({ header: this.#header(0), members: [member] }).finish();
   }
 
-  #range(): Uint8Array {
+  #handleRange(): Uint8Array {
     return RangeResponse.encode({ header: this.#header(), kvs: this.kvs, more: false, count: 0n }).finish();
   }
 
-  #watch(message: Uint8Array, call: ServerCall): void {
+  #handleWatch(message: Uint8Array, call: ServerCall): void {
     const send = (response: Partial<WatchResponse>): void => {
       const fullResponse = { ...WatchResponse.decode(new Uint8Array(0)), header: this.#header(), ...response };
       call.send(WatchResponse.encode(fullResponse).finish());

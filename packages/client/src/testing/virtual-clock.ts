@@ -9,7 +9,7 @@ import '../queue/worker.ts';
 
 interface Timer {
   readonly dueMs: number;
-  readonly order: number;
+  readonly sequence: number;
   readonly wake: () => void;
 }
 
@@ -22,20 +22,20 @@ export interface TimerClock extends Clock {
    * Like `setTimeout`. The delay is truncated to whole milliseconds, with a minimum of 1. Returns a function that
    * cancels the timer.
    */
-  after(ms: number, wake: () => void): () => void;
+  setTimer(ms: number, wake: () => void): () => void;
 }
 
 /** Implements `Clock.sleep` with a clock's timers. */
 export function sleepOn(clock: TimerClock, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    if (signal === undefined) return void clock.after(ms, resolve);
+    if (signal === undefined) return void clock.setTimer(ms, resolve);
     if (signal.aborted) return resolve();
     const wake = (): void => {
       cancel();
       signal.removeEventListener('abort', wake);
       resolve();
     };
-    const cancel = clock.after(ms, wake);
+    const cancel = clock.setTimer(ms, wake);
     signal.addEventListener('abort', wake, { once: true });
   });
 }
@@ -48,7 +48,7 @@ export class VirtualClock implements TimerClock {
   #monotonicMs = 0;
   #wallMs = START_WALL_MS;
   #seed: number;
-  #order = 0;
+  #nextSequence = 0;
   #firedCount = 0;
   #isTickScheduled = false;
   #isStopped = false;
@@ -79,8 +79,8 @@ export class VirtualClock implements TimerClock {
     return sleepOn(this, ms, signal);
   }
 
-  after(ms: number, wake: () => void): () => void {
-    const timer = { dueMs: this.#monotonicMs + Math.max(1, Math.trunc(ms)), order: this.#order++, wake };
+  setTimer(ms: number, wake: () => void): () => void {
+    const timer = { dueMs: this.#monotonicMs + Math.max(1, Math.trunc(ms)), sequence: this.#nextSequence++, wake };
     this.#timers.add(timer);
     this.#scheduleTick();
     return () => void this.#timers.delete(timer);
@@ -126,7 +126,7 @@ export class VirtualClock implements TimerClock {
   #findEarliestTimer(): Timer | null {
     let next: Timer | null = null;
     for (const timer of this.#timers) {
-      if (next === null || timer.dueMs < next.dueMs || (timer.dueMs === next.dueMs && timer.order < next.order)) {
+      if (next === null || timer.dueMs < next.dueMs || (timer.dueMs === next.dueMs && timer.sequence < next.sequence)) {
         next = timer;
       }
     }

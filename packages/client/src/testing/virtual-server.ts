@@ -27,7 +27,7 @@ export class VirtualServer {
   readonly #machine = new KvStateMachine();
   readonly #watches = new Watches(this.#machine);
   readonly #lessor = new Lessor();
-  #index = 0;
+  #logIndex = 0;
   #term = 1;
   /** When leases are next checked for expiry. */
   #nextLeaseCheckUs = Number.POSITIVE_INFINITY;
@@ -71,7 +71,7 @@ export class VirtualServer {
   }
 
   #apply(command: Uint8Array): KvResult {
-    const index = ++this.#index;
+    const index = ++this.#logIndex;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
     const result = this.#machine.apply({ term: this.#term, index, origin, command });
     if (result === null) throw new Error('the session table refused a fresh proposal');
@@ -172,7 +172,7 @@ export class VirtualProcess implements EmbeddedMember {
     return this.#pause !== null || this.#partition !== null || this.#faultyCalls > 0;
   }
 
-  cut(): void {
+  partition(): void {
     this.#partition ??= Promise.withResolvers();
   }
 
@@ -201,10 +201,10 @@ export class VirtualProcess implements EmbeddedMember {
     const keys = { from, to: upperBound(from, rangeEnd) };
     const wakeUp = new WakeUpSignal();
     const watch = this.#server.watches.open({ keys, fromRevision, withPrevious: previous }, wakeUp.notify);
-    return this.#events(watch, wakeUp, signal);
+    return this.#streamEvents(watch, wakeUp, signal);
   }
 
-  async *#events(
+  async *#streamEvents(
     watch: ReturnType<Watches['open']>,
     wakeUp: WakeUpSignal,
     signal: AbortSignal | undefined,
@@ -242,11 +242,11 @@ export class VirtualProcess implements EmbeddedMember {
     const { promise: interruption, reject } = Promise.withResolvers<never>();
     const onAbort = (): void => reject(injectedError('Aborted', 'unknown'));
     signal?.addEventListener('abort', onAbort);
-    const cancelTimeout = this.#clock.after(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
+    const cancelTimeout = this.#clock.setTimer(timeoutMs, () => reject(injectedError('Timeout', 'unknown')));
     const fault = this.chooseFault(request);
     if (fault !== 'none') this.#faultyCalls++;
     try {
-      return await Promise.race([this.#transfer(fault, execute), interruption]);
+      return await Promise.race([this.#simulateRoundTrip(fault, execute), interruption]);
     } finally {
       if (fault !== 'none') this.#faultyCalls--;
       cancelTimeout();
@@ -255,7 +255,7 @@ export class VirtualProcess implements EmbeddedMember {
     }
   }
 
-  async #transfer<T>(fault: Fault, execute: () => T): Promise<T> {
+  async #simulateRoundTrip<T>(fault: Fault, execute: () => T): Promise<T> {
     await this.#simulateLatency();
     await this.#waitUntilConnected();
     if (fault === 'refused') throw injectedError('NoLeader', 'notApplied');

@@ -21,7 +21,7 @@ export async function createMemberWorld(): Promise<World> {
 }
 
 /** A test environment with the real state machine, in virtual time. */
-export async function virtualWorld(): Promise<World> {
+export async function createVirtualWorld(): Promise<World> {
   const clock = new VirtualClock();
   const server = new VirtualServer(clock);
   return {
@@ -34,7 +34,7 @@ export async function virtualWorld(): Promise<World> {
 }
 
 /** A test environment with a real server, reached over the network through a proxy. */
-export async function remoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
+export async function createRemoteWorld(start: () => Promise<ProxiedServer>): Promise<World> {
   const server = await start();
   const connectWithClock = (clock: Clock) => connectBasicStore([server.proxy.address], { timeout: '60s' }, clock);
   const adminStore = await connectWithClock(systemClock);

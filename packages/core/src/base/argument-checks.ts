@@ -105,11 +105,11 @@ export function fields<Given>(
 
 /** Like `fields`, for options that callers share among several functions: it ignores fields that it does not know. */
 export function openFields(validators: Readonly<Record<string, Validator>>, ...required: readonly string[]): Validator {
-  const strict = fields<Record<string, unknown>>(validators, ...required);
+  const validateStrictly = fields<Record<string, unknown>>(validators, ...required);
   return (value, name) => {
-    if (OBJECT(value, name) !== null) return strict(value, name);
+    if (OBJECT(value, name) !== null) return validateStrictly(value, name);
     const record = value as Readonly<Record<string, unknown>>;
-    return strict(Object.fromEntries(Object.keys(validators).map((field) => [field, record[field]])), name);
+    return validateStrictly(Object.fromEntries(Object.keys(validators).map((field) => [field, record[field]])), name);
   };
 }
 

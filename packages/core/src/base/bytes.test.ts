@@ -27,9 +27,9 @@ function write(fields: readonly Field[]): Uint8Array {
     else if (type === 'string') writer.string(value);
     else writer[type](value);
   }
-  const written = writer.finish();
-  expect(written.length).toBe(writer.length);
-  return written;
+  const encoded = writer.finish();
+  expect(encoded.length).toBe(writer.length);
+  return encoded;
 }
 
 function readAll(reader: ByteReader, fields: readonly Field[]): unknown[] {
@@ -79,10 +79,10 @@ test('everything that is written can be read, in order', () => {
 test('a message that is incomplete, or a byte too long, is rejected', () => {
   fc.assert(
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, cutOffset) => {
-      const written = write(fields);
-      const truncated = written.slice(0, cutOffset % written.length);
+      const encoded = write(fields);
+      const truncated = encoded.slice(0, cutOffset % encoded.length);
       expect(isRejected(() => readAll(new ByteReader(truncated), fields))).toBe(true);
-      expect(isRejected(() => readAll(new ByteReader(new Uint8Array([...written, 0])), fields))).toBe(true);
+      expect(isRejected(() => readAll(new ByteReader(new Uint8Array([...encoded, 0])), fields))).toBe(true);
     }),
   );
 });
@@ -122,14 +122,14 @@ test('the writer rejects numbers that the reader could not return', () => {
 
 test('results do not change when the reader’s buffer or the writer is reused', () => {
   const buffer = Uint8Array.of(2, 7, 8);
-  const read = new ByteReader(buffer).bytes();
+  const readBytes = new ByteReader(buffer).bytes();
   buffer.fill(0);
-  expect([...read]).toEqual([7, 8]);
+  expect([...readBytes]).toEqual([7, 8]);
   const writer = new ByteWriter(8);
   writer.u8(1);
-  const finished = writer.finish();
+  const finishedBytes = writer.finish();
   writer.u8(2);
-  expect([...finished]).toEqual([1]);
+  expect([...finishedBytes]).toEqual([1]);
 });
 
 test('compareBytes orders by unsigned bytes and sorts a prefix first', () => {

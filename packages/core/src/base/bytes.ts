@@ -73,14 +73,14 @@ const HEADROOM_BYTES = 64;
 
 /** Writes values to a buffer that grows as needed. Numbers are little-endian and at most 2^53. */
 export class ByteWriter {
-  readonly #capacity: number;
+  readonly #initialCapacity: number;
   #bytes: Uint8Array<ArrayBuffer>;
   /** The current message is in [start, end). Earlier bytes belong to results of `take`. */
   #start = 0;
   #end = 0;
 
   constructor(capacity = 64) {
-    this.#capacity = capacity;
+    this.#initialCapacity = capacity;
     this.#bytes = new Uint8Array(capacity);
   }
 
@@ -145,14 +145,14 @@ export class ByteWriter {
   }
 
   string(value: string): void {
-    if (value.length > MAX_SHORT_STRING_LENGTH || !this.#tryAscii(value)) this.bytes(encoder.encode(value));
+    if (value.length > MAX_SHORT_STRING_LENGTH || !this.#tryWriteAscii(value)) this.bytes(encoder.encode(value));
   }
 
   /**
    * Writes ASCII text several times faster than the encoder; most names are ASCII. Returns false, and writes nothing,
    * for other text.
    */
-  #tryAscii(value: string): boolean {
+  #tryWriteAscii(value: string): boolean {
     this.#reserve(1 + value.length);
     let offset = this.#end;
     this.#bytes[offset++] = value.length;
@@ -189,9 +189,9 @@ export class ByteWriter {
   #reserve(extraBytes: number): void {
     if (this.#end + extraBytes <= this.#bytes.length) return;
     const { length } = this;
-    const grown = new Uint8Array(Math.max(this.#capacity, length + extraBytes + HEADROOM_BYTES, length * 2));
-    grown.set(this.#start === 0 ? this.#bytes : this.#bytes.subarray(this.#start, this.#end));
-    this.#bytes = grown;
+    const newBuffer = new Uint8Array(Math.max(this.#initialCapacity, length + extraBytes + HEADROOM_BYTES, length * 2));
+    newBuffer.set(this.#start === 0 ? this.#bytes : this.#bytes.subarray(this.#start, this.#end));
+    this.#bytes = newBuffer;
     this.#start = 0;
     this.#end = length;
   }
@@ -299,7 +299,7 @@ export class ByteReader {
   string(): string {
     const length = this.#bytes[this.#offset];
     if (length !== undefined && length <= MAX_SHORT_STRING_LENGTH) {
-      const ascii = this.#tryAscii(length);
+      const ascii = this.#tryReadAscii(length);
       if (ascii !== null) return ascii;
     }
     const bytes = this.bytes();
@@ -311,7 +311,7 @@ export class ByteReader {
   }
 
   /** Returns null, and reads nothing, if the text is incomplete or not ASCII. */
-  #tryAscii(length: number): string | null {
+  #tryReadAscii(length: number): string | null {
     const from = this.#offset + 1;
     const to = from + length;
     if (to > this.#bytes.length) return null;

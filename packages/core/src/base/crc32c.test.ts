@@ -13,9 +13,9 @@ describe('crc32c', () => {
 
   it.each([45, 600])('gives the same checksum for %i bytes split in two at any offset', (length) => {
     const bytes = Uint8Array.from({ length }, (_, i) => (i * 131) & 0xff);
-    const whole = crc32c(bytes);
-    for (let cut = 0; cut <= bytes.length; cut++) {
-      expect(crc32c(bytes, cut, bytes.length, crc32c(bytes, 0, cut))).toBe(whole);
+    const expectedCrc = crc32c(bytes);
+    for (let splitOffset = 0; splitOffset <= bytes.length; splitOffset++) {
+      expect(crc32c(bytes, splitOffset, bytes.length, crc32c(bytes, 0, splitOffset))).toBe(expectedCrc);
     }
   });
 
@@ -42,11 +42,11 @@ describe('crc32c', () => {
 
   it('changes with every single flipped bit', () => {
     const bytes = utf8('a batch of records');
-    const whole = crc32c(bytes);
+    const originalCrc = crc32c(bytes);
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = bytes.slice();
       flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));
-      expect(crc32c(flipped)).not.toBe(whole);
+      expect(crc32c(flipped)).not.toBe(originalCrc);
     }
   });
 });

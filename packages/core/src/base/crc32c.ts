@@ -5,8 +5,8 @@
 const SLICES = 16;
 /** The reflected polynomials of CRC-32C and CRC-32. The next two constants are the offsets of their lookup tables. */
 const POLYNOMIALS = [0x82f63b78, 0xedb88320];
-const CASTAGNOLI = 0;
-const IEEE = SLICES * 256;
+const CASTAGNOLI_OFFSET = 0;
+const IEEE_OFFSET = SLICES * 256;
 /** Minimum length for reading through a `DataView`. Below it, creating the view costs more than it saves. */
 const MIN_DATA_VIEW_BYTES = 256;
 const tables = new Int32Array(POLYNOMIALS.flatMap((polynomial) => [...makeTables(polynomial)]));
@@ -43,11 +43,11 @@ function makeTables(polynomial: number): Int32Array {
  * Returns the unsigned checksum of `bytes[start, end)`. To continue a checksum, pass its value so far as `previous`.
  */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
-  if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI, bytes, start, end, previous);
+  if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI_OFFSET, bytes, start, end, previous);
   const wordsEnd = end - ((end - start) % WORD_BYTES);
   // The initial value is already in the remainder, so its checksum starts from a register of zeros.
-  const crc = checksum(CASTAGNOLI, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
-  return checksum(CASTAGNOLI, bytes, wordsEnd, end, crc);
+  const crc = checksum(CASTAGNOLI_OFFSET, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
+  return checksum(CASTAGNOLI_OFFSET, bytes, wordsEnd, end, crc);
 }
 
 /**
@@ -88,7 +88,7 @@ function divide(count: number): void {
 
 /** CRC-32 as in zlib. Stores use it, because Node computes it natively, which matters for large values. */
 export function crc32(bytes: Uint8Array, start: number, end: number, previous: number): number {
-  return checksum(IEEE, bytes, start, end, previous);
+  return checksum(IEEE_OFFSET, bytes, start, end, previous);
 }
 
 function checksum(tableOffset: number, bytes: Uint8Array, start: number, end: number, previous: number): number {

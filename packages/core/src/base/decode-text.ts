@@ -29,11 +29,11 @@ export function decodeText(source: Uint8Array | string): string {
   return withoutBom.includes('\n') ? withoutBom.replaceAll('\r\n', '\n') : withoutBom.replaceAll('\r', '\n');
 }
 
-const COLOUR = /\p{Cc}\[[\d;]*m/gu;
+const ANSI_COLOUR_CODE = /\p{Cc}\[[\d;]*m/gu;
 
 /** Removes colour codes, which text copied from a terminal can contain. */
 export function withoutColours(text: string): string {
-  return text.replace(COLOUR, '');
+  return text.replace(ANSI_COLOUR_CODE, '');
 }
 
 function decodeBytes(bytes: Uint8Array): string {
@@ -56,10 +56,10 @@ function detectEncoding(bytes: Uint8Array, leadingHex: string): 'utf-8' | 'utf-1
   const zeros = [0, 0];
   const sample = bytes.subarray(0, SAMPLE_BYTES);
   for (const [index, byte] of sample.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1;
-  const [even = 0, odd = 0] = zeros;
-  if (bytes.length % 2 !== 0 || Math.max(even, odd) < sample.length / 4) return 'utf-8';
-  if (even > 0 && odd > 0) return 'utf-8';
-  return odd > 0 ? 'utf-16le' : 'utf-16be';
+  const [evenZeros = 0, oddZeros = 0] = zeros;
+  if (bytes.length % 2 !== 0 || Math.max(evenZeros, oddZeros) < sample.length / 4) return 'utf-8';
+  if (evenZeros > 0 && oddZeros > 0) return 'utf-8';
+  return oddZeros > 0 ? 'utf-16le' : 'utf-16be';
 }
 
 function describeUtf8Error(bytes: Uint8Array): string {

@@ -14,11 +14,11 @@ export function isExactNumber(value: unknown): value is { readonly rawJSON: stri
   return JSON.isRawJSON(value);
 }
 
-const MAY_BE_LARGE = /\d{16}/;
+const LONG_DIGIT_RUN = /\d{16}/;
 
 /** Works like `JSON.parse`, but never turns two different integers into the same number. */
 export function parseExactJson(json: string): unknown {
-  if (!MAY_BE_LARGE.test(json)) return JSON.parse(json);
+  if (!LONG_DIGIT_RUN.test(json)) return JSON.parse(json);
   return JSON.parse(json, (_key: string, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source;
     const isInteger = typeof value === 'number' && source !== undefined && /^-?\d+$/.test(source);

@@ -15,7 +15,7 @@ function recordConversation() {
   const sent = alice.send('greets');
   const concurrentEvent = bob.local('waits');
   const received = bob.receive(sent.clock, 'hears');
-  return { alice, bob, events, sent, alone: concurrentEvent, received, log: EventLog.from(events) };
+  return { alice, bob, events, sent, concurrentEvent, received, log: EventLog.from(events) };
 }
 
 describe('an invalid argument is rejected with a usage example', () => {
@@ -81,7 +81,7 @@ it('a vector clock is empty without arguments, and shows its counts in the conso
 });
 
 it('log queries accept a recorded event as well as its id', () => {
-  const { log, sent, alone: concurrentEvent, received } = recordConversation();
+  const { log, sent, concurrentEvent, received } = recordConversation();
   expect([sent, concurrentEvent, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
   expect([...log.past(received).events()]).toEqual([0, 1]);
   expect([...log.future(log.event(0)).events()]).toEqual([2]);

@@ -53,7 +53,8 @@ function drawArrow(
   glyphs: NonNullable<Glyphs['arrows']>,
 ): string {
   assert(lane >= 0 && toLane >= 0 && lane !== toLane, 'a message goes from one drawn member to another');
-  const startColumn = (each: number): number => laneWidths.slice(0, each).reduce((sum, width) => sum + width, 0);
+  const startColumn = (laneIndex: number): number =>
+    laneWidths.slice(0, laneIndex).reduce((sum, width) => sum + width, 0);
   const [start, end] = [startColumn(lane), startColumn(toLane)];
   const step = end > start ? 1 : -1;
   // The arrow of a lost message stops halfway.
@@ -70,12 +71,12 @@ export interface ChartSvgOptions {
   /** Lines below the picture. */
   readonly notes?: readonly string[];
   /** Prefix of element IDs: with `operation`, the link `#operation-4` targets the mark with ID 4. */
-  readonly anchor?: string;
+  readonly idPrefix?: string;
 }
 
 const ROW_PX = 22;
 const TOP_PX = 56;
-const TIMES_PX = 84;
+const TIME_COLUMN_PX = 84;
 const MIN_LANE_PX = 56;
 const CHARACTER_PX = 7.3;
 const MAX_LABEL_LENGTH = 120;
@@ -98,12 +99,12 @@ const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;-
 .chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
 
 /** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
-export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }: ChartSvgOptions): string {
+export function chartSvg(chart: Chart, { title, times = [], notes = [], idPrefix }: ChartSvgOptions): string {
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
   const labels = marks.map(({ label }) => truncate(label, MAX_LABEL_LENGTH));
   const lanePx = Math.max(MIN_LANE_PX, estimateMaxWidthPx(names) + 16);
-  const leftPx = times.length === 0 ? 8 : TIMES_PX;
+  const leftPx = times.length === 0 ? 8 : TIME_COLUMN_PX;
   const laneX = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
   const labelPx = leftPx + lanes.length * lanePx + 8;
   const width = Math.max(labelPx + estimateMaxWidthPx(labels), estimateMaxWidthPx(notes) + 16) + 16;
@@ -120,7 +121,7 @@ export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
       const [x, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
-      const id = anchor === undefined || mark.id < 0 ? '' : ` id="${anchor}-${mark.id}"`;
+      const id = idPrefix === undefined || mark.id < 0 ? '' : ` id="${idPrefix}-${mark.id}"`;
       const labelSvg =
         label === '' ? '' : `<path class="guide" d="M${x} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
       return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${x}" cy="${y}" r="4"/></g>`;

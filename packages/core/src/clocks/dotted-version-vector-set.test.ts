@@ -8,34 +8,35 @@ type NumberSet = DottedVersionVectorSet<number>;
 
 /** The reference model: every dot seen so far, and the values that are still live. */
 class CausalHistoryModel {
-  seen = new Set<string>();
-  live = new Map<string, number>();
+  seenDots = new Set<string>();
+  liveValues = new Map<string, number>();
 
   copy(): CausalHistoryModel {
     const copy = new CausalHistoryModel();
-    copy.seen = new Set(this.seen);
-    copy.live = new Map(this.live);
+    copy.seenDots = new Set(this.seenDots);
+    copy.liveValues = new Map(this.liveValues);
     return copy;
   }
 
   /** `context` is a copy of what a client read earlier. */
   write(context: ReadonlySet<string>, id: string, value: number): void {
     for (const dot of context) {
-      this.seen.add(dot);
-      this.live.delete(dot);
+      this.seenDots.add(dot);
+      this.liveValues.delete(dot);
     }
     let count = 1;
-    while (this.seen.has(`${id}:${count}`)) count++;
-    this.seen.add(`${id}:${count}`);
-    this.live.set(`${id}:${count}`, value);
+    while (this.seenDots.has(`${id}:${count}`)) count++;
+    this.seenDots.add(`${id}:${count}`);
+    this.liveValues.set(`${id}:${count}`, value);
   }
 
   sync(other: CausalHistoryModel): void {
     const survivors = new Map<string, number>();
-    for (const [dot, value] of this.live) if (other.live.has(dot) || !other.seen.has(dot)) survivors.set(dot, value);
-    for (const [dot, value] of other.live) if (!this.seen.has(dot)) survivors.set(dot, value);
-    this.live = survivors;
-    for (const dot of other.seen) this.seen.add(dot);
+    for (const [dot, value] of this.liveValues)
+      if (other.liveValues.has(dot) || !other.seenDots.has(dot)) survivors.set(dot, value);
+    for (const [dot, value] of other.liveValues) if (!this.seenDots.has(dot)) survivors.set(dot, value);
+    this.liveValues = survivors;
+    for (const dot of other.seenDots) this.seenDots.add(dot);
   }
 }
 
@@ -68,7 +69,7 @@ function run(steps: readonly { type: string; processIndex: number; senderIndex: 
       value++;
       sets[processIndex] = set.update(context.clock, IDS[processIndex] as string, value);
       model.write(context.dots, IDS[processIndex] as string, value);
-    } else if (type === 'read') contexts[client] = { clock: set.join(), dots: new Set(model.seen) };
+    } else if (type === 'read') contexts[client] = { clock: set.join(), dots: new Set(model.seenDots) };
     else {
       sets[processIndex] = set.sync(sets[senderIndex] as NumberSet);
       model.sync((models[senderIndex] as CausalHistoryModel).copy());
@@ -84,19 +85,19 @@ describe('dotted version vector sets', () => {
         const { sets, models } = run(steps);
         sets.forEach((set, i) => {
           const model = models[i] as CausalHistoryModel;
-          expect(sorted(set.values())).toEqual(sorted(model.live.values()));
+          expect(sorted(set.values())).toEqual(sorted(model.liveValues.values()));
           expect(
             set
               .dots()
               .map(({ id, count }) => `${id}:${count}`)
               .sort(),
-          ).toEqual([...model.live.keys()].sort());
+          ).toEqual([...model.liveValues.keys()].sort());
           expect(
             set
               .join()
               .entries()
               .reduce((sum, [, count]) => sum + count, 0),
-          ).toBe(model.seen.size);
+          ).toBe(model.seenDots.size);
         });
       }),
       { numRuns: 1000 },
@@ -104,7 +105,7 @@ describe('dotted version vector sets', () => {
   });
 
   test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', () => {
-    const bytes = (set: NumberSet): string => {
+    const encode = (set: NumberSet): string => {
       const writer = new ByteWriter();
       set.write(writer, (value) => writer.varint(value));
       return writer.finish().join();
@@ -112,10 +113,10 @@ describe('dotted version vector sets', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const [a, b, c] = run(steps).sets as [NumberSet, NumberSet, NumberSet];
-        expect(bytes(a.sync(a))).toBe(bytes(a));
-        expect(bytes(a.sync(b))).toBe(bytes(b.sync(a)));
-        for (const other of [a, b, c]) expect(a.includes(other)).toBe(bytes(a.sync(other)) === bytes(a));
-        expect(bytes(a.sync(b).sync(c))).toBe(bytes(a.sync(b.sync(c))));
+        expect(encode(a.sync(a))).toBe(encode(a));
+        expect(encode(a.sync(b))).toBe(encode(b.sync(a)));
+        for (const other of [a, b, c]) expect(a.includes(other)).toBe(encode(a.sync(other)) === encode(a));
+        expect(encode(a.sync(b).sync(c))).toBe(encode(a.sync(b.sync(c))));
       }),
     );
   });
@@ -138,12 +139,12 @@ describe('dotted version vector sets', () => {
 
   test('the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
     const first = DottedVersionVectorSet.new(VectorClock.empty, 'a', 'v1');
-    const both = first.update(VectorClock.empty, 'a', 'v2');
-    expect(both.values()).toEqual(['v2', 'v1']);
-    expect(both.join().toString()).toBe('{"a":2}');
+    const withSiblings = first.update(VectorClock.empty, 'a', 'v2');
+    expect(withSiblings.values()).toEqual(['v2', 'v1']);
+    expect(withSiblings.join().toString()).toBe('{"a":2}');
     // A writer that saw only v1 replaces only v1. A plain version vector would have dropped v2 or kept v1.
-    expect(both.update(first.join(), 'a', 'v3').values()).toEqual(['v3', 'v2']);
-    expect(both.update(both.join(), 'b', 'v4').values()).toEqual(['v4']);
+    expect(withSiblings.update(first.join(), 'a', 'v3').values()).toEqual(['v3', 'v2']);
+    expect(withSiblings.update(withSiblings.join(), 'b', 'v4').values()).toEqual(['v4']);
   });
 
   test('malformed bytes, too many values and too many ids are rejected with an error code (DV5)', () => {

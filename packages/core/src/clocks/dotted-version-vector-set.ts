@@ -11,9 +11,9 @@ import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
-import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
+import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
-const SET = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
+const SET_VALIDATOR = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
 
 /** Maximum number of concurrent values per id. Otherwise a client that never reads could add values forever. */
 export const MAX_SIBLINGS_PER_ID = 1024;
@@ -50,10 +50,10 @@ export class DottedVersionVectorSet<Value> {
    * other values are kept. Throws `InvalidMemberId`, `ClockLimit`, `SiblingLimit`, `ClockOverflow`.
    */
   update(context: VectorClock, id: string, value: Value): DottedVersionVectorSet<Value> {
-    checkArgument(CLOCK, context, 'context', "set.update(set.join(), 'alice', value)");
+    checkArgument(CLOCK_VALIDATOR, context, 'context', "set.update(set.join(), 'alice', value)");
     checkMemberId(id);
     const pruned = this.discard(context);
-    const { count, values } = pruned.#entry(id);
+    const { count, values } = pruned.#getEntry(id);
     if (count === Number.MAX_SAFE_INTEGER) {
       throw new PolderError('ClockOverflow', `the dots of ${id} are used up: give the member a new incarnation`);
     }
@@ -69,22 +69,22 @@ export class DottedVersionVectorSet<Value> {
 
   /** Merges two replicas. A value is dropped only if one of the replicas knows that it was superseded. */
   sync(other: DottedVersionVectorSet<Value>): DottedVersionVectorSet<Value> {
-    checkArgument(SET, other, 'other', 'set.sync(other)');
+    checkArgument(SET_VALIDATOR, other, 'other', 'set.sync(other)');
     return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, other.#entries, syncEntries));
   }
 
   /** Returns the set without the values that `context` covers. The result's version vector includes `context`. */
   discard(context: VectorClock): DottedVersionVectorSet<Value> {
-    checkArgument(CLOCK, context, 'context', 'set.discard(other.join())');
+    checkArgument(CLOCK_VALIDATOR, context, 'context', 'set.discard(other.join())');
     const covered = context.entries().map(([id, count]): Entry<Value> => ({ id, count, values: [] }));
     return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, covered, syncEntries));
   }
 
   /** Whether this set knows everything in `other`, so that merging would change nothing. */
   includes(other: DottedVersionVectorSet<Value>): boolean {
-    checkArgument(SET, other, 'other', 'set.includes(other)');
+    checkArgument(SET_VALIDATOR, other, 'other', 'set.includes(other)');
     return other.#entries.every(({ id, count, values }) => {
-      const ownEntry = this.#entry(id);
+      const ownEntry = this.#getEntry(id);
       return ownEntry.count >= count && ownEntry.count - ownEntry.values.length >= count - values.length;
     });
   }
@@ -144,7 +144,7 @@ export class DottedVersionVectorSet<Value> {
     return new DottedVersionVectorSet(entries);
   }
 
-  #entry(id: string): Entry<Value> {
+  #getEntry(id: string): Entry<Value> {
     return this.#entries.find((entry) => entry.id === id) ?? { id, count: 0, values: [] };
   }
 }

@@ -50,19 +50,20 @@ describe('the clock', () => {
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(20), (steps, maxDriftMs) => {
         const clock = new HybridClock({ maxDriftMs });
         let rejections = 0;
-        for (const each of steps) {
+        for (const action of steps) {
           const before = clock.last;
-          const remote = each.type === 'receive' ? each.remote : HYBRID_TIME_ZERO;
-          const reading = each.type === 'send' ? clock.send(each.physicalMs) : clock.receive(remote, each.physicalMs);
+          const remote = action.type === 'receive' ? action.remote : HYBRID_TIME_ZERO;
+          const reading =
+            action.type === 'send' ? clock.send(action.physicalMs) : clock.receive(remote, action.physicalMs);
           if (reading.type === 'drift') {
             rejections++;
             expect(reading.aheadMs).toBeGreaterThan(maxDriftMs);
             expect(clock.last).toEqual(before);
           } else {
             expect(compareHybridTimes(reading.time, before)).toBeGreaterThan(0);
-            if (each.type === 'receive') expect(compareHybridTimes(reading.time, remote)).toBeGreaterThan(0);
-            expect(reading.time.physicalMs).toBeGreaterThanOrEqual(each.physicalMs);
-            expect(reading.time.physicalMs - each.physicalMs).toBeLessThanOrEqual(maxDriftMs);
+            if (action.type === 'receive') expect(compareHybridTimes(reading.time, remote)).toBeGreaterThan(0);
+            expect(reading.time.physicalMs).toBeGreaterThanOrEqual(action.physicalMs);
+            expect(reading.time.physicalMs - action.physicalMs).toBeLessThanOrEqual(maxDriftMs);
             expect(clock.last).toEqual(reading.time);
           }
         }

@@ -10,13 +10,16 @@ import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 
-const OPTIONS = openFields({ maxDriftMs: COUNT }, 'maxDriftMs');
-const TIME = createValidator((value) => isHybridTime(value as HybridTime), 'a hybrid time, { physicalMs, logical }');
-const PHYSICAL_MS = createValidator(
+const OPTIONS_VALIDATOR = openFields({ maxDriftMs: COUNT }, 'maxDriftMs');
+const TIME_VALIDATOR = createValidator(
+  (value) => isHybridTime(value as HybridTime),
+  'a hybrid time, { physicalMs, logical }',
+);
+const PHYSICAL_MS_VALIDATOR = createValidator(
   (value) => isPhysicalMs(value as number),
   'a whole number of milliseconds below 2^48',
 );
-const PACKED = createValidator((value) => typeof value === 'bigint', 'a bigint');
+const BIGINT_VALIDATOR = createValidator((value) => typeof value === 'bigint', 'a bigint');
 
 /** A hybrid timestamp: 48 bits of milliseconds (enough until the year 10889) and a 16-bit logical counter. */
 export interface HybridTime {
@@ -53,7 +56,7 @@ export class HybridClock {
   #rejectedReceives = 0;
 
   constructor(options: HybridClockOptions) {
-    checkArgument(OPTIONS, options, 'options', 'new HybridClock({ maxDriftMs: 500 })');
+    checkArgument(OPTIONS_VALIDATOR, options, 'options', 'new HybridClock({ maxDriftMs: 500 })');
     this.#maxDriftMs = options.maxDriftMs;
   }
 
@@ -84,7 +87,7 @@ export class HybridClock {
 
   /** Returns the time of a receive event: later than `remote` and than all earlier times of this clock. */
   receive(remote: HybridTime, physicalMs: number): HybridReading {
-    checkArgument(TIME, remote, 'remote', 'clock.receive(reading.time, Date.now())');
+    checkArgument(TIME_VALIDATOR, remote, 'remote', 'clock.receive(reading.time, Date.now())');
     const latest = compareHybridTimes(remote, this.#last) > 0 ? remote : this.#last;
     const reading = this.#advance(latest, physicalMs);
     if (reading.type === 'drift') this.#rejectedReceives++;
@@ -108,7 +111,12 @@ export class HybridClock {
    * the new time is physical time or the successor of `latest`.
    */
   #advance(latest: HybridTime, physicalMs: number): HybridReading {
-    checkArgument(PHYSICAL_MS, physicalMs, 'physicalMs', 'clock.send(Date.now()), or clock.receive(time, Date.now())');
+    checkArgument(
+      PHYSICAL_MS_VALIDATOR,
+      physicalMs,
+      'physicalMs',
+      'clock.send(Date.now()), or clock.receive(time, Date.now())',
+    );
     // Physical time itself cannot be too far ahead.
     if (physicalMs > latest.physicalMs) return this.#accept({ physicalMs, logical: 0 });
     const aheadMs = latest.physicalMs + (latest.logical === MAX_LOGICAL ? 1 : 0) - physicalMs;
@@ -125,7 +133,7 @@ export class HybridClock {
 
 /** Returns the next time. A full counter carries into the milliseconds. Throws `ClockOverflow` after the last time. */
 export function successorOf(time: HybridTime): HybridTime {
-  checkArgument(TIME, time, 'time', 'successorOf(reading.time)');
+  checkArgument(TIME_VALIDATOR, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };
   if (time.physicalMs === MAX_PHYSICAL_MS) {
     throw new PolderError(
@@ -139,20 +147,21 @@ export function successorOf(time: HybridTime): HybridTime {
 /** Returns a negative number if `a` is earlier, 0 if both are equal. */
 export function compareHybridTimes(a: HybridTime, b: HybridTime): number {
   if (typeof a?.logical !== 'number' || typeof b?.logical !== 'number') {
-    for (const time of [a, b]) checkArgument(TIME, time, 'each time', 'compareHybridTimes(first.time, second.time)');
+    for (const time of [a, b])
+      checkArgument(TIME_VALIDATOR, time, 'each time', 'compareHybridTimes(first.time, second.time)');
   }
   return a.physicalMs - b.physicalMs || a.logical - b.logical;
 }
 
 /** Packs a time into a 64-bit integer that sorts in the same order as the times. */
 export function packHybridTime(time: HybridTime): bigint {
-  checkArgument(TIME, time, 'time', 'packHybridTime(reading.time)');
+  checkArgument(TIME_VALIDATOR, time, 'time', 'packHybridTime(reading.time)');
   return (BigInt(time.physicalMs) << 16n) | BigInt(time.logical);
 }
 
 /** Throws `MalformedHybridTime` unless `packed` is an unsigned 64-bit integer. */
 export function unpackHybridTime(packed: bigint): HybridTime {
-  checkArgument(PACKED, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
+  checkArgument(BIGINT_VALIDATOR, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
   if (packed < 0n || packed > 0xffff_ffff_ffff_ffffn) {
     throw new PolderError(
       'MalformedHybridTime',

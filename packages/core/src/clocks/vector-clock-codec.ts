@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId, MAX_MEMBER_ID_BYTES } from './member-id.ts';
 import { Membership } from './membership.ts';
-import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
+import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
 /** Maximum length of a clock as text: enough for the largest clock with the longest ids, but quick to parse. */
 export const MAX_CLOCK_TEXT_LENGTH = 2 * MAX_CLOCK_MEMBERS * (MAX_MEMBER_ID_BYTES + 20);
@@ -73,7 +73,7 @@ function internMembership(ids: readonly string[]): Membership {
 }
 
 export function encodeVectorClock(clock: VectorClock): Uint8Array {
-  checkArgument(CLOCK, clock, 'clock', 'encodeVectorClock(clock)');
+  checkArgument(CLOCK_VALIDATOR, clock, 'clock', 'encodeVectorClock(clock)');
   const writer = new ByteWriter(8 + clock.size * 20);
   writeVectorClock(writer, clock);
   return writer.finish();
@@ -86,7 +86,7 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
  */
 export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
-  if (known !== undefined) checkArgument(CLOCK, known, 'known', 'decodeVectorClock(bytes, ownClock)');
+  if (known !== undefined) checkArgument(CLOCK_VALIDATOR, known, 'known', 'decodeVectorClock(bytes, ownClock)');
   const fastResult = known === undefined ? null : decodeWithMembership(bytes, known.membership);
   if (fastResult !== null) return fastResult;
   const reader = new ByteReader(bytes);

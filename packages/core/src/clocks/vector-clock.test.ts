@@ -35,9 +35,9 @@ const clock = fc
   .map(([counts, useTicks]) => [counts, useTicks ? buildByTicks(counts) : VectorClock.from(counts)] as const);
 
 function buildByTicks(counts: Model): VectorClock {
-  let built = VectorClock.empty;
-  for (const [key, count] of counts) for (let i = 0; i < count; i++) built = built.tick(key);
-  return built;
+  let result = VectorClock.empty;
+  for (const [key, count] of counts) for (let i = 0; i < count; i++) result = result.tick(key);
+  return result;
 }
 
 /** Reference implementation: compares component by component, treating a missing member as 0. */
@@ -48,7 +48,7 @@ function modelCompare(a: Model, b: Model): Causality {
   return less ? (greater ? 'concurrent' : 'before') : greater ? 'after' : 'equal';
 }
 
-function catchCode(action: () => unknown): string {
+function catchErrorCode(action: () => unknown): string {
   try {
     action();
     return 'nothing thrown';
@@ -123,9 +123,9 @@ describe('merge and tick', () => {
 
   test('a tick gives a later clock with one more event of one member (VC4)', () => {
     fc.assert(
-      fc.property(clock, id, ([counts, built], key) => {
-        const ticked = built.tick(key);
-        expect(built.compare(ticked)).toBe('before');
+      fc.property(clock, id, ([counts, original], key) => {
+        const ticked = original.tick(key);
+        expect(original.compare(ticked)).toBe('before');
         for (const each of TRICKY_IDS) expect(ticked.get(each)).toBe((counts.get(each) ?? 0) + (each === key ? 1 : 0));
       }),
     );
@@ -145,27 +145,27 @@ describe('merge and tick', () => {
   });
 
   test('a new member spreads to other clocks through merges, even indirectly (S10)', () => {
-    const joined = VectorClock.empty.tick('d');
-    const a = VectorClock.empty.tick('a').merge(joined).tick('a');
+    const newMemberClock = VectorClock.empty.tick('d');
+    const a = VectorClock.empty.tick('a').merge(newMemberClock).tick('a');
     const b = VectorClock.empty.tick('b').tick('b').merge(a).tick('b');
     expect(b.get('d')).toBe(1);
-    expect(joined.compare(b)).toBe('before');
-    expect(joined.tick('d').compare(b)).toBe('concurrent');
+    expect(newMemberClock.compare(b)).toBe('before');
+    expect(newMemberClock.tick('d').compare(b)).toBe('concurrent');
   });
 });
 
 describe('hostile and impossible input', () => {
   test('ids such as __proto__ are ordinary ids in every encoding, and pollute no prototype (C3)', () => {
-    const built = buildByTicks(new Map(TRICKY_IDS.map((key, i) => [key, i + 1])));
-    TRICKY_IDS.forEach((key, i) => expect(built.get(key)).toBe(i + 1));
-    expect(built.size).toBe(TRICKY_IDS.length);
+    const original = buildByTicks(new Map(TRICKY_IDS.map((key, i) => [key, i + 1])));
+    TRICKY_IDS.forEach((key, i) => expect(original.get(key)).toBe(i + 1));
+    expect(original.size).toBe(TRICKY_IDS.length);
     for (const copy of [
-      decodeVectorClock(encodeVectorClock(built)),
-      parseVectorClock(built.toString()),
-      parseVectorClock(JSON.stringify(built)),
-      VectorClock.fromJson(built.toJSON()),
+      decodeVectorClock(encodeVectorClock(original)),
+      parseVectorClock(original.toString()),
+      parseVectorClock(JSON.stringify(original)),
+      VectorClock.fromJson(original.toJSON()),
     ]) {
-      expect(copy.compare(built)).toBe('equal');
+      expect(copy.compare(original)).toBe('equal');
     }
     expect(VectorClock.empty.get('constructor')).toBe(0);
     expect(({} as Record<string, unknown>)['10']).toBeUndefined();
@@ -194,18 +194,18 @@ describe('hostile and impossible input', () => {
       return writer.finish();
     };
     expect(decodeVectorClock(encodePairs(['a', 1], ['b', 2])).toString()).toBe('{"a":1,"b":2}');
-    expect(catchCode(() => decodeVectorClock(encodePairs(['b', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(encodePairs(['a', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(encodePairs(['a', 0])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(encodePairs(['', 1])))).toBe('MalformedClock');
-    expect(catchCode(() => decodeVectorClock(encodePairs(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
-    expect(catchCode(() => decodeVectorClock(Uint8Array.of(0, 0)))).toBe('MalformedBytes');
+    expect(catchErrorCode(() => decodeVectorClock(encodePairs(['b', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchErrorCode(() => decodeVectorClock(encodePairs(['a', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchErrorCode(() => decodeVectorClock(encodePairs(['a', 0])))).toBe('MalformedClock');
+    expect(catchErrorCode(() => decodeVectorClock(encodePairs(['', 1])))).toBe('MalformedClock');
+    expect(catchErrorCode(() => decodeVectorClock(encodePairs(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => decodeVectorClock(Uint8Array.of(0, 0)))).toBe('MalformedBytes');
     const oversized = new ByteWriter();
     oversized.varint(MAX_CLOCK_MEMBERS + 1);
-    expect(catchCode(() => decodeVectorClock(oversized.finish()))).toBe('ClockLimit');
+    expect(catchErrorCode(() => decodeVectorClock(oversized.finish()))).toBe('ClockLimit');
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (hostile) => {
-        const code = catchCode(() => decodeVectorClock(hostile));
+        const code = catchErrorCode(() => decodeVectorClock(hostile));
         expect(['nothing thrown', 'MalformedBytes', 'MalformedClock', 'InvalidMemberId', 'ClockLimit']).toContain(code);
       }),
       { numRuns: 1000 },
@@ -250,31 +250,31 @@ describe('hostile and impossible input', () => {
       '{"a":1e99}',
     ]) {
       expect(
-        catchCode(() => parseVectorClock(json)),
+        catchErrorCode(() => parseVectorClock(json)),
         json,
       ).toBe('MalformedClock');
     }
-    expect(catchCode(() => parseVectorClock('{"":1}'))).toBe('InvalidMemberId');
-    expect(catchCode(() => parseVectorClock('{"\\ud800":1}'))).toBe('InvalidMemberId');
-    expect(catchCode(() => parseVectorClock(' '.repeat(MAX_CLOCK_TEXT_LENGTH + 1)))).toBe('ClockLimit');
+    expect(catchErrorCode(() => parseVectorClock('{"":1}'))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => parseVectorClock('{"\\ud800":1}'))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => parseVectorClock(' '.repeat(MAX_CLOCK_TEXT_LENGTH + 1)))).toBe('ClockLimit');
     // Properties of a prototype are not counts.
     expect(VectorClock.fromJson(Object.create({ a: 1 })).size).toBe(0);
   });
 
   test('too many members, an invalid id and a count overflow are rejected with an error code (VC8)', () => {
     const full = VectorClock.from(Array.from({ length: MAX_CLOCK_MEMBERS }, (_, i) => [`m${i}`, 1] as const));
-    expect(catchCode(() => full.tick('one more'))).toBe('ClockLimit');
-    expect(catchCode(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');
-    expect(catchCode(() => VectorClock.from([...full.entries(), ['one more', 1]]))).toBe('ClockLimit');
+    expect(catchErrorCode(() => full.tick('one more'))).toBe('ClockLimit');
+    expect(catchErrorCode(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');
+    expect(catchErrorCode(() => VectorClock.from([...full.entries(), ['one more', 1]]))).toBe('ClockLimit');
     expect(full.tick('m7').get('m7')).toBe(2);
     expect(decodeVectorClock(encodeVectorClock(full)).compare(full)).toBe('equal');
-    expect(catchCode(() => VectorClock.empty.tick(''))).toBe('InvalidMemberId');
-    expect(catchCode(() => VectorClock.empty.tick('é'.repeat(128)))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => VectorClock.empty.tick(''))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => VectorClock.empty.tick('é'.repeat(128)))).toBe('InvalidMemberId');
     expect(VectorClock.empty.tick('é'.repeat(127)).size).toBe(1);
-    expect(catchCode(() => VectorClock.empty.tick('\udc00'))).toBe('InvalidMemberId');
-    expect(catchCode(() => VectorClock.from([['a', Number.MAX_SAFE_INTEGER]]).tick('a'))).toBe('ClockOverflow');
+    expect(catchErrorCode(() => VectorClock.empty.tick('\udc00'))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => VectorClock.from([['a', Number.MAX_SAFE_INTEGER]]).tick('a'))).toBe('ClockOverflow');
     expect(
-      catchCode(() =>
+      catchErrorCode(() =>
         VectorClock.from([
           ['a', 1],
           ['a', 2],
@@ -284,11 +284,11 @@ describe('hostile and impossible input', () => {
   });
 
   test('the largest clock with the longest ids fits within the text length limit (VC8)', () => {
-    const longest = Array.from(
+    const longestIds = Array.from(
       { length: MAX_CLOCK_MEMBERS },
       (_, i) => `${String(i).padStart(4, '0')}${'"'.repeat(251)}`,
     );
-    const largest = VectorClock.from(longest.map((each) => [each, Number.MAX_SAFE_INTEGER] as const));
+    const largest = VectorClock.from(longestIds.map((each) => [each, Number.MAX_SAFE_INTEGER] as const));
     expect(parseVectorClock(largest.toString()).compare(largest)).toBe('equal');
   });
 });

@@ -20,7 +20,7 @@ export type Causality = 'before' | 'after' | 'equal' | 'concurrent';
 
 export const MAX_CLOCK_MEMBERS = 1024;
 
-export const CLOCK = objectWith('a VectorClock', 'tick', 'entries');
+export const CLOCK_VALIDATOR = objectWith('a VectorClock', 'tick', 'entries');
 const CREATE_USAGE = "VectorClock.empty.tick('alice'), or VectorClock.from([['alice', 2], ['bob', 1]])";
 const FROM_USAGE = "VectorClock.from([['alice', 2]]), or VectorClock.fromJson({ alice: 2 })";
 const NO_MEMBERS = new Membership([]);
@@ -196,8 +196,8 @@ export class VectorClock {
   #compareSlow(other: VectorClock): Causality {
     const mine = this.#membership.ids;
     const theirs = other.#membership.ids;
-    let less = false;
-    let greater = false;
+    let hasLowerCount = false;
+    let hasHigherCount = false;
     let i = 0;
     let j = 0;
     while (i < mine.length && j < theirs.length) {
@@ -205,18 +205,18 @@ export class VectorClock {
       const b = theirs[j] as string;
       if (a === b) {
         const difference = (this.slotCounts[i++] as number) - (other.slotCounts[j++] as number);
-        if (difference < 0) less = true;
-        else if (difference > 0) greater = true;
+        if (difference < 0) hasLowerCount = true;
+        else if (difference > 0) hasHigherCount = true;
       } else if (a < b) {
-        greater = true;
+        hasHigherCount = true;
         i++;
       } else {
-        less = true;
+        hasLowerCount = true;
         j++;
       }
-      if (less && greater) return 'concurrent';
+      if (hasLowerCount && hasHigherCount) return 'concurrent';
     }
-    return toCausality(less || j < theirs.length, greater || i < mine.length);
+    return toCausality(hasLowerCount || j < theirs.length, hasHigherCount || i < mine.length);
   }
 
   #mergeSlow(other: VectorClock): VectorClock {
@@ -270,9 +270,9 @@ function compareCounts(mine: readonly number[], theirs: readonly number[]): Caus
   return findFirstLowerSlot(mine, theirs, slot) === mine.length ? 'after' : 'concurrent';
 }
 
-function toCausality(less: boolean, greater: boolean): Causality {
-  if (less) return greater ? 'concurrent' : 'before';
-  return greater ? 'after' : 'equal';
+function toCausality(hasLowerCount: boolean, hasHigherCount: boolean): Causality {
+  if (hasLowerCount) return hasHigherCount ? 'concurrent' : 'before';
+  return hasHigherCount ? 'after' : 'equal';
 }
 
 function checkMemberCount(count: number): void {

@@ -24,7 +24,7 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   readonly clusterIdentity: ClusterIdentity;
   readonly registration: Registration<Message>;
   readonly classifySender: (from: number, directory: number) => SenderStatus;
-  readonly leader: () => number;
+  readonly getLeader: () => number;
   /** The message types that only leaders send. */
   readonly leaderTypes: readonly Message['type'][];
   /**
@@ -48,21 +48,21 @@ export class Admission<Message extends { readonly type: string }> {
 
   /** Returns the message if the replica must handle it, otherwise null. */
   admit({ from, directory, cluster, message }: ReceiveEvent<Message | RejectionMessage>): Message | null {
-    const { context, clusterIdentity, registration, classifySender, leader, leaderTypes, voterTypes, transferType } =
+    const { context, clusterIdentity, registration, classifySender, getLeader, leaderTypes, voterTypes, transferType } =
       this.#options;
     if (isNotAMember(message)) {
       clusterIdentity.onNotAMember(from, message, cluster);
       return null;
     }
     const isFromLeader = leaderTypes.includes(message.type) || message.type === 'removed';
-    const status = clusterIdentity.accepts(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
+    const status = clusterIdentity.acceptsMessage(from, cluster, isFromLeader) ? classifySender(from, directory) : null;
     if (status !== null && message.type === 'removed') {
       if (status === 'heard' && registration.acceptsDirectory(from, directory))
         context.emit(stopAsRemovedEffect(context.member));
       return null;
     }
     // A leader that removed itself transfers leadership. The transfer request may arrive after the removal entry.
-    const isFinalTransfer = message.type === transferType && from === leader();
+    const isFinalTransfer = message.type === transferType && from === getLeader();
     if (status === null || (status === 'unclaimed' && !voterTypes.includes(message.type)))
       clusterIdentity.reject(from, directory, cluster);
     else if (status === 'removed' && !isFinalTransfer) context.send(from, { type: 'removed' });

@@ -8,7 +8,7 @@ import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent
  */
 export const ELECTION_US = 1_000_000;
 export const HEARTBEAT_US = 100_000;
-export const PROPOSAL_US = 5_000_000;
+export const PROPOSAL_TIMEOUT_US = 5_000_000;
 
 type Typed = { readonly type: string };
 type OfType<Union extends Typed, T extends Union['type']> = Extract<Union, { type: T }>;
@@ -35,12 +35,12 @@ export function entry(index: number, term: number, command = ''): Entry {
 export abstract class Bench<Message extends Typed> {
   readonly member: number;
   readonly members: readonly number[];
-  readonly others: readonly number[];
+  readonly peers: readonly number[];
   readonly effects: Effect<Message>[] = [];
   nowUs = 0;
   /** The write sequence number of the latest `persist` effect. */
-  lastMark = 0;
-  readonly #create: (outbox: Outbox<Message>) => Replica<Message>;
+  lastWriteSeq = 0;
+  readonly #replicaFactory: (outbox: Outbox<Message>) => Replica<Message>;
   #replica: Replica<Message>;
 
   constructor(
@@ -49,16 +49,16 @@ export abstract class Bench<Message extends Typed> {
   ) {
     this.member = member;
     this.members = Array.from({ length: members }, (_, i) => i + 1);
-    this.others = this.members.filter((other) => other !== member);
-    this.#create = (outbox) => create(member, this.members, outbox);
+    this.peers = this.members.filter((other) => other !== member);
+    this.#replicaFactory = (outbox) => create(member, this.members, outbox);
     this.#replica = this.#createReplica();
   }
 
   #createReplica(): Replica<Message> {
-    return this.#create({
+    return this.#replicaFactory({
       put: (effect) => {
         this.effects.push(effect);
-        if (effect.type === 'persist') this.lastMark = effect.mark;
+        if (effect.type === 'persist') this.lastWriteSeq = effect.mark;
       },
     });
   }
@@ -89,7 +89,7 @@ export abstract class Bench<Message extends Typed> {
     return this.step({ type: 'tick' });
   }
 
-  confirmPersisted(mark = this.lastMark): Effect<Message>[] {
+  confirmPersisted(mark = this.lastWriteSeq): Effect<Message>[] {
     return this.step({ type: 'persisted', mark });
   }
 

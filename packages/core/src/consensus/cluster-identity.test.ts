@@ -70,10 +70,10 @@ const BINDINGS = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);
 const bindingsWith = (cluster: number): ReadonlyMap<number, number> => new Map([...BINDINGS, [0, cluster]]);
 const notAMember = { type: 'stranger', directory: directoryOf(1), number: 4 } as const;
 /** Returns two tentative ids of clusters that were bootstrapped with this member list. */
-const tentativeIds = (members: readonly number[]): { readonly ours: number; readonly another: number } => {
-  const leader = new RaftBench({ members: members.length }).lead();
-  const ours = leader.status().cluster ?? 0;
-  return { ours, another: ours + 1 };
+const tentativeIds = (members: readonly number[]): { readonly ownId: number; readonly rivalId: number } => {
+  const leader = new RaftBench({ members: members.length }).becomeLeader();
+  const ownId = leader.status().cluster ?? 0;
+  return { ownId, rivalId: ownId + 1 };
 };
 
 describe.each([
@@ -87,8 +87,8 @@ describe.each([
   const startRegistered = (): Subject => start({ directories: new Map(BINDINGS) });
 
   it('rejects and warns about a leader of another cluster, even one with the same members (RI36, PI22)', () => {
-    const { ours, another } = tentativeIds([1, 2, 3]);
-    const [own, foreign] = [ours, another].map((tentative) => tentative % 2 ** 48) as [number, number];
+    const { ownId, rivalId } = tentativeIds([1, 2, 3]);
+    const [own, foreign] = [ownId, rivalId].map((tentative) => tentative % 2 ** 48) as [number, number];
     for (const cluster of [foreign, 7]) {
       const subject = startMember(own);
       const effects = subject.receiveFromLeader(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
@@ -122,24 +122,24 @@ describe.each([
   });
 
   it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {
-    const { ours, another } = tentativeIds([1, 2, 3]);
+    const { ownId, rivalId } = tentativeIds([1, 2, 3]);
     const subject = startRegistered();
-    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
+    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], ownId);
     const records = effectsOfType(subject.effects, 'persist').map(({ record }) => record);
     const identityRecordIndex = records.findIndex(({ type }) => type === 'directory');
-    expect(records[identityRecordIndex]).toEqual({ type: 'directory', member: 0, directory: ours });
+    expect(records[identityRecordIndex]).toEqual({ type: 'directory', member: 0, directory: ownId });
     expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(
       identityRecordIndex,
     );
     // A competing bootstrap leader may still win.
-    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
-    expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: another });
+    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3], 8)], rivalId);
+    expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: rivalId });
   });
 
   it('ignores a bootstrap with a different member list once it has an entry (RI36, PI22)', () => {
     const subject = startRegistered();
-    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ours);
-    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ours);
+    subject.receiveFromLeader(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ownId);
+    subject.receiveFromLeader(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ownId);
     expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
   });
 
@@ -148,20 +148,20 @@ describe.each([
     const effects = subject.receive(2, notAMember, 7);
     expect(effectsOfType(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
     const records = persistEffects(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
-    for (const waiting of [subject, startBlank(new Map(records))]) {
-      expect(effectsOfType(waiting.effects, 'waits')).toHaveLength(1);
-      const effectCountBefore = waiting.effects.length;
-      for (let i = 0; i < 50; i++) waiting.bench.advanceClock(HEARTBEAT_US);
-      waiting.bench.confirmPersisted();
+    for (const waitingMember of [subject, startBlank(new Map(records))]) {
+      expect(effectsOfType(waitingMember.effects, 'waits')).toHaveLength(1);
+      const effectCountBefore = waitingMember.effects.length;
+      for (let i = 0; i < 50; i++) waitingMember.bench.advanceClock(HEARTBEAT_US);
+      waitingMember.bench.confirmPersisted();
       expect(
-        effectsOfType(waiting.effects.slice(effectCountBefore), 'send'),
+        effectsOfType(waitingMember.effects.slice(effectCountBefore), 'send'),
         'a waiting member sends no messages',
       ).toEqual([]);
-      expect(waiting.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
-      waiting.receiveFromLeader(2, 3, [], 8);
-      expect(waiting.bench.status().leader, 'the leader of a third cluster').toBe(0);
-      waiting.receiveFromLeader(2, 3, [], 7);
-      expect(waiting.bench.status().leader).toBe(2);
+      expect(waitingMember.bench.status()).toMatchObject({ role: 'follower', term: 0, configuration: { members: [] } });
+      waitingMember.receiveFromLeader(2, 3, [], 8);
+      expect(waitingMember.bench.status().leader, 'the leader of a third cluster').toBe(0);
+      waitingMember.receiveFromLeader(2, 3, [], 7);
+      expect(waitingMember.bench.status().leader).toBe(2);
     }
   });
 
@@ -186,6 +186,6 @@ describe.each([
     expect(sendEffects(repliesFrom(startMember(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryOf(5), number: 4 } },
     ]);
-    expect(repliesFrom(startMember(tentativeIds([1, 2, 3]).ours)), 'another cluster may still prevail').toEqual([]);
+    expect(repliesFrom(startMember(tentativeIds([1, 2, 3]).ownId)), 'another cluster may still prevail').toEqual([]);
   });
 });

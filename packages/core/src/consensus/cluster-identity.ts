@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
-import { type Archive, Archived, list, sortedSet, varint } from './codecs.ts';
+import { Archivable, type Archive, list, sortedSet, varint } from './codecs.ts';
 import { isUnclaimed, memberOf } from './configuration.ts';
 import type { Configuration } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
@@ -29,7 +29,7 @@ const TENTATIVE = ID_RANGE;
 /** Placeholder for the cluster id of a member that has not read its log yet. */
 export const CLUSTER_ID_UNREAD = TENTATIVE;
 /** Flag for the id of an existing cluster that this member is waiting to join. */
-const AWAITED = 2 * ID_RANGE;
+const AWAITING_JOIN = 2 * ID_RANGE;
 /**
  * The log stores the cluster id as the directory binding of member 0. Earlier releases read that record and ignore it.
  */
@@ -61,11 +61,11 @@ export interface ClusterIdentityOptions {
  * Several members may start to bootstrap concurrently. The consensus protocol lets one of them win, but only among
  * members that were started with the same list. So a member that has an entry ignores founders with another list.
  */
-export class ClusterIdentity extends Archived {
+export class ClusterIdentity extends Archivable {
   readonly #context: ReplicaContext<NotAMemberMessage>;
   readonly #options: ClusterIdentityOptions;
   /** The cluster id. 0 if there is none yet, or if the leader runs an earlier release and did not send it. */
-  #cluster = 0;
+  #clusterId = 0;
   /** The cluster id in the log, with its flags. */
   #persistedId = 0;
   /** Peers from other clusters that this member has already warned about. */
@@ -82,16 +82,16 @@ export class ClusterIdentity extends Archived {
     this.#persistedId = directories.get(CLUSTER_RECORD) ?? 0;
     // A bootstrap attempt is void if its first entry was lost.
     const isVoid = this.#persistedId >= TENTATIVE && !this.isAwaitingJoin && !this.#isBootstrapped;
-    this.#cluster = isVoid ? 0 : this.#persistedId % ID_RANGE;
+    this.#clusterId = isVoid ? 0 : this.#persistedId % ID_RANGE;
     // A single-member cluster from an earlier release can still get an id, because no peer has its entries.
-    if (this.#cluster === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
-      this.generate();
+    if (this.#clusterId === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
+      this.generateId();
     if (this.isAwaitingJoin) this.#startWaiting(0, 0);
   }
 
   /** Whether this member was started to bootstrap a cluster that already exists, and waits to be added to it. */
   get isAwaitingJoin(): boolean {
-    return this.#persistedId >= AWAITED && !this.#isBootstrapped;
+    return this.#persistedId >= AWAITING_JOIN && !this.#isBootstrapped;
   }
 
   get #isBootstrapped(): boolean {
@@ -101,50 +101,50 @@ export class ClusterIdentity extends Archived {
   /** The cluster id that this member sends in its frames, with the TENTATIVE flag. 0 if it has none yet. */
   get advertisedId(): number {
     if (!this.#isBootstrapped) return 0;
-    return this.#cluster === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
+    return this.#clusterId === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
   }
 
   get #flaggedId(): number {
-    return this.#isFinal ? this.#cluster : this.#cluster + TENTATIVE;
+    return this.#isFinal ? this.#clusterId : this.#clusterId + TENTATIVE;
   }
 
   get #isFinal(): boolean {
     return (
-      this.#cluster !== 0 && (this.#persistedId === this.#cluster || this.#options.bootstrapState() === 'committed')
+      this.#clusterId !== 0 && (this.#persistedId === this.#clusterId || this.#options.bootstrapState() === 'committed')
     );
   }
 
   /** Generates the cluster id. The first leader must call this before it appends the initial configuration. */
-  generate(): void {
+  generateId(): void {
     if (this.#isFinal) return;
     const checksum = memberListChecksum(this.#options.configuration().members.map(({ id }) => id));
-    this.#cluster =
+    this.#clusterId =
       (checksum % (ID_RANGE / DIRECTORY_RANGE)) * DIRECTORY_RANGE + (this.#options.directory % DIRECTORY_RANGE);
   }
 
   /** Sets a new cluster id, when this member forces a new cluster after a permanent loss of quorum. */
   reset(cluster: number): void {
     assert(cluster > 0 && cluster < LEGACY_ID, 'the cluster id is in the valid range');
-    this.#cluster = cluster;
+    this.#clusterId = cluster;
     this.#write(cluster);
   }
 
   /** Must be called after this member has committed an entry as leader. */
   onCommittedAsLeader(): void {
-    if (this.#cluster === 0) this.#cluster = LEGACY_ID;
+    if (this.#clusterId === 0) this.#clusterId = LEGACY_ID;
   }
 
   /**
    * Adopts the leader's cluster id. Must be called when this member's log starts with that leader's entries, or is
    * about to.
    */
-  follow(senderCluster: number | undefined): void {
-    if (senderCluster !== undefined && !this.#isFinal) this.#cluster = senderCluster % ID_RANGE;
+  adoptLeaderId(senderCluster: number | undefined): void {
+    if (senderCluster !== undefined && !this.#isFinal) this.#clusterId = senderCluster % ID_RANGE;
   }
 
   /** Must be called when a leader sends its snapshot. */
-  followSnapshot(senderCluster: number | undefined): void {
-    this.follow(senderCluster);
+  adoptSnapshotId(senderCluster: number | undefined): void {
+    this.adoptLeaderId(senderCluster);
     // A waiting member must still wait after a restart if the snapshot transfer never completes.
     if (!this.isAwaitingJoin) this.persistId();
   }
@@ -154,7 +154,7 @@ export class ClusterIdentity extends Archived {
    * cluster id.
    */
   persistId(): void {
-    if (this.#cluster !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
+    if (this.#clusterId !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
   }
 
   #write(clusterId: number): void {
@@ -167,16 +167,16 @@ export class ClusterIdentity extends Archived {
    * `senderCluster` is undefined if the sender runs an earlier release; then only members of this configuration may
    * lead.
    */
-  accepts(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
-    if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#cluster || LEGACY_ID)) return true;
-    if (!this.#isBootstrapped) return senderCluster === undefined || this.#cluster === 0 || !isFromLeader;
+  acceptsMessage(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
+    if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#clusterId || LEGACY_ID)) return true;
+    if (!this.#isBootstrapped) return senderCluster === undefined || this.#clusterId === 0 || !isFromLeader;
     const isMember = memberOf(this.#options.configuration(), from) !== undefined;
     if (senderCluster === undefined) return isMember || !isFromLeader;
     if (!isMember) return false;
     if (senderCluster === 0) return !isFromLeader;
-    if (this.#cluster === 0) return true;
+    if (this.#clusterId === 0) return true;
     // Members that bootstrap from the same list must accept each other's messages, so that one of them can win.
-    const haveSameList = checksumBits(senderCluster) === checksumBits(this.#cluster);
+    const haveSameList = checksumBits(senderCluster) === checksumBits(this.#clusterId);
     return haveSameList && (!this.#isFinal || (!isFromLeader && senderCluster >= TENTATIVE));
   }
 
@@ -184,7 +184,7 @@ export class ClusterIdentity extends Archived {
   reject(from: number, directory: number, senderCluster: number | undefined): void {
     // During bootstrap the membership is not final. Earlier releases would not understand the reply.
     if (!this.#isFinal || senderCluster === undefined) return;
-    if (areDifferentClusters(senderCluster, this.#cluster)) this.#warnOnce(from);
+    if (areDifferentClusters(senderCluster, this.#clusterId)) this.#warnOnce(from);
     const configuration = this.#options.configuration();
     const reserved = memberOf(configuration, from);
     const number = reserved !== undefined && isUnclaimed(reserved) ? from : configuration.nextMember;
@@ -195,8 +195,8 @@ export class ClusterIdentity extends Archived {
     if (directory !== this.#options.directory || senderCluster === undefined) return;
     const isBootstrapping = !this.#isBootstrapped && this.#options.isInitialPeer(from);
     if (isBootstrapping && this.#options.isBlank()) {
-      this.#cluster = senderCluster % ID_RANGE;
-      this.#write(this.#cluster + AWAITED);
+      this.#clusterId = senderCluster % ID_RANGE;
+      this.#write(this.#clusterId + AWAITING_JOIN);
       this.#startWaiting(from, number);
     } else if (isBootstrapping || areDifferentClusters(senderCluster, this.advertisedId)) this.#warnOnce(from);
   }
@@ -214,7 +214,7 @@ export class ClusterIdentity extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#cluster = field(varint, this.#cluster);
+    this.#clusterId = field(varint, this.#clusterId);
     this.#persistedId = field(varint, this.#persistedId);
     this.#warnedPeers = field(sortedSet, this.#warnedPeers);
   }

@@ -41,7 +41,7 @@ export function json<T>(): Codec<T> {
 }
 
 /** An integer that may be negative. */
-export const signed: Codec<number> = {
+export const signedVarint: Codec<number> = {
   encode: (writer, value) => {
     writer.bool(value < 0);
     writer.varint(Math.abs(value));
@@ -146,14 +146,14 @@ export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFI
 }
 
 /** Encodes a value by converting it to and from another type. */
-export function converted<Value, Encoded>(
+export function convertingCodec<Value, Encoded>(
   codec: Codec<Encoded>,
-  write: (value: Value) => Encoded,
-  read: (encoded: Encoded) => Value,
+  toEncoded: (value: Value) => Encoded,
+  fromEncoded: (encoded: Encoded) => Value,
 ): Codec<Value> {
   return {
-    encode: (writer, value) => codec.encode(writer, write(value)),
-    decode: (reader) => read(codec.decode(reader)),
+    encode: (writer, value) => codec.encode(writer, toEncoded(value)),
+    decode: (reader) => fromEncoded(codec.decode(reader)),
   };
 }
 
@@ -287,32 +287,32 @@ function malformedError(problem: string): PolderError {
 export type Archive = <T>(codec: Codec<T>, value: NoInfer<T>) => T;
 
 /** Base class for serializable state. Equal states give equal bytes. */
-export abstract class Archived {
+export abstract class Archivable {
   /** Saves or loads every field. */
   abstract archive(field: Archive): void;
 
   save(writer: ByteWriter): void {
-    this.archive(savingTo(writer));
+    this.archive(createSaveArchive(writer));
   }
 
   load(reader: ByteReader): void {
-    this.archive(loadingFrom(reader));
+    this.archive(createLoadArchive(reader));
   }
 }
 
-export function savingTo(writer: ByteWriter): Archive {
+export function createSaveArchive(writer: ByteWriter): Archive {
   return (codec, value) => {
     codec.encode(writer, value);
     return value;
   };
 }
 
-export function loadingFrom(reader: ByteReader): Archive {
+export function createLoadArchive(reader: ByteReader): Archive {
   return (codec) => codec.decode(reader);
 }
 
 /** The codec of an object with its own `save` and `load`. `create` returns the instance to load into. */
-export function part<Part extends Pick<Archived, 'save' | 'load'>>(create: () => Part): Codec<Part> {
+export function objectCodec<Part extends Pick<Archivable, 'save' | 'load'>>(create: () => Part): Codec<Part> {
   return {
     encode: (writer, instance) => instance.save(writer),
     decode: (reader) => {
@@ -324,7 +324,7 @@ export function part<Part extends Pick<Archived, 'save' | 'load'>>(create: () =>
 }
 
 /** Saves a nested object, or loads it in place. */
-export function archivePart(field: Archive, target: Pick<Archived, 'save' | 'load'>): void {
-  const codec = part(() => target);
+export function archiveObject(field: Archive, target: Pick<Archivable, 'save' | 'load'>): void {
+  const codec = objectCodec(() => target);
   field(codec, target);
 }

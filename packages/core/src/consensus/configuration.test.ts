@@ -84,13 +84,15 @@ describe('a membership change', () => {
   });
 
   it('random changes keep at least one voter, round-trip, and need a majority of the old voters', () => {
-    const change = fc.record({ kind: fc.constantFrom(add, promote, demote, remove), pick: fc.nat(20) });
+    const change = fc.record({ createChange: fc.constantFrom(add, promote, demote, remove), memberIndex: fc.nat(20) });
     fc.assert(
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {
         let configuration = initialConfiguration([1, 2, 3]);
         for (const step of steps) {
           const before = configuration;
-          const changes = step.map(({ kind, pick }) => kind(kind === add ? before.nextMember : 1 + pick));
+          const changes = step.map(({ createChange, memberIndex }) =>
+            createChange(createChange === add ? before.nextMember : 1 + memberIndex),
+          );
           let next: Configuration;
           try {
             next = applyChanges(before, changes);

@@ -156,7 +156,7 @@ export function isConfiguration(entry: Entry): boolean {
   return entry.origin === null && entry.command.length > 0;
 }
 
-const MEMBER = record<ConfiguredMember>({
+const MEMBER_CODEC = record<ConfiguredMember>({
   id: varint,
   directory: varint,
   context: bytes,
@@ -164,16 +164,20 @@ const MEMBER = record<ConfiguredMember>({
   voted: bool,
   leaves: bool,
 });
-const CONFIGURATION = record<Configuration>({ joint: bool, nextMember: varint, members: list(MEMBER, LIST_MAX) });
+const CONFIGURATION_CODEC = record<Configuration>({
+  joint: bool,
+  nextMember: varint,
+  members: list(MEMBER_CODEC, LIST_MAX),
+});
 
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  return encodeToBytes((writer) => CONFIGURATION.encode(writer, configuration));
+  return encodeToBytes((writer) => CONFIGURATION_CODEC.encode(writer, configuration));
 }
 
 /** Decodes and validates a configuration. Throws `MalformedBytes`. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   const reader = new ByteReader(bytes);
-  const configuration = CONFIGURATION.decode(reader);
+  const configuration = CONFIGURATION_CODEC.decode(reader);
   const { members, nextMember } = configuration;
   reader.end();
   const hasValidIds = members.every(({ id }, i) => id > (members[i - 1]?.id ?? 0) && id < nextMember);

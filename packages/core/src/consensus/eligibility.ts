@@ -1,4 +1,4 @@
-import { type Archive, Archived, bool, oneOf, varint } from './codecs.ts';
+import { Archivable, type Archive, bool, oneOf, varint } from './codecs.ts';
 import type { Fitness } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -10,7 +10,7 @@ const LAST_RESORT_TIMEOUTS = 5;
 /** Maximum backoff between two attempts to transfer leadership, in election timeouts. */
 const MAX_BACKOFF_TIMEOUTS = 16;
 
-export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
+export const FITNESS_CODEC = oneOf<Fitness>(['sound', 'impaired', 'unable']);
 
 /**
  * Keeps leadership away from a member that cannot serve. Only `knowsMembers` affects safety; the rest is for
@@ -19,7 +19,7 @@ export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
  * An unhealthy leader always transfers leadership instead of just stepping down. An impaired successor declines the
  * transfer, so the leader stays in place if all members are impaired.
  */
-export class Eligibility extends Archived {
+export class Eligibility extends Archivable {
   readonly #context: ReplicaContext<never>;
   /**
    * False if the member started without its state and therefore without the configuration. It must not campaign then,
@@ -29,8 +29,8 @@ export class Eligibility extends Archived {
   #fitness: Fitness = 'sound';
   /** When this member last led or heard from a leader. */
   #leaderSeenUs = 0;
-  #attempts = 0;
-  #nextAttemptUs = 0;
+  #transferAttempts = 0;
+  #nextTransferUs = 0;
 
   constructor(context: ReplicaContext<never>) {
     super();
@@ -39,8 +39,8 @@ export class Eligibility extends Archived {
 
   setFitness(fitness: Fitness): void {
     if (this.#fitness === 'sound') {
-      this.#attempts = 0;
-      this.#nextAttemptUs = 0;
+      this.#transferAttempts = 0;
+      this.#nextTransferUs = 0;
       this.onLeaderHeard();
     }
     this.#fitness = fitness;
@@ -69,20 +69,20 @@ export class Eligibility extends Archived {
     if (this.#fitness === 'sound') return 0;
     const { nowUs, timing } = this.#context;
     this.#leaderSeenUs = nowUs;
-    const peers = nowUs < this.#nextAttemptUs ? [] : successors();
-    const successor = peers[this.#attempts % peers.length];
+    const peers = nowUs < this.#nextTransferUs ? [] : successors();
+    const successor = peers[this.#transferAttempts % peers.length];
     if (successor === undefined) return 0;
-    this.#attempts++;
-    const timeouts = Math.min(2 ** Math.floor(this.#attempts / peers.length), MAX_BACKOFF_TIMEOUTS);
-    this.#nextAttemptUs = nowUs + timeouts * timing.electionTimeoutUs;
+    this.#transferAttempts++;
+    const timeouts = Math.min(2 ** Math.floor(this.#transferAttempts / peers.length), MAX_BACKOFF_TIMEOUTS);
+    this.#nextTransferUs = nowUs + timeouts * timing.electionTimeoutUs;
     return successor;
   }
 
   archive(field: Archive): void {
-    this.#fitness = field(FITNESS, this.#fitness);
+    this.#fitness = field(FITNESS_CODEC, this.#fitness);
     this.knowsMembers = field(bool, this.knowsMembers);
     this.#leaderSeenUs = field(varint, this.#leaderSeenUs);
-    this.#attempts = field(varint, this.#attempts);
-    this.#nextAttemptUs = field(varint, this.#nextAttemptUs);
+    this.#transferAttempts = field(varint, this.#transferAttempts);
+    this.#nextTransferUs = field(varint, this.#nextTransferUs);
   }
 }

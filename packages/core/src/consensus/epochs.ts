@@ -36,14 +36,14 @@ export interface EpochChange {
 /** The tag byte of an `EpochChange` command. No state machine command starts with it. */
 const EPOCH_CHANGE = 0xfe;
 
-const ids = list(varint, CONFIGURED_MEMBERS_MAX) as Codec<readonly number[]>;
-const epochChangeCodec = record<EpochChange>({ epoch: varint, first: ids, voting: ids });
+const memberIdsCodec = list(varint, CONFIGURED_MEMBERS_MAX) as Codec<readonly number[]>;
+const epochChangeCodec = record<EpochChange>({ epoch: varint, first: memberIdsCodec, voting: memberIdsCodec });
 export const membershipCodec = record<Membership>({
   epoch: varint,
-  first: ids,
-  members: ids,
-  voters: ids,
-  before: ids,
+  first: memberIdsCodec,
+  members: memberIdsCodec,
+  voters: memberIdsCodec,
+  before: memberIdsCodec,
 });
 
 export function initialMembership(members: readonly number[]): Membership {
@@ -52,7 +52,7 @@ export function initialMembership(members: readonly number[]): Membership {
 }
 
 /** Returns the smallest count of voters that is guaranteed to intersect every majority. */
-export function blockingCount({ length }: readonly number[]): number {
+export function minBlockingSetSize({ length }: readonly number[]): number {
   return length - Math.floor(length / 2);
 }
 
@@ -67,7 +67,8 @@ export function mayAdvanceEpoch(
 ): boolean {
   const countRemaining = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
   return (
-    countRemaining(next.members) >= blockingCount(voters) && countRemaining(next.voters) >= blockingCount(next.voters)
+    countRemaining(next.members) >= minBlockingSetSize(voters) &&
+    countRemaining(next.voters) >= minBlockingSetSize(next.voters)
   );
 }
 

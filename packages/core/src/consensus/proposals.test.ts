@@ -49,12 +49,12 @@ it('expiry rejects an unsent proposal with NoLeader, and a sent one with Unknown
 });
 
 it('pending commands have a total size limit, which a single command may exceed', () => {
-  const rejected: number[] = [];
-  const put = (effect: Effect<SharedMessage>): void => void (effect.type === 'rejected' && rejected.push(effect.id));
+  const rejectedIds: number[] = [];
+  const put = (effect: Effect<SharedMessage>): void => void (effect.type === 'rejected' && rejectedIds.push(effect.id));
   const proposals = new Proposals(new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put }));
   proposals.add(1, new Uint8Array(80 * 2 ** 20));
   proposals.add(2, new Uint8Array(1));
-  expect(rejected).toEqual([2]);
+  expect(rejectedIds).toEqual([2]);
 });
 
 it('a follower forwards more as earlier commands commit, and never exceeds its in-flight limit', () => {

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { equalBytes } from '../base/bytes.ts';
-import { type Archive, Archived, bool, bytes, list, map, record, varint } from './codecs.ts';
+import { Archivable, type Archive, bool, bytes, list, map, record, varint } from './codecs.ts';
 import type { Entry, Origin } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
@@ -29,9 +29,9 @@ interface PendingProposal {
   readonly command: Uint8Array;
   readonly deadlineUs: number;
   /** Whether the proposal was forwarded or appended, in which case a timeout leaves its outcome unknown. */
-  sent: boolean;
+  wasSent: boolean;
   /** When to send or retransmit the proposal. */
-  sendUs: number;
+  nextSendUs: number;
 }
 
 /** A committed proposal. Its client gets a response once this member has applied it. */
@@ -41,26 +41,26 @@ interface CommittedProposal {
   readonly deadlineUs: number;
 }
 
-const PENDING = record<PendingProposal>({
+const pendingProposalCodec = record<PendingProposal>({
   sequence: varint,
   command: bytes,
   deadlineUs: varint,
-  sent: bool,
-  sendUs: varint,
+  wasSent: bool,
+  nextSendUs: varint,
 });
-const COMMITTED = record<CommittedProposal>({ sequence: varint, index: varint, deadlineUs: varint });
+const committedProposalCodec = record<CommittedProposal>({ sequence: varint, index: varint, deadlineUs: varint });
 
 /**
  * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
  * session table deduplicates them (zoo rule R27).
  */
-export class Proposals extends Archived {
+export class Proposals extends Archivable {
   readonly #context: ReplicaContext<SharedMessage>;
   #pending = new Map<number, PendingProposal>();
   /** Size of the pending commands. */
   #pendingBytes = 0;
   /** Committed proposals that are not applied yet, sorted by index. */
-  #committed: CommittedProposal[] = [];
+  #awaitingApply: CommittedProposal[] = [];
   #highestSequence = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
@@ -76,7 +76,7 @@ export class Proposals extends Archived {
     if (isFull || this.#pending.size >= MAX_PENDING) return this.#context.reject(sequence, 'Overloaded');
     this.#pendingBytes += command.length;
     const deadlineUs = nowUs + timing.proposalTimeoutUs;
-    this.#pending.set(sequence, { sequence, command, deadlineUs, sent: false, sendUs: nowUs });
+    this.#pending.set(sequence, { sequence, command, deadlineUs, wasSent: false, nextSendUs: nowUs });
   }
 
   /**
@@ -88,7 +88,7 @@ export class Proposals extends Archived {
     if (leader === 0 || this.#pending.size === 0) return;
     const { member, boot, nowUs, timing } = this.#context;
     const dueProposals: PendingProposal[] = [];
-    for (const pending of this.#pending.values()) if (pending.sendUs <= nowUs) dueProposals.push(pending);
+    for (const pending of this.#pending.values()) if (pending.nextSendUs <= nowUs) dueProposals.push(pending);
     if (dueProposals.length === 0) return;
     const acknowledgedThrough = this.#acknowledgedThrough;
     const toProposal = ({ sequence, command }: PendingProposal): Proposal => {
@@ -97,10 +97,10 @@ export class Proposals extends Archived {
     };
     if (append === null) {
       let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes;
-      const firstExcess = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
+      const firstOverLimit = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
       // A command above the limit is sent alone.
-      const isSentAlone = firstExcess === 0 && this.#inFlightBytes === 0;
-      if (firstExcess !== -1) dueProposals.length = isSentAlone ? 1 : firstExcess;
+      const isSentAlone = firstOverLimit === 0 && this.#inFlightBytes === 0;
+      if (firstOverLimit !== -1) dueProposals.length = isSentAlone ? 1 : firstOverLimit;
       for (const proposals of splitIntoMessages(dueProposals.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
       for (const pending of dueProposals) markSent(pending, nowUs + timing.electionTimeoutUs);
@@ -116,8 +116,8 @@ export class Proposals extends Archived {
   /** Total size of the forwarded commands that are still in flight. */
   get #inFlightBytes(): number {
     let bytes = 0;
-    for (const { sent, sendUs, command } of this.#pending.values())
-      if (sent && sendUs > this.#context.nowUs) bytes += command.length;
+    for (const { wasSent, nextSendUs, command } of this.#pending.values())
+      if (wasSent && nextSendUs > this.#context.nowUs) bytes += command.length;
     return bytes;
   }
 
@@ -134,7 +134,7 @@ export class Proposals extends Archived {
 
   /** Schedules all proposals for retransmission, because the leader has changed. */
   retransmitAll(): void {
-    for (const pending of this.#pending.values()) pending.sendUs = 0;
+    for (const pending of this.#pending.values()) pending.nextSendUs = 0;
   }
 
   /**
@@ -147,17 +147,18 @@ export class Proposals extends Archived {
     const pending = this.#pending.get(sequence);
     // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
     // resolve current proposals.
-    const isOwn = pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
-    if (!isOwn) return this.#context.emit(STOP_ON_REUSED_BOOT);
+    const isFromThisBoot =
+      pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
+    if (!isFromThisBoot) return this.#context.emit(STOP_ON_REUSED_BOOT);
     if (pending === undefined) return;
     this.#remove(pending);
-    this.#committed.push({ sequence, index, deadlineUs: pending.deadlineUs });
+    this.#awaitingApply.push({ sequence, index, deadlineUs: pending.deadlineUs });
   }
 
   onApplied(index: number): void {
-    if (this.#committed.length === 0) return;
-    const firstUnapplied = this.#committed.findIndex((committed) => committed.index > index);
-    this.#committed.splice(0, firstUnapplied === -1 ? this.#committed.length : firstUnapplied);
+    if (this.#awaitingApply.length === 0) return;
+    const firstUnapplied = this.#awaitingApply.findIndex((committed) => committed.index > index);
+    this.#awaitingApply.splice(0, firstUnapplied === -1 ? this.#awaitingApply.length : firstUnapplied);
   }
 
   /**
@@ -165,22 +166,22 @@ export class Proposals extends Archived {
    * R23). `untilUs` overrides the current time for uncommitted proposals only.
    */
   expire(untilUs = this.#context.nowUs): void {
-    if (this.#pending.size === 0 && this.#committed.length === 0) return;
+    if (this.#pending.size === 0 && this.#awaitingApply.length === 0) return;
     const { nowUs } = this.#context;
     const expired = [...this.#pending.values()].filter((pending) => pending.deadlineUs <= untilUs);
     for (const pending of expired) {
       this.#remove(pending);
-      this.#context.reject(pending.sequence, pending.sent ? 'Unknown' : 'NoLeader');
+      this.#context.reject(pending.sequence, pending.wasSent ? 'Unknown' : 'NoLeader');
     }
-    const unapplied = this.#committed.filter(({ deadlineUs }) => deadlineUs <= nowUs);
-    if (unapplied.length > 0) this.#committed = this.#committed.filter(({ deadlineUs }) => deadlineUs > nowUs);
+    const unapplied = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs <= nowUs);
+    if (unapplied.length > 0) this.#awaitingApply = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs > nowUs);
     for (const { sequence } of unapplied) this.#context.reject(sequence, 'Unknown');
   }
 
   /** Rejects every proposal, whether it is committed or not. */
   abandon(): void {
     this.expire(Number.POSITIVE_INFINITY);
-    for (const { sequence } of this.#committed.splice(0)) this.#context.reject(sequence, 'Unknown');
+    for (const { sequence } of this.#awaitingApply.splice(0)) this.#context.reject(sequence, 'Unknown');
   }
 
   /**
@@ -188,8 +189,8 @@ export class Proposals extends Archived {
    * were applied, but this member does not know their results.
    */
   onSnapshotInstalled(isInSnapshot: (sequence: number) => boolean): void {
-    const unapplied = this.#committed.map(({ sequence }) => sequence);
-    this.#committed = [];
+    const unapplied = this.#awaitingApply.map(({ sequence }) => sequence);
+    this.#awaitingApply = [];
     const inSnapshot = [...this.#pending.values()].filter(({ sequence }) => isInSnapshot(sequence));
     for (const pending of inSnapshot) this.#remove(pending);
     for (const sequence of [...unapplied, ...inSnapshot.map((pending) => pending.sequence)])
@@ -197,29 +198,29 @@ export class Proposals extends Archived {
   }
 
   /** Returns when the next timer is due. `canForward` is true if another member is known to be the leader. */
-  deadlineUs(canSend: boolean): number {
+  deadlineUs(canForward: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const isThrottled = canSend && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes > 0;
+    const isThrottled = canForward && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
-      const needsSendTimer = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
-      deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.sendUs : deadline);
+      const needsSendTimer = canForward && !(isThrottled && pending.nextSendUs <= this.#context.nowUs);
+      deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.nextSendUs : deadline);
     }
-    for (const { deadlineUs } of this.#committed) deadline = Math.min(deadline, deadlineUs);
+    for (const { deadlineUs } of this.#awaitingApply) deadline = Math.min(deadline, deadlineUs);
     return deadline;
   }
 
   archive(field: Archive): void {
     this.#highestSequence = field(varint, this.#highestSequence);
-    this.#pending = field(map(varint, PENDING), this.#pending);
+    this.#pending = field(map(varint, pendingProposalCodec), this.#pending);
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);
-    this.#committed = field(list(COMMITTED), this.#committed);
+    this.#awaitingApply = field(list(committedProposalCodec), this.#awaitingApply);
   }
 }
 
 function markSent(pending: PendingProposal, retransmitUs: number): void {
-  pending.sent = true;
-  pending.sendUs = retransmitUs;
+  pending.wasSent = true;
+  pending.nextSendUs = retransmitUs;
 }
 
 /** Splits proposals into messages, each bounded in number and size. */

@@ -1,4 +1,4 @@
-import { type Archive, Archived, list, map, record, varint } from './codecs.ts';
+import { Archivable, type Archive, list, map, record, varint } from './codecs.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
@@ -22,17 +22,17 @@ interface UnconfirmedRead {
   readonly boot: number;
   /** The id of this member's own read, or the number of the peer's batch. */
   readonly id: number;
-  index: number;
+  readIndex: number;
   /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
   round: number;
 }
 
-const LOCAL_READ = record<LocalRead>({ id: varint, deadlineUs: varint, sendAtUs: varint, batch: varint });
-const UNCONFIRMED_READ = record<UnconfirmedRead>({
+const localReadCodec = record<LocalRead>({ id: varint, deadlineUs: varint, sendAtUs: varint, batch: varint });
+const unconfirmedReadCodec = record<UnconfirmedRead>({
   from: varint,
   boot: varint,
   id: varint,
-  index: varint,
+  readIndex: varint,
   round: varint,
 });
 
@@ -52,11 +52,11 @@ export interface ReadLeader {
 }
 
 /** Linearizable reads by ReadIndex, in batches (Raft dissertation §6.4): one round confirms every read that came before it. */
-export class Reads extends Archived {
+export class Reads extends Archivable {
   readonly #context: ReplicaContext<SharedMessage>;
   #localReads = new Map<number, LocalRead>();
-  #unconfirmed: UnconfirmedRead[] = [];
-  #batch = 0;
+  #unconfirmedReads: UnconfirmedRead[] = [];
+  #lastBatchNumber = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
     super();
@@ -80,7 +80,7 @@ export class Reads extends Archived {
 
   /** Restarts this member's reads after a leader change. Peers resend their own reads to the new leader. */
   retransmitAll(): void {
-    this.#unconfirmed = [];
+    this.#unconfirmedReads = [];
     for (const read of this.#localReads.values()) read.sendAtUs = 0;
   }
 
@@ -92,12 +92,12 @@ export class Reads extends Archived {
     const { nowUs, timing, boot } = this.#context;
     const dueReads = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.sendAtUs <= nowUs);
     if (dueReads.length === 0) return;
-    this.#batch++;
+    this.#lastBatchNumber++;
     for (const read of dueReads) {
-      read.batch = this.#batch;
+      read.batch = this.#lastBatchNumber;
       read.sendAtUs = nowUs + timing.electionTimeoutUs;
     }
-    this.#context.send(leader, { type: 'readIndex', boot, batch: this.#batch });
+    this.#context.send(leader, { type: 'readIndex', boot, batch: this.#lastBatchNumber });
   }
 
   onReply({ boot, batch, index }: MessageOf<'readIndexReply'>): void {
@@ -112,16 +112,16 @@ export class Reads extends Archived {
   // ── at the leader ─────────────────────────────────────────────────────────────────────────────────────────
 
   onRequest(from: number, { boot, batch }: MessageOf<'readIndex'>): void {
-    if (this.#unconfirmed.some((read) => read.from === from && read.boot === boot && read.id === batch)) return;
-    this.#unconfirmed.push({ from, boot, id: batch, index: 0, round: 0 });
+    if (this.#unconfirmedReads.some((read) => read.from === from && read.boot === boot && read.id === batch)) return;
+    this.#unconfirmedReads.push({ from, boot, id: batch, readIndex: 0, round: 0 });
   }
 
   /** Answers the reads that a majority has confirmed, and begins a round for new ones. */
   confirm(leader: ReadLeader): void {
     this.#enqueueLocalReads();
-    if (this.#unconfirmed.length === 0) return;
+    if (this.#unconfirmedReads.length === 0) return;
     if (leader.mayServeReads) {
-      const hasNewReads = this.#unconfirmed.some((read) => read.round === 0);
+      const hasNewReads = this.#unconfirmedReads.some((read) => read.round === 0);
       if (leader.hasLease) {
         // The lease holds, so the last acknowledged round confirms new reads too.
         this.#assignRound(leader.confirmedRound);
@@ -131,12 +131,13 @@ export class Reads extends Archived {
       }
     }
     const { confirmedRound } = leader;
-    const confirmed = this.#unconfirmed.filter((read) => read.round !== 0 && read.round <= confirmedRound);
+    const confirmed = this.#unconfirmedReads.filter((read) => read.round !== 0 && read.round <= confirmedRound);
     if (confirmed.length === 0) return;
-    this.#unconfirmed = this.#unconfirmed.filter((read) => !confirmed.includes(read));
-    for (const { from, boot, id, index } of confirmed) {
-      if (from !== this.#context.member) this.#context.send(from, { type: 'readIndexReply', boot, batch: id, index });
-      else if (this.#localReads.delete(id)) this.#context.emit({ type: 'readReady', id, index });
+    this.#unconfirmedReads = this.#unconfirmedReads.filter((read) => !confirmed.includes(read));
+    for (const { from, boot, id, readIndex } of confirmed) {
+      if (from !== this.#context.member)
+        this.#context.send(from, { type: 'readIndexReply', boot, batch: id, index: readIndex });
+      else if (this.#localReads.delete(id)) this.#context.emit({ type: 'readReady', id, index: readIndex });
     }
   }
 
@@ -145,29 +146,29 @@ export class Reads extends Archived {
     for (const read of this.#localReads.values()) {
       if (read.sendAtUs > this.#context.nowUs) continue;
       read.sendAtUs = Number.MAX_SAFE_INTEGER;
-      this.#unconfirmed.push({ from: this.#context.member, boot: 0, id: read.id, index: 0, round: 0 });
+      this.#unconfirmedReads.push({ from: this.#context.member, boot: 0, id: read.id, readIndex: 0, round: 0 });
     }
   }
 
   #assignRound(round: number): void {
-    for (const read of this.#unconfirmed) {
+    for (const read of this.#unconfirmedReads) {
       if (read.round !== 0) continue;
       read.round = round;
-      read.index = this.#context.commitIndex;
+      read.readIndex = this.#context.commitIndex;
     }
   }
 
-  deadlineUs(canSend: boolean): number {
+  deadlineUs(hasRemoteLeader: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     for (const read of this.#localReads.values()) {
-      deadline = Math.min(deadline, read.deadlineUs, canSend ? read.sendAtUs : deadline);
+      deadline = Math.min(deadline, read.deadlineUs, hasRemoteLeader ? read.sendAtUs : deadline);
     }
     return deadline;
   }
 
   archive(field: Archive): void {
-    this.#batch = field(varint, this.#batch);
-    this.#localReads = field(map(varint, LOCAL_READ), this.#localReads);
-    this.#unconfirmed = field(list(UNCONFIRMED_READ), this.#unconfirmed);
+    this.#lastBatchNumber = field(varint, this.#lastBatchNumber);
+    this.#localReads = field(map(varint, localReadCodec), this.#localReads);
+    this.#unconfirmedReads = field(list(unconfirmedReadCodec), this.#unconfirmedReads);
   }
 }

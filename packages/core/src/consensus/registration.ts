@@ -1,5 +1,5 @@
 import { unreachable } from '../base/assert.ts';
-import { type Archive, Archived, bool, sortedMap, sortedSet, varint } from './codecs.ts';
+import { Archivable, type Archive, bool, sortedMap, sortedSet, varint } from './codecs.ts';
 import type { Mark } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -16,7 +16,7 @@ export interface RegistrationOptions {
    * The other initial members, if this member is an initial member. Their messages are accepted only from the bound
    * directory. For members added later, the configuration records the directory.
    */
-  readonly peers: () => readonly number[];
+  readonly initialPeers: () => readonly number[];
   /** Whether this member is connected to the peer. */
   readonly isConnectedTo: (peer: number) => boolean;
   readonly onRejected: () => void;
@@ -36,7 +36,7 @@ const GRACE_TIMEOUTS = 3;
  * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
  * (`cluster-identity.ts`).
  */
-export class Registration<Message extends { readonly type: string }> extends Archived {
+export class Registration<Message extends { readonly type: string }> extends Archivable {
   readonly #context: ReplicaContext<RegistrationMessage>;
   readonly #options: RegistrationOptions;
   isRegistered = false;
@@ -47,9 +47,9 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   /** When the required number of peers had acknowledged, or 0 if they have not yet. */
   #quorumReachedUs = 0;
   /** Write sequence number of the `registered` record. 0 before it is written. */
-  #recordMark: Mark = 0;
+  #registeredWriteSeq: Mark = 0;
   /** Write sequence number of the last binding. Replies wait until it is durable. */
-  #bindMark: Mark = 0;
+  #bindingWriteSeq: Mark = 0;
 
   constructor(context: ReplicaContext<RegistrationMessage>, options: RegistrationOptions) {
     super();
@@ -64,7 +64,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
 
   /** The number of other members that must bind this directory. */
   get requiredAcks(): number {
-    const peerCount = this.#options.peers().length;
+    const peerCount = this.#options.initialPeers().length;
     // Any two quorums of this size share at least `maxWiped` members. This member is itself one of the wiped members,
     // so at least one shared member was not wiped.
     const maxWiped = Math.floor(peerCount / 2);
@@ -76,7 +76,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * first, because that member may have been wiped.
    */
   acceptsDirectory(peer: number, directory: number): boolean {
-    return !this.#options.peers().includes(peer) || this.#bindings.get(peer) === directory;
+    return !this.#options.initialPeers().includes(peer) || this.#bindings.get(peer) === directory;
   }
 
   /**
@@ -89,16 +89,16 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   get #pendingPeers(): readonly number[] {
-    return this.#options.peers().filter((peer) => !this.#ackedPeers.has(peer));
+    return this.#options.initialPeers().filter((peer) => !this.#ackedPeers.has(peer));
   }
 
   #maybePersistRegistered(): void {
-    if (this.isRegistered || this.#recordMark !== 0 || this.#ackedPeers.size < this.requiredAcks) return;
+    if (this.isRegistered || this.#registeredWriteSeq !== 0 || this.#ackedPeers.size < this.requiredAcks) return;
     const { nowUs, timing } = this.#context;
     if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
     const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
     if (this.#pendingPeers.some((peer) => isInGracePeriod || this.#options.isConnectedTo(peer))) return;
-    this.#recordMark = this.#context.persist({ type: 'registered' });
+    this.#registeredWriteSeq = this.#context.persist({ type: 'registered' });
   }
 
   /** Whether some peer has not answered yet, or this member has not recorded its own registration. */
@@ -108,8 +108,8 @@ export class Registration<Message extends { readonly type: string }> extends Arc
 
   /** Handles registration messages. Returns any other message if its sender may take part, and otherwise null. */
   admit(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
-    const isPeer = this.#options.peers().includes(from);
-    const boundDirectory = isPeer ? this.#bindings.get(from) : undefined;
+    const isInitialPeer = this.#options.initialPeers().includes(from);
+    const boundDirectory = isInitialPeer ? this.#bindings.get(from) : undefined;
     if (boundDirectory !== undefined && boundDirectory !== directory) {
       // An initial member that lost its disk may try to rejoin under its old ID without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
@@ -119,13 +119,13 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     switch (message.type) {
       case 'register':
         // Members that were added later need no binding, because the configuration records their directories.
-        if (!isPeer) return null;
+        if (!isInitialPeer) return null;
         if (boundDirectory === undefined) {
           this.#bind(from, directory);
           // Resend this member's own request: the peer has just started, so it missed the earlier requests.
           if (!this.#ackedPeers.has(from)) this.#context.send(from, { type: 'register' });
         }
-        this.#context.send(from, { type: 'registered', directory }, this.#bindMark);
+        this.#context.send(from, { type: 'registered', directory }, this.#bindingWriteSeq);
         return null;
       case 'registered':
         if (message.directory !== this.#options.directory) return null;
@@ -142,19 +142,19 @@ export class Registration<Message extends { readonly type: string }> extends Arc
 
   #bind(member: number, directory: number): void {
     this.#bindings.set(member, directory);
-    this.#bindMark = this.#context.persist({ type: 'directory', member, directory });
+    this.#bindingWriteSeq = this.#context.persist({ type: 'directory', member, directory });
   }
 
   onPersisted(mark: Mark): void {
-    if (this.isRegistered || this.#recordMark === 0 || mark < this.#recordMark) return;
+    if (this.isRegistered || this.#registeredWriteSeq === 0 || mark < this.#registeredWriteSeq) return;
     this.isRegistered = true;
     this.#options.onRegistered();
   }
 
   archive(field: Archive): void {
     this.isRegistered = field(bool, this.isRegistered);
-    this.#recordMark = field(varint, this.#recordMark);
-    this.#bindMark = field(varint, this.#bindMark);
+    this.#registeredWriteSeq = field(varint, this.#registeredWriteSeq);
+    this.#bindingWriteSeq = field(varint, this.#bindingWriteSeq);
     this.#quorumReachedUs = field(varint, this.#quorumReachedUs);
     this.#bindings = field(sortedMap(varint), this.#bindings);
     this.#ackedPeers = field(sortedSet, this.#ackedPeers);

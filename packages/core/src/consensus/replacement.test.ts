@@ -33,21 +33,21 @@ function applyFully(configuration: Configuration, changes: MembershipChange[] | 
 }
 
 const voterIds = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
-const ADMITTED = applyFully(FIVE_MEMBERS, new Replacements().admit(0, leaderStatus(FIVE_MEMBERS), applicant(3)));
-const PROMOTED = applyFully(ADMITTED, [{ type: 'promote', id: 6 }]);
+const AFTER_ADMISSION = applyFully(FIVE_MEMBERS, new Replacements().admit(0, leaderStatus(FIVE_MEMBERS), applicant(3)));
+const AFTER_PROMOTION = applyFully(AFTER_ADMISSION, [{ type: 'promote', id: 6 }]);
 
 describe('the leader', () => {
   it('admits a learner with an unused ID in the change that removes the former member (RI38)', () => {
-    expect(voterIds(ADMITTED)).toEqual([1, 2, 4, 5]);
-    expect(wasRemoved(ADMITTED, 3)).toBe(true);
-    expect(memberOf(ADMITTED, 6)).toMatchObject({ directory: 1_003, votes: false });
+    expect(voterIds(AFTER_ADMISSION)).toEqual([1, 2, 4, 5]);
+    expect(wasRemoved(AFTER_ADMISSION, 3)).toBe(true);
+    expect(memberOf(AFTER_ADMISSION, 6)).toMatchObject({ directory: 1_003, votes: false });
   });
 
   it('makes no replacement decision once it is a follower, or while the configuration may be undone (RI39)', () => {
     const joint = applyChanges(FIVE_MEMBERS, [{ type: 'remove', id: 5 }]);
     const undecidableStatuses = [
-      leaderStatus(ADMITTED, { role: 'follower' }),
-      leaderStatus(ADMITTED, { commitIndex: 4 }),
+      leaderStatus(AFTER_ADMISSION, { role: 'follower' }),
+      leaderStatus(AFTER_ADMISSION, { commitIndex: 4 }),
       leaderStatus(joint),
     ];
     const replacements = new Replacements();
@@ -61,7 +61,7 @@ describe('the leader', () => {
       undefined,
       undefined,
     ]);
-    expect(undecidableStatuses.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
+    expect(undecidableStatuses.flatMap((status) => replacements.nextChanges(0, status))).toEqual([]);
   });
 
   it('admits nobody while members run mixed versions (RI39)', () => {
@@ -72,46 +72,49 @@ describe('the leader', () => {
 
   it('starts no other replacement until the newcomer is a voter (RI40)', () => {
     const replacements = new Replacements();
-    replacements.observe(0, leaderStatus(ADMITTED));
-    expect(replacements.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
-    expect(replacements.nextSteps(0, leaderStatus(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
-    expect(voterIds(applyFully(PROMOTED, replacements.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([
-      1, 2, 5, 6,
-    ]);
+    replacements.observe(0, leaderStatus(AFTER_ADMISSION));
+    expect(replacements.admit(2 * HOUR_US, leaderStatus(AFTER_ADMISSION), applicant(4))).toBe('OtherReplacement');
+    expect(replacements.nextChanges(0, leaderStatus(AFTER_ADMISSION))).toEqual([{ type: 'promote', id: 6 }]);
+    expect(
+      voterIds(applyFully(AFTER_PROMOTION, replacements.admit(0, leaderStatus(AFTER_PROMOTION), applicant(4)))),
+    ).toEqual([1, 2, 5, 6]);
   });
 
   it('promotes the second replacement if the first one is lost before its promotion (RI40)', () => {
     const replacements = new Replacements();
-    replacements.observe(0, leaderStatus(ADMITTED));
-    const readmitted = applyFully(ADMITTED, replacements.admit(HOUR_US, leaderStatus(ADMITTED), applicant(6)));
-    expect(replacements.nextSteps(HOUR_US, leaderStatus(readmitted))).toEqual([{ type: 'promote', id: 7 }]);
+    replacements.observe(0, leaderStatus(AFTER_ADMISSION));
+    const readmitted = applyFully(
+      AFTER_ADMISSION,
+      replacements.admit(HOUR_US, leaderStatus(AFTER_ADMISSION), applicant(6)),
+    );
+    expect(replacements.nextChanges(HOUR_US, leaderStatus(readmitted))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
   it('promotes neither a learner’s replacement nor a newcomer that an operator has demoted', () => {
     const replacements = new Replacements();
     const withLearner = applyFully(FIVE_MEMBERS, [{ type: 'demote', id: 3 }]);
     const replaced = applyFully(withLearner, replacements.admit(0, leaderStatus(withLearner), applicant(3)));
-    const recent = applyFully(PROMOTED, replacements.nextSteps(0, leaderStatus(PROMOTED)));
-    const demoted = applyFully(recent, [{ type: 'demote', id: 6 }]);
-    expect([replaced, demoted].flatMap((each) => replacements.nextSteps(0, leaderStatus(each)))).toEqual([]);
+    const recentlyReplaced = applyFully(AFTER_PROMOTION, replacements.nextChanges(0, leaderStatus(AFTER_PROMOTION)));
+    const demoted = applyFully(recentlyReplaced, [{ type: 'demote', id: 6 }]);
+    expect([replaced, demoted].flatMap((config) => replacements.nextChanges(0, leaderStatus(config)))).toEqual([]);
   });
 
   it('measures the hourly replacement limit from when it first saw the newcomer, even as a follower (RI41)', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
-    follower.observe(10, leaderStatus(ADMITTED, { role: 'follower' }));
-    follower.observe(HOUR_US, leaderStatus(PROMOTED));
+    follower.observe(10, leaderStatus(AFTER_ADMISSION, { role: 'follower' }));
+    follower.observe(HOUR_US, leaderStatus(AFTER_PROMOTION));
     restarted.load(new ByteReader(encodeToBytes((writer) => follower.save(writer))));
-    for (const each of [follower, restarted]) {
-      expect(each.admit(HOUR_US + 9, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
-      expect(each.admit(HOUR_US + 10, leaderStatus(PROMOTED), applicant(6))).toHaveLength(2);
+    for (const replacements of [follower, restarted]) {
+      expect(replacements.admit(HOUR_US + 9, leaderStatus(AFTER_PROMOTION), applicant(6))).toBe('TooSoon');
+      expect(replacements.admit(HOUR_US + 10, leaderStatus(AFTER_PROMOTION), applicant(6))).toHaveLength(2);
     }
-    expect(new Replacements().admit(9 * HOUR_US, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
+    expect(new Replacements().admit(9 * HOUR_US, leaderStatus(AFTER_PROMOTION), applicant(6))).toBe('TooSoon');
   });
 
   it('removes the replacement stage from the member’s context after an hour (RI41)', () => {
     const replacements = new Replacements();
-    replacements.observe(0, leaderStatus(PROMOTED));
-    const expired = applyFully(PROMOTED, replacements.nextSteps(HOUR_US, leaderStatus(PROMOTED)));
+    replacements.observe(0, leaderStatus(AFTER_PROMOTION));
+    const expired = applyFully(AFTER_PROMOTION, replacements.nextChanges(HOUR_US, leaderStatus(AFTER_PROMOTION)));
     expect(memberOf(expired, 6)?.context).toEqual(CONTEXT);
     expect(new Replacements().admit(0, leaderStatus(expired), applicant(6))).toHaveLength(2);
   });
@@ -119,7 +122,7 @@ describe('the leader', () => {
 
 describe('a replacement notice (RI42)', () => {
   const staleNotice = new Replacements().noticeFor(leaderStatus(FIVE_MEMBERS), 3);
-  const currentNotice = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
+  const currentNotice = new Replacements().noticeFor(leaderStatus(AFTER_ADMISSION), 6);
   if (staleNotice === null || currentNotice === null) throw new Error('expected a notice from the leader');
   const receiver = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
@@ -155,8 +158,8 @@ it('a context that begins with a length-prefixed name is never mistaken for a re
 });
 
 it('an empty member that may replace itself waits for unreachable peers before registering (RI43)', () => {
-  const reaches = (): boolean => REPLACEMENT_RULES.awaits(false);
-  const emptyMember = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
+  const isConnectedTo = (): boolean => REPLACEMENT_RULES.awaits(false);
+  const emptyMember = new RaftBench({ members: 5, registered: false, directories: new Map(), isConnectedTo });
   for (const peer of [2, 3, 4]) emptyMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
   for (let i = 0; i < 20; i++) emptyMember.advanceClock(ELECTION_US);
   expect(persistEffects(emptyMember.effects, 'registered')).toEqual([]);

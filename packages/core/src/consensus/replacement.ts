@@ -7,7 +7,7 @@
  */
 import { encodeToBytes } from '../base/bytes.ts';
 import { areDifferentClusters } from './cluster-identity.ts';
-import { type Archive, Archived, bool, record, sortedMap, varint } from './codecs.ts';
+import { Archivable, type Archive, bool, record, sortedMap, varint } from './codecs.ts';
 import { isUnclaimed, memberOf } from './configuration.ts';
 import type { Configuration, ConfiguredMember, MembershipChange, ReplicaStatus } from './replica.ts';
 
@@ -24,12 +24,12 @@ const STAGES: readonly ReplacementStage[] = ['catchingUp', 'recent'];
  * Precedes a stage in a member's context. It is an overlong varint, which `ByteWriter` never produces, so it cannot
  * collide with the host's own context data.
  */
-const PREFIX = [0xff, 0x00] as const;
-const STAGE_BYTES = PREFIX.length + 1;
+const STAGE_PREFIX = [0xff, 0x00] as const;
+const STAGE_BYTES = STAGE_PREFIX.length + 1;
 
 export function replacementStageOf(context: Uint8Array): ReplacementStage | null {
-  const hasStage = context[0] === PREFIX[0] && context[1] === PREFIX[1];
-  return (hasStage ? STAGES[context[PREFIX.length] ?? -1] : null) ?? null;
+  const hasStage = context[0] === STAGE_PREFIX[0] && context[1] === STAGE_PREFIX[1];
+  return (hasStage ? STAGES[context[STAGE_PREFIX.length] ?? -1] : null) ?? null;
 }
 
 /** Returns the context with its stage replaced. With null, only the host's own part remains. */
@@ -37,7 +37,7 @@ export function withReplacementStage(context: Uint8Array, stage: ReplacementStag
   const hostContext = replacementStageOf(context) === null ? context : context.subarray(STAGE_BYTES);
   if (stage === null) return hostContext;
   return encodeToBytes((writer) => {
-    writer.raw(Uint8Array.of(...PREFIX, STAGES.indexOf(stage)));
+    writer.raw(Uint8Array.of(...STAGE_PREFIX, STAGES.indexOf(stage)));
     writer.raw(hostContext);
   });
 }
@@ -117,14 +117,14 @@ export interface ReplacementsOptions {
  * The leader's side of a replacement. Every member calls `observe` regularly, because it may lead next. The state is
  * volatile.
  */
-export class Replacements extends Archived {
+export class Replacements extends Archivable {
   readonly #intervalUs: number;
   readonly #rules: ReplacementRules;
   /**
    * When this process first observed each replacement. It serves as an upper bound on the admission time, so no other
    * member's clock is needed.
    */
-  #observedUs = new Map<number, number>();
+  #firstSeenAtUs = new Map<number, number>();
 
   constructor({ intervalUs = REPLACEMENT_INTERVAL_US, rules }: ReplacementsOptions = {}) {
     super();
@@ -135,8 +135,8 @@ export class Replacements extends Archived {
   observe(nowUs: number, status: ReplacementStatus): void {
     // Ignore configurations that may be undone, because their member IDs may be reassigned.
     if (!this.#rules.isFinal(status)) return;
-    const replacing = status.configuration.members.filter(({ context }) => replacementStageOf(context) !== null);
-    this.#observedUs = new Map(replacing.map(({ id }) => [id, this.#observedUs.get(id) ?? nowUs]));
+    const newcomers = status.configuration.members.filter(({ context }) => replacementStageOf(context) !== null);
+    this.#firstSeenAtUs = new Map(newcomers.map(({ id }) => [id, this.#firstSeenAtUs.get(id) ?? nowUs]));
   }
 
   /**
@@ -162,8 +162,8 @@ export class Replacements extends Archived {
     if (!this.#mayDecide(status) || former === undefined || former.directory === applicant.directory)
       return 'ChangeUnderWay';
     if (!applicant.isSameVersion) return 'MixedVersions';
-    const others = configuration.members.filter((member) => member !== former && isCatchingUp(member));
-    if (!this.#rules.mayStart(others.length)) return 'OtherReplacement';
+    const otherNewcomers = configuration.members.filter((member) => member !== former && isCatchingUp(member));
+    if (!this.#rules.mayStart(otherNewcomers.length)) return 'OtherReplacement';
     if (replacementStageOf(former.context) !== null && !this.#hasIntervalElapsed(nowUs, former)) return 'TooSoon';
     const id = this.#rules.numberOf(configuration, former.id);
     const context = withReplacementStage(
@@ -180,7 +180,7 @@ export class Replacements extends Archived {
    * Returns the next membership change of each replacement in progress. The leader proposes them separately. The
    * replica rejects a promotion until the learner has caught up.
    */
-  nextSteps(nowUs: number, status: ReplacementStatus): MembershipChange[] {
+  nextChanges(nowUs: number, status: ReplacementStatus): MembershipChange[] {
     if (!this.#mayDecide(status)) return [];
     return status.configuration.members.flatMap((member): MembershipChange[] => {
       const { id, context } = member;
@@ -196,11 +196,11 @@ export class Replacements extends Archived {
   }
 
   #hasIntervalElapsed(nowUs: number, { id }: ConfiguredMember): boolean {
-    return this.#rules.isDue(nowUs - (this.#observedUs.get(id) ?? nowUs), this.#intervalUs);
+    return this.#rules.isDue(nowUs - (this.#firstSeenAtUs.get(id) ?? nowUs), this.#intervalUs);
   }
 
   archive(field: Archive): void {
-    this.#observedUs = field(sortedMap(varint), this.#observedUs);
+    this.#firstSeenAtUs = field(sortedMap(varint), this.#firstSeenAtUs);
   }
 }
 

@@ -1,10 +1,10 @@
 import { assert } from '../base/assert.ts';
-import { type Archive, Archived, varint } from './codecs.ts';
+import { Archivable, type Archive, varint } from './codecs.ts';
 import type { Effect, LogRecord, Mark, Outbox, Rejection } from './replica.ts';
 import type { Timing } from './timing.ts';
 
 /** The state that all parts of one replica share: its member ID, the time, the commit index, and the outbox. */
-export class ReplicaContext<Message> extends Archived {
+export class ReplicaContext<Message> extends Archivable {
   readonly member: number;
   readonly timing: Timing;
   readonly #outbox: Outbox<Message>;
@@ -13,7 +13,7 @@ export class ReplicaContext<Message> extends Archived {
   boot = 0;
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;
-  #lastMark: Mark = 0;
+  #lastWriteSeq: Mark = 0;
 
   constructor(member: number, timing: Timing, outbox: Outbox<Message>) {
     super();
@@ -40,24 +40,24 @@ export class ReplicaContext<Message> extends Archived {
    * durability barrier.
    */
   persist(record: LogRecord): Mark {
-    this.#lastMark++;
-    this.emit({ type: 'persist', mark: this.#lastMark, record });
-    return this.#lastMark;
+    this.#lastWriteSeq++;
+    this.emit({ type: 'persist', mark: this.#lastWriteSeq, record });
+    return this.#lastWriteSeq;
   }
 
   checkPersisted(mark: Mark): void {
-    assert(mark <= this.#lastMark, 'only requested writes are persisted');
+    assert(mark <= this.#lastWriteSeq, 'only requested writes are persisted');
   }
 
-  send(to: number, message: Message, after: Mark = 0): void {
-    this.emit({ type: 'send', to, message, after });
+  send(to: number, message: Message, barrier: Mark = 0): void {
+    this.emit({ type: 'send', to, message, after: barrier });
   }
 
   /**
    * Sends a message once all records written so far are durable. Required for messages that reveal this member's state.
    */
   sendOnceDurable(to: number, message: Message): void {
-    this.send(to, message, this.#lastMark);
+    this.send(to, message, this.#lastWriteSeq);
   }
 
   reject(id: number, reason: Rejection): void {
@@ -68,6 +68,6 @@ export class ReplicaContext<Message> extends Archived {
     this.#nowUs = field(varint, this.#nowUs);
     this.boot = field(varint, this.boot);
     this.commitIndex = field(varint, this.commitIndex);
-    this.#lastMark = field(varint, this.#lastMark);
+    this.#lastWriteSeq = field(varint, this.#lastWriteSeq);
   }
 }

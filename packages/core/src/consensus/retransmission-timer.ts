@@ -1,4 +1,4 @@
-import { type Archive, Archived, varint } from './codecs.ts';
+import { Archivable, type Archive, varint } from './codecs.ts';
 
 /** Up to this size, a needless retransmission costs less than waiting for evidence of a loss. */
 export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
@@ -10,39 +10,39 @@ export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
  * Heartbeats queue behind that data, so the peer is silent meanwhile. For large data the timer therefore runs only
  * while the peer responds without acknowledging.
  */
-export class RetransmissionTimer extends Archived {
-  #startedUs: number;
+export class RetransmissionTimer extends Archivable {
+  #startedAtUs: number;
   /** Time of the peer's latest response, or of the timer's start if that is later. */
   #lastResponseUs: number;
   /** How long the peer has been responding since the timer started. */
-  #responsiveUs = 0;
+  #responsiveDurationUs = 0;
 
   constructor(nowUs: number) {
     super();
-    this.#startedUs = nowUs;
+    this.#startedAtUs = nowUs;
     this.#lastResponseUs = nowUs;
   }
 
   restart(nowUs: number): void {
-    this.#startedUs = nowUs;
+    this.#startedAtUs = nowUs;
     this.#lastResponseUs = nowUs;
-    this.#responsiveUs = 0;
+    this.#responsiveDurationUs = 0;
   }
 
   /** Called for each response. One response adds at most one heartbeat interval to the responsive time. */
   onResponse(nowUs: number, heartbeatUs: number): void {
-    this.#responsiveUs += Math.min(nowUs - this.#lastResponseUs, heartbeatUs);
+    this.#responsiveDurationUs += Math.min(nowUs - this.#lastResponseUs, heartbeatUs);
     this.#lastResponseUs = nowUs;
   }
 
   /** `bytes` is the size of what would be retransmitted. */
   hasExpired(nowUs: number, timeoutUs: number, bytes: number): boolean {
-    return (bytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveUs : nowUs - this.#startedUs) >= timeoutUs;
+    return (bytes > CHEAP_RETRANSMISSION_BYTES ? this.#responsiveDurationUs : nowUs - this.#startedAtUs) >= timeoutUs;
   }
 
   archive(field: Archive): void {
-    this.#startedUs = field(varint, this.#startedUs);
+    this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#lastResponseUs = field(varint, this.#lastResponseUs);
-    this.#responsiveUs = field(varint, this.#responsiveUs);
+    this.#responsiveDurationUs = field(varint, this.#responsiveDurationUs);
   }
 }

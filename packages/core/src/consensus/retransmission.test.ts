@@ -26,13 +26,13 @@ describe('large data that a peer has not acknowledged', () => {
       hintIndex: 2,
     } as const;
     expect(sendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
-    const retransmitted = sumOverHeartbeats(() => {
-      leader.ackFrom(2);
+    const retransmittedCount = sumOverHeartbeats(() => {
+      leader.receiveAck(2);
       return sendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
         .length;
     });
-    expect(retransmitted).toBe(0);
-    expect(sendEffects(leader.ackFrom(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(retransmittedCount).toBe(0);
+    expect(sendEffects(leader.receiveAck(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {
@@ -41,32 +41,32 @@ describe('large data that a peer has not acknowledged', () => {
     leader.propose(1, LARGE_COMMAND);
     leader.confirmPersisted();
     const heartbeat = (): number => {
-      leader.acceptedBy(2);
+      leader.receiveAck(2);
       return sendEffects(leader.advanceClock(HEARTBEAT_US), 'accept', 3).flatMap(({ message }) => message.entries)
         .length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {
-      leader.acceptedBy(3, ackedIndex);
+      leader.receiveAck(3, ackedIndex);
       return heartbeat();
     };
     expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);
   });
 
   it('is read from the snapshot again only while the peer responds', () => {
-    const leader = new RaftBench({ snapshotIndex: 4, entries: [], term: 1 }).lead();
+    const leader = new RaftBench({ snapshotIndex: 4, entries: [], term: 1 }).becomeLeader();
     const { term } = leader;
     leader.confirmPersisted();
     leader.receive(3, { type: 'conflict', term, round: 0, previousIndex: 4, hintTerm: 0, hintIndex: 1 });
     const data = new Uint8Array(256 * 1024);
     leader.step({ type: 'snapshotRead', to: 3, index: 4, term: 1, offset: 0, data, sizeBytes: 10_000_000 });
     const heartbeat = (): number => {
-      leader.ackFrom(2);
+      leader.receiveAck(2);
       return effectsOfType(leader.advanceClock(HEARTBEAT_US), 'readSnapshot').length;
     };
     expect(sumOverHeartbeats(heartbeat)).toBe(0);
     const heartbeatWithResponse = (): number => {
-      leader.ackFrom(3, 0);
+      leader.receiveAck(3, 0);
       return heartbeat();
     };
     expect(sumOverHeartbeats(heartbeatWithResponse)).toBeGreaterThan(0);

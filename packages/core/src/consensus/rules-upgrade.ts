@@ -62,13 +62,13 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     if (this.#lastAgreedVersion !== null && agreed > this.#lastAgreedVersion) peers.onAgreed?.(agreed);
     this.#lastAgreedVersion = agreed;
     if (agreed === supported || status.role !== 'leader' || nowUs < this.#retryAtUs) return commands;
-    const version = this.#supportedByAll(status, rules);
+    const version = this.#highestCommonVersion(status, rules);
     if (version <= agreed) return commands;
     this.#retryAtUs = nowUs + RETRY_US;
     return [...commands, encodeVersionUpgrade(version)];
   }
 
-  #supportedByAll({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
+  #highestCommonVersion({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
     // An unclaimed member has no process yet. Its version is checked when a process claims its ID.
     const others = configuration.members.filter((member) => member.id !== leader && !isUnclaimed(member));
     return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
@@ -78,8 +78,8 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     this.#options.timekeeper?.onApplied(nowUs, result);
   }
 
-  onUnserved(nowUs: number, durationUs: number): void {
-    this.#options.timekeeper?.onUnserved?.(nowUs, durationUs);
+  onOutage(nowUs: number, durationUs: number): void {
+    this.#options.timekeeper?.onOutage?.(nowUs, durationUs);
   }
 
   save(writer: ByteWriter): void {

@@ -22,14 +22,14 @@ describe('the rules version', () => {
   });
 
   it('is written after the format byte of a saved state, and omitted at version 0', () => {
-    const saved = [0, 1, 300].map((version) => {
+    const headers = [0, 1, 300].map((version) => {
       const writer = new ByteWriter();
       writeFormat(writer, 6, version);
       return writer.finish();
     });
-    expect(saved[0]).toEqual(new Uint8Array([6]));
-    expect(saved.map((bytes) => readFormat(new ByteReader(bytes), 6))).toEqual([0, 1, 300]);
-    expect(saved.map((bytes) => readFormat(new ByteReader(bytes), 5))).toEqual([null, null, null]);
+    expect(headers[0]).toEqual(new Uint8Array([6]));
+    expect(headers.map((bytes) => readFormat(new ByteReader(bytes), 6))).toEqual([0, 1, 300]);
+    expect(headers.map((bytes) => readFormat(new ByteReader(bytes), 5))).toEqual([null, null, null]);
   });
 });
 
@@ -44,40 +44,40 @@ describe('a rules version upgrade', () => {
     leaves: false,
   });
 
-  function setUpUpgrade(support: Record<number, number | null>) {
+  function setUpUpgrade(supportedVersions: Record<number, number | null>) {
     const rules = new RulesVersion(2);
     const agreedVersions: number[] = [];
     const peers = {
-      supportOf: (id: number) => support[id] ?? null,
+      supportOf: (id: number) => supportedVersions[id] ?? null,
       onAgreed: (version: number) => agreedVersions.push(version),
     };
     const upgrader = new RulesUpgrade({ stateMachine: { rules }, peers });
-    const members = [1, ...Object.keys(support).map(Number)].map((id) => member(id, id < 4));
+    const members = [1, ...Object.keys(supportedVersions).map(Number)].map((id) => member(id, id < 4));
     const tick = (nowUs: number, role: 'leader' | 'follower' = 'leader') =>
       upgrader.onTurn(
         nowUs,
         { role, leader: 1, configuration: { members, joint: false, nextMember: 9 } } as unknown as ReplicaStatus,
         { query: () => null },
       );
-    return { rules, raised: agreedVersions, tick };
+    return { rules, agreedVersions, tick };
   }
 
   it('is proposed only by the leader, and immediately if it is the only member', () => {
-    const { rules, raised, tick } = setUpUpgrade({});
+    const { rules, agreedVersions, tick } = setUpUpgrade({});
     expect(tick(1, 'follower')).toEqual([]);
     expect(tick(2)).toEqual([encodeVersionUpgrade(2)]);
     rules.adopt(2);
     expect(tick(3)).toEqual([]);
-    expect(raised).toEqual([2]);
+    expect(agreedVersions).toEqual([2]);
   });
 
   it('waits for all members, including learners, and picks the highest common version', () => {
-    const support: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
-    const { tick } = setUpUpgrade(support);
+    const supportedVersions: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
+    const { tick } = setUpUpgrade(supportedVersions);
     expect(tick(1)).toEqual([]);
-    support[3] = 2;
+    supportedVersions[3] = 2;
     expect(tick(2)).toEqual([]);
-    support[4] = 1;
+    supportedVersions[4] = 1;
     expect(tick(3)).toEqual([encodeVersionUpgrade(1)]);
   });
 

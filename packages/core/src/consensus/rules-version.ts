@@ -84,10 +84,10 @@ export function encodeVersionUpgrade(version: number): Uint8Array {
 }
 
 /** Writes the header of a saved state. At rules version 0 the header is only the format byte, as in older releases. */
-export function writeFormat(writer: ByteWriter, format: number, rules: number): void {
+export function writeFormat(writer: ByteWriter, format: number, rulesVersion: number): void {
   assert(format < HAS_RULES_VERSION, 'the format byte leaves room for the version flag');
-  writer.u8(rules === 0 ? format : format + HAS_RULES_VERSION);
-  if (rules > 0) writer.varint(rules);
+  writer.u8(rulesVersion === 0 ? format : format + HAS_RULES_VERSION);
+  if (rulesVersion > 0) writer.varint(rulesVersion);
 }
 
 /** Reads the header of a saved state. Returns its rules version, or null if the format does not match. */

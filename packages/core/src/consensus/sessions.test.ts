@@ -22,7 +22,7 @@ describe('the session table', () => {
         for (const sequence of arrivals) {
           expect(table.admit(origin(sequence))).toBe(!seen.has(sequence));
           seen.add(sequence);
-          for (let each = 1; each <= 20; each++) expect(table.contains(1, 1, each)).toBe(seen.has(each));
+          for (let seq = 1; seq <= 20; seq++) expect(table.contains(1, 1, seq)).toBe(seen.has(seq));
         }
       }),
     );

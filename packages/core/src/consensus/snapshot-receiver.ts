@@ -1,4 +1,4 @@
-import { type Archive, Archived, bool, varint } from './codecs.ts';
+import { Archivable, type Archive, bool, varint } from './codecs.ts';
 import type { ReplicaEvent, Role } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
@@ -36,12 +36,12 @@ export interface SnapshotReceiverOptions<Message> {
  * Each step reports the progress to the leader. Until the installation is over the replica must not append, commit or campaign.
  * The exception is a snapshot at or below the commit index, which replaces a lost state and leaves the log alone.
  */
-export class SnapshotReceiver<Message> extends Archived {
+export class SnapshotReceiver<Message> extends Archivable {
   readonly #options: SnapshotReceiverOptions<Message>;
   /** Index of the snapshot that is being installed, or 0. */
   #installingIndex = 0;
   /** The lowest index of a snapshot that can replace this member's lost state; 0 if the state is intact. */
-  #minIndex = 0;
+  #minRestoreIndex = 0;
   /** Whether a snapshot at or below the commit index is being installed. */
   #isRestoring = false;
   /** When to send or retransmit the snapshot request. */
@@ -57,7 +57,7 @@ export class SnapshotReceiver<Message> extends Archived {
   }
 
   requireSnapshot(minIndex: number): void {
-    this.#minIndex = minIndex;
+    this.#minRestoreIndex = minIndex;
     this.#nextRequestUs = 0;
   }
 
@@ -66,15 +66,15 @@ export class SnapshotReceiver<Message> extends Archived {
    * because each heartbeat from the leader triggers a batch.
    */
   requestIfDue(): void {
-    if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;
+    if (this.#minRestoreIndex === 0 || this.#isRestoring || this.isInstalling) return;
     const { context, election } = this.#options;
     if (election.role !== 'follower' || election.leader === 0 || context.nowUs < this.#nextRequestUs) return;
     this.#nextRequestUs = context.nowUs + context.timing.electionTimeoutUs;
-    context.send(election.leader, { type: 'needSnapshot', minIndex: this.#minIndex });
+    context.send(election.leader, { type: 'needSnapshot', minIndex: this.#minRestoreIndex });
   }
 
   #canRestoreLostState(index: number): boolean {
-    return this.#minIndex > 0 && index >= this.#minIndex && index <= this.#options.context.commitIndex;
+    return this.#minRestoreIndex > 0 && index >= this.#minRestoreIndex && index <= this.#options.context.commitIndex;
   }
 
   onChunk({ index, snapshotTerm: term, offset, data, done }: SnapshotChunk): void {
@@ -98,7 +98,7 @@ export class SnapshotReceiver<Message> extends Archived {
   onInstalled(index: number): void {
     this.#installingIndex = 0;
     this.#isRestoring = false;
-    this.#minIndex = 0;
+    this.#minRestoreIndex = 0;
     this.#reply(index, 0, true);
   }
 
@@ -110,7 +110,7 @@ export class SnapshotReceiver<Message> extends Archived {
 
   archive(field: Archive): void {
     this.#installingIndex = field(varint, this.#installingIndex);
-    this.#minIndex = field(varint, this.#minIndex);
+    this.#minRestoreIndex = field(varint, this.#minRestoreIndex);
     this.#isRestoring = field(bool, this.#isRestoring);
     this.#nextRequestUs = field(varint, this.#nextRequestUs);
   }

@@ -1,4 +1,4 @@
-import { type Archive, Archived, map, part, record, varint, varintOr } from './codecs.ts';
+import { Archivable, type Archive, map, objectCodec, record, varint, varintOr } from './codecs.ts';
 import type { ReplicaEvent } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-transfer.ts';
@@ -6,9 +6,9 @@ import { SnapshotTransfer, type SnapshotTransferOptions } from './snapshot-trans
 export type SnapshotRead = Extract<ReplicaEvent<never>, { type: 'snapshotRead' }>;
 
 /** For a large snapshot, the limit on retained entries may grow to this multiple of `heldBytes`. */
-const MAX_HELD_FACTOR = 8;
+const MAX_RETENTION_FACTOR = 8;
 /** Number of election timeouts without a reply after which a peer counts as unresponsive. */
-const ABSENT_TIMEOUTS = 10;
+const UNRESPONSIVE_TIMEOUTS = 10;
 
 /** A peer that is receiving a snapshot, or has installed one and still lacks the entries after it. */
 interface LaggingPeer {
@@ -17,13 +17,13 @@ interface LaggingPeer {
   lastResponseUs: number;
 }
 
-const LAGGING_PEER = record<LaggingPeer>({
+const laggingPeerCodec = record<LaggingPeer>({
   sizeBytes: varintOr(Number.POSITIVE_INFINITY),
   lastResponseUs: varintOr(Number.NEGATIVE_INFINITY),
 });
 
 /** The snapshots that a leader is sending, one to each peer that needs compacted entries or is repairing its store. */
-export class SnapshotSender<Message> extends Archived {
+export class SnapshotSender<Message> extends Archivable {
   readonly #context: ReplicaContext<Message>;
   readonly #options: SnapshotTransferOptions;
   readonly #buildMessage: (chunk: SnapshotRead, done: boolean) => Message;
@@ -56,17 +56,17 @@ export class SnapshotSender<Message> extends Archived {
    */
   start(peer: number): void {
     this.#laggingPeers.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, lastResponseUs: Number.NEGATIVE_INFINITY });
-    if (!this.#requestedMinIndex.delete(peer)) this.#begin(peer);
+    if (!this.#requestedMinIndex.delete(peer)) this.#openTransfer(peer);
   }
 
   /** The peer has lost its state, and needs a snapshot at `minIndex` or later. */
   onRequest(peer: number, minIndex: number): void {
     if (this.#transfers.has(peer)) return;
     this.#requestedMinIndex.set(peer, minIndex);
-    this.#begin(peer);
+    this.#openTransfer(peer);
   }
 
-  #begin(peer: number): void {
+  #openTransfer(peer: number): void {
     const transfer = new SnapshotTransfer(this.#options, this.#context.nowUs);
     this.#transfers.set(peer, transfer);
     this.#readNextChunks(peer, transfer);
@@ -101,25 +101,25 @@ export class SnapshotSender<Message> extends Archived {
    * Called for every response from the peer. If the peer was unresponsive and the entries after its snapshot have since
    * been compacted (the log starts at `firstIndex`), the transfer restarts with a newer snapshot.
    */
-  onResponse(peer: number, firstIndex: number): void {
+  recordActivity(peer: number, firstIndex: number): void {
     this.#transfers.get(peer)?.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
     const lagging = this.#laggingPeers.get(peer);
     if (lagging === undefined) return;
     const index = this.#transfers.get(peer)?.index ?? 0;
-    if (this.#isAbsent(lagging) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
+    if (this.#isUnresponsive(lagging) && this.isSendingTo(peer) && index > 0 && index + 1 < firstIndex) {
       this.end(peer);
-      this.#begin(peer);
+      this.#openTransfer(peer);
     }
     lagging.lastResponseUs = this.#context.nowUs;
   }
 
-  #isAbsent({ lastResponseUs }: LaggingPeer): boolean {
+  #isUnresponsive({ lastResponseUs }: LaggingPeer): boolean {
     const { nowUs, timing } = this.#context;
-    return nowUs - lastResponseUs > ABSENT_TIMEOUTS * timing.electionTimeoutUs;
+    return nowUs - lastResponseUs > UNRESPONSIVE_TIMEOUTS * timing.electionTimeoutUs;
   }
 
   /** The peer has stored the snapshot up to `nextOffset`. */
-  onReply(peer: number, index: number, nextOffset: number): void {
+  onSnapshotReply(peer: number, index: number, nextOffset: number): void {
     const transfer = this.#transfers.get(peer);
     transfer?.onReply(index, nextOffset, this.#context.nowUs);
     if (transfer !== undefined && transfer.index > 0) this.#readNextChunks(peer, transfer);
@@ -157,16 +157,16 @@ export class SnapshotSender<Message> extends Archived {
       const neededIndex = this.isSendingTo(peer) ? this.#transfers.get(peer)?.index : getMatchIndex(peer);
       if (neededIndex !== undefined && neededIndex < through) {
         index = Math.min(index, neededIndex);
-        if (!this.#isAbsent(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
+        if (!this.#isUnresponsive(lagging)) maxBytes = Math.max(maxBytes, lagging.sizeBytes);
       } else if (!this.isSendingTo(peer)) this.#laggingPeers.delete(peer);
     }
-    return { index, maxBytes: Math.min(maxBytes, MAX_HELD_FACTOR * heldBytes) };
+    return { index, maxBytes: Math.min(maxBytes, MAX_RETENTION_FACTOR * heldBytes) };
   }
 
   archive(field: Archive): void {
-    const transfer = part(() => new SnapshotTransfer(this.#options, 0));
+    const transfer = objectCodec(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transfer), this.#transfers);
     this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);
-    this.#laggingPeers = field(map(varint, LAGGING_PEER), this.#laggingPeers);
+    this.#laggingPeers = field(map(varint, laggingPeerCodec), this.#laggingPeers);
   }
 }

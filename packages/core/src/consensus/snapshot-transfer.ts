@@ -6,7 +6,7 @@
  *                                         └── resend from the peer's offset, after a gap or when the transfer stalls
  */
 
-import { type Archive, Archived, varint, varintOr } from './codecs.ts';
+import { Archivable, type Archive, varint, varintOr } from './codecs.ts';
 import { RetransmissionTimer } from './retransmission-timer.ts';
 
 export interface SnapshotTransferOptions {
@@ -33,7 +33,7 @@ export interface ChunkRequest {
   readonly lengthMax: number;
 }
 
-export class SnapshotTransfer extends Archived {
+export class SnapshotTransfer extends Archivable {
   readonly #options: SnapshotTransferOptions;
   /** Index of the snapshot. 0 until the first chunk has been read. */
   #index = 0;
@@ -47,7 +47,7 @@ export class SnapshotTransfer extends Archived {
   #latestReplyOffset = 0;
   #nextOffset = 0;
   /** The offset of the last fast retransmit, or -1. Retransmitting from there again requires a timeout. */
-  #resentFrom = -1;
+  #fastRetransmitOffset = -1;
   readonly timer: RetransmissionTimer;
 
   constructor(options: SnapshotTransferOptions, nowUs: number) {
@@ -86,7 +86,7 @@ export class SnapshotTransfer extends Archived {
       this.#acknowledgedOffset = 0;
       this.#latestReplyOffset = 0;
       this.#nextOffset = end;
-      this.#resentFrom = -1;
+      this.#fastRetransmitOffset = -1;
     }
     return this.#index === index;
   }
@@ -100,10 +100,10 @@ export class SnapshotTransfer extends Archived {
     if (offset > this.#acknowledgedOffset || mustRestart) {
       this.#acknowledgedOffset = offset;
       this.#nextOffset = mustRestart ? 0 : Math.max(this.#nextOffset, offset);
-      this.#resentFrom = -1;
+      this.#fastRetransmitOffset = -1;
       this.timer.restart(nowUs);
-    } else if (offset === this.#acknowledgedOffset && this.#resentFrom !== offset) {
-      this.#resentFrom = offset;
+    } else if (offset === this.#acknowledgedOffset && this.#fastRetransmitOffset !== offset) {
+      this.#fastRetransmitOffset = offset;
       this.#nextOffset = offset;
     }
   }
@@ -117,7 +117,7 @@ export class SnapshotTransfer extends Archived {
     const windowBytes = Math.min(this.#sizeBytes, this.#options.windowChunks * this.#options.chunkBytes);
     if (!this.timer.hasExpired(nowUs, stalledAfterUs, windowBytes)) return false;
     this.timer.restart(nowUs);
-    this.#resentFrom = -1;
+    this.#fastRetransmitOffset = -1;
     this.#acknowledgedOffset = Math.min(this.#acknowledgedOffset, this.#latestReplyOffset);
     const lastChunkOffset = Math.max(0, this.#sizeBytes - this.#options.chunkBytes);
     this.#nextOffset = this.#acknowledgedOffset === this.#sizeBytes ? lastChunkOffset : this.#acknowledgedOffset;
@@ -130,7 +130,7 @@ export class SnapshotTransfer extends Archived {
     this.#acknowledgedOffset = field(varint, this.#acknowledgedOffset);
     this.#latestReplyOffset = field(varint, this.#latestReplyOffset);
     this.#nextOffset = field(varint, this.#nextOffset);
-    this.#resentFrom = field(varintOr(-1), this.#resentFrom);
+    this.#fastRetransmitOffset = field(varintOr(-1), this.#fastRetransmitOffset);
     this.timer.archive(field);
   }
 }

@@ -121,7 +121,7 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
    * Closes the damaged store and begins to quarantine it, asynchronously like the operations above. The machine is then
    * empty, and rejects reads with `damage` until `adopt`. Absent if the machine cannot be repaired.
    */
-  setAside?(token: number): void;
+  quarantine?(token: number): void;
   /** Reports the outcome of the disk operation in progress. */
   settle(outcome: 'done' | 'error'): void;
   /**

@@ -21,7 +21,7 @@ export interface Timekeeper<Result, Query, Answer> {
    * Called before `onTurn` if this leader could not serve requests for `durationUs`. That time must not count towards
    * clients' deadlines, such as lease expiry.
    */
-  onUnserved?(nowUs: number, durationUs: number): void;
+  onOutage?(nowUs: number, durationUs: number): void;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }

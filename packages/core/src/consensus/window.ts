@@ -1,4 +1,4 @@
-import { type Archive, Archived, list, record, varint } from './codecs.ts';
+import { Archivable, type Archive, list, record, varint } from './codecs.ts';
 import type { Entry } from './replica.ts';
 
 const MAX_IN_FLIGHT_MESSAGES = 64;
@@ -9,7 +9,7 @@ interface InFlightMessage {
   readonly bytes: number;
 }
 
-const IN_FLIGHT_MESSAGE = record<InFlightMessage>({ lastIndex: varint, bytes: varint });
+const inFlightMessageCodec = record<InFlightMessage>({ lastIndex: varint, bytes: varint });
 
 export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number {
   return entries.reduce((sum, entry) => sum + entry.command.length, 0);
@@ -19,7 +19,7 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
  * Flow control for one peer: the entries that the leader has sent and the peer has not acknowledged, limited in number
  * and size.
  */
-export class Window extends Archived {
+export class SendWindow extends Archivable {
   #inFlight: InFlightMessage[] = [];
   #bytes = 0;
 
@@ -52,7 +52,7 @@ export class Window extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#inFlight = field(list(IN_FLIGHT_MESSAGE), this.#inFlight);
+    this.#inFlight = field(list(inFlightMessageCodec), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);
   }
 }

@@ -6,13 +6,13 @@
  */
 import { assert } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
+import { Archivable, type Archive, bool, oneOf, varint, varintOr } from '../consensus/codecs.ts';
 import type { Recovered } from '../consensus/replica.ts';
 import type { DiskBackedStateMachine } from '../consensus/state-machine.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
-import { diskError, SNAPSHOT_NAME_OR_NULL, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
-import { isDamage } from './store-repair.ts';
+import { diskError, nullableSnapshotNameCodec, type SnapshotName, type SnapshotSink } from './snapshot-file.ts';
+import { isCorruptionError } from './store-repair.ts';
 
 export interface LogPosition {
   readonly index: number;
@@ -42,7 +42,7 @@ const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 const RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
 /** The store operation in progress. `making` creates a staged store, and `settingAside` quarantines a damaged store. */
-const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
+const OPERATIONS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', 'settingAside'] as const;
 
 export type CheckpointProgress =
   | { readonly type: 'opened' }
@@ -66,12 +66,12 @@ export function storeName(index: number, term: number): string {
  * returned progress. For a peer's snapshot it calls `stage`, writes to `sink`, calls `flush` whenever the sink applies
  * backpressure, then calls `finish`, and finally `adopt` once the log has recorded the new store.
  */
-export class Checkpoints extends Archived {
+export class Checkpoints extends Archivable {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
   readonly #nextToken: () => number;
   readonly #intervalUs: number;
   readonly #thresholdBytes: number;
-  #job: (typeof JOBS)[number] = 'idle';
+  #operation: (typeof OPERATIONS)[number] = 'idle';
   /** Token of the operation in progress. */
   #pendingToken = 0;
   /** A peer's snapshot that has arrived and is not adopted yet. */
@@ -99,12 +99,12 @@ export class Checkpoints extends Archived {
   }
 
   get isBusy(): boolean {
-    return this.#job !== 'idle';
+    return this.#operation !== 'idle';
   }
 
   /** Token of the checkpoint that is being written, or 0. */
   get activeWriteToken(): number {
-    return this.#job === 'writing' ? this.#pendingToken : 0;
+    return this.#operation === 'writing' ? this.#pendingToken : 0;
   }
 
   /** When to call `maybeBegin` again. */
@@ -170,7 +170,7 @@ export class Checkpoints extends Archived {
       machine.checkpoint(this.#pendingToken, term);
     } catch (error) {
       // Return to idle, because no outcome will arrive and a repair would wait forever.
-      this.#job = 'idle';
+      this.#operation = 'idle';
       throw error;
     }
   }
@@ -182,16 +182,16 @@ export class Checkpoints extends Archived {
   maybeQuarantine(): void {
     if (this.isBusy || this.hasPeerSnapshot) return;
     this.#begin('settingAside');
-    this.#machine.setAside?.(this.#pendingToken);
+    this.#machine.quarantine?.(this.#pendingToken);
   }
 
   stage(snapshot: SnapshotName): void {
     assert(!this.hasPeerSnapshot, 'one snapshot is installed at a time');
     this.#peerSnapshot = snapshot;
-    if (!this.isBusy) this.#stage(snapshot);
+    if (!this.isBusy) this.#createStagedStore(snapshot);
   }
 
-  #stage({ index, term }: SnapshotName): void {
+  #createStagedStore({ index, term }: SnapshotName): void {
     this.#begin('making');
     this.#machine.stage(this.#pendingToken, storeName(index, term));
   }
@@ -221,14 +221,14 @@ export class Checkpoints extends Archived {
   }
 
   /** Starts a write to the staged store, and discards that store if it turns out to be damaged. */
-  #writeStage(job: 'flushing' | 'finishing', write: () => void): CheckpointProgress | null {
-    this.#begin(job);
+  #writeStage(operation: 'flushing' | 'finishing', write: () => void): CheckpointProgress | null {
+    this.#begin(operation);
     try {
       write();
       return null;
     } catch (error) {
-      if (!isDamage(error, false)) throw error;
-      this.#job = 'idle';
+      if (!isCorruptionError(error, false)) throw error;
+      this.#operation = 'idle';
       return this.#onStaged(true, false);
     }
   }
@@ -256,23 +256,23 @@ export class Checkpoints extends Archived {
   onDisk(nowUs: number, token: number, result: DiskResult): CheckpointProgress | null {
     if (!this.isBusy || token !== this.#pendingToken) return null;
     const hasFailed = result.type === 'error';
-    const job = this.#job;
-    const isDamaged = hasFailed && job === 'writing' && result.code === 'CorruptStore';
-    this.#job = 'idle';
-    if (hasFailed && job === 'opening') throw new PolderError(result.code, result.message);
-    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || job === 'settingAside'))
+    const operation = this.#operation;
+    const isDamaged = hasFailed && operation === 'writing' && result.code === 'CorruptStore';
+    this.#operation = 'idle';
+    if (hasFailed && operation === 'opening') throw new PolderError(result.code, result.message);
+    if (hasFailed && !isDamaged && (result.code !== 'ENOSPC' || operation === 'settingAside'))
       throw diskError(result.code, result.message);
     this.#machine.settle(hasFailed ? 'error' : 'done');
-    if (isDamaged || job === 'settingAside') {
-      if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
+    if (isDamaged || operation === 'settingAside') {
+      if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
       if (isDamaged) throw new PolderError(result.code, result.message);
       return { type: 'setAside' };
     }
-    if (job === 'opening') return { type: 'opened' };
+    if (operation === 'opening') return { type: 'opened' };
     this.#isDiskFull = hasFailed;
-    if (job !== 'writing') return this.#onStaged(hasFailed, job === 'finishing');
+    if (operation !== 'writing') return this.#onStaged(hasFailed, operation === 'finishing');
     this.#dueUs = hasFailed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
-    if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
+    if (this.#peerSnapshot !== null) this.#createStagedStore(this.#peerSnapshot);
     return { type: 'written' };
   }
 
@@ -285,16 +285,16 @@ export class Checkpoints extends Archived {
     return { type: 'stagingFailed', snapshot };
   }
 
-  #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {
+  #begin(operation: Exclude<(typeof OPERATIONS)[number], 'idle'>): void {
     assert(!this.isBusy, 'only one store operation is in progress at a time');
-    this.#job = job;
+    this.#operation = operation;
     this.#pendingToken = this.#nextToken();
   }
 
   archive(field: Archive): void {
-    this.#job = field(oneOf(JOBS), this.#job);
+    this.#operation = field(oneOf(OPERATIONS), this.#operation);
     this.#pendingToken = field(varint, this.#pendingToken);
-    this.#peerSnapshot = field(SNAPSHOT_NAME_OR_NULL, this.#peerSnapshot);
+    this.#peerSnapshot = field(nullableSnapshotNameCodec, this.#peerSnapshot);
     this.#isPeerSnapshotDurable = field(bool, this.#isPeerSnapshotDurable);
     this.#dueUs = field(varintOr(Number.POSITIVE_INFINITY), this.#dueUs);
     this.#isDiskFull = field(bool, this.#isDiskFull);

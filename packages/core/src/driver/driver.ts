@@ -10,7 +10,7 @@
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, oneOf, orNull, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, oneOf, orNull, varint } from '../consensus/codecs.ts';
 import type { Effect, Mark, MembershipChange, Replica, ReplicaEvent } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
@@ -19,11 +19,11 @@ import { decodeFrame, FrameWriter } from './frame.ts';
 import { Health } from './health.ts';
 import type { DriverOptions, DriverStatus } from './options.ts';
 import { PendingRequests } from './pending-requests.ts';
-import { Applier, GROUP, type Group, type Input, rejectEarly } from './queues.ts';
+import { Applier, type Input, rejectEarly, type WriteGroup, writeGroupCodec } from './queues.ts';
 import { diskError } from './snapshot-file.ts';
 import type { OpenSnapshot } from './snapshots.ts';
 import { type DriverPort, StateKeeper } from './state-keeper.ts';
-import { isDamage } from './store-repair.ts';
+import { isCorruptionError } from './store-repair.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const PHASES = ['opening', 'running', 'stopped'] as const;
@@ -36,12 +36,12 @@ const APPLY_BUDGET_US = 20_000;
  * calls `turn`, which runs one iteration: it processes the queued inputs as a batch. Requests are answered through
  * `clients`. `load` resumes a driver that was saved between two iterations.
  */
-export class Driver<Message, Result, Query, Answer> extends Archived {
+export class Driver<Message, Result, Query, Answer> extends Archivable {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
   readonly #replica: Replica<Message>;
   readonly #log: Log;
   readonly #stateKeeper: StateKeeper;
-  readonly #frames: FrameWriter<Message>;
+  readonly #frameWriter: FrameWriter<Message>;
   readonly #applier: Applier<Result>;
   #effects: Effect<Message>[] = [];
   #inbox: Input<Query>[] = [];
@@ -49,17 +49,17 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #nextToken = 1;
   #nextId = 1;
   #persistedMark: Mark = 0;
-  #nextGroup: Group = { records: [], mark: 0, snapshot: null };
-  #groupInFlight: Group | null = null;
+  #nextGroup: WriteGroup = { records: [], mark: 0, snapshot: null };
+  #groupInFlight: WriteGroup | null = null;
   readonly #heldFrames: FramesAwaitingSync;
   readonly #requests: PendingRequests<Result, Query, Answer>;
   readonly #health: Health;
-  #malformedFrames = 0;
+  #malformedFrameCount = 0;
 
   constructor(options: DriverOptions<Message, Result, Query, Answer>) {
     super();
     this.#options = options;
-    this.#frames = new FrameWriter(options.codec, options.directory);
+    this.#frameWriter = new FrameWriter(options.codec, options.directory);
     this.#heldFrames = new FramesAwaitingSync(options.world.network);
     const { segmentBytes, logRules, durable } = options;
     this.#applier = new Applier(options.stateMachine, () => (durable ?? options.stateMachine).mayApply !== false);
@@ -77,7 +77,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#health = new Health({
       electionTimeoutUs,
       rules: options.stallRules,
-      step: (event) => this.#step(event),
+      stepReplica: (event) => this.#step(event),
       report: (event) => options.clients.onEvent?.(event),
     });
   }
@@ -98,19 +98,19 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
         this.#step(event);
         this.#log.releaseRecovered();
       },
-      recordInLog: (recorded, file) => {
-        const { index, term } = recorded.snapshot;
+      recordInLog: (snapshotRecord, file) => {
+        const { index, term } = snapshotRecord.snapshot;
         this.#nextGroup.records.push({ type: 'snapshot', index, term, file });
-        this.#nextGroup.snapshot = recorded;
+        this.#nextGroup.snapshot = snapshotRecord;
       },
-      isRecording: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
+      isRecordingSnapshot: () => this.#nextGroup.snapshot !== null || (this.#groupInFlight?.snapshot ?? null) !== null,
       compactLog: (through) => this.#log.compact(through),
     };
   }
 
   /** Number of frames that could not be decoded. They are ignored. */
   get malformedFrames(): number {
-    return this.#malformedFrames;
+    return this.#malformedFrameCount;
   }
 
   start(): void {
@@ -176,7 +176,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   /** Requests a snapshot of everything applied so far. `status` shows when it is durable. */
   snapshotSoon(): void {
-    this.#stateKeeper.snapshotSoon();
+    this.#stateKeeper.scheduleSnapshot();
   }
 
   status(): DriverStatus {
@@ -209,12 +209,12 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#heldFrames.release(this.#persistedMark);
       // Send and write first, so that peers and the disk can work while this member applies entries.
       this.#options.world.network.flush?.();
-      this.#write();
+      this.#writeNextGroup();
       this.#apply();
-      const isBusy = !this.#stateKeeper.isRepairing && this.#runOrRepair(() => this.#serveAndMaintain()) === true;
+      const hasMoreWork = !this.#stateKeeper.isRepairing && this.#runOrRepair(() => this.#serveAndMaintain()) === true;
       this.#checkHealth();
       const dueUs = Math.min(this.#stateKeeper.dueUs, this.#options.timekeeper?.dueUs ?? NEVER);
-      this.#options.world.clock.wakeAt(isBusy ? 0 : Math.min(this.#replica.deadlineUs(), dueUs));
+      this.#options.world.clock.wakeAt(hasMoreWork ? 0 : Math.min(this.#replica.deadlineUs(), dueUs));
     } catch (error) {
       this.#stop(error instanceof Error ? error : new Error(String(error)));
     }
@@ -225,7 +225,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     try {
       return work();
     } catch (error) {
-      if (!isDamage(error, this.#phase === 'opening')) throw error;
+      if (!isCorruptionError(error, this.#phase === 'opening')) throw error;
       this.#stateKeeper.onDamage(error);
       return undefined;
     }
@@ -237,27 +237,27 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#requests.answerReads(stateMachine.appliedIndex(), this.#stateKeeper.appliedTerm, stateMachine);
     const isCompacting = stateMachine.continueCompaction?.() === true;
     this.#stateKeeper.maybeSnapshot(isCompacting);
-    return isCompacting || this.#applier.hasMore;
+    return isCompacting || this.#applier.hasReadyEntries;
   }
 
   #checkHealth(): void {
     const { stateMachine, durable, world } = this.#options;
     const appliedIndex = stateMachine.appliedIndex();
     const waitsForStore = !this.#applier.isEmpty && durable?.mayApply === false;
-    const waits = {
-      log: this.#log.busy ? this.#health.logProgress : 0,
+    const waitIds = {
+      log: this.#log.busy ? this.#health.logOperationCount : 0,
       checkpoint: this.#stateKeeper.checkpoints?.activeWriteToken ?? 0,
       apply: waitsForStore ? appliedIndex + 1 : 0,
     };
     const isStoreFull = this.#stateKeeper.checkpoints?.isDiskFull ?? false;
     this.#health.observe(world.clock.monotonicUs(), {
-      waits,
+      waitIds,
       replica: this.#replica.status(),
       appliedIndex,
       isStoreFull,
       isRepairing: this.#stateKeeper.isRepairing,
     });
-    if (!this.#health.rejectsRequests) return;
+    if (!this.#health.isRejectingRequests) return;
     this.#runEffects();
     this.#requests.rejectReadyReads();
   }
@@ -267,8 +267,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const { timekeeper, world, stateMachine } = this.#options;
     if (timekeeper === undefined) return;
     const nowUs = world.clock.monotonicUs();
-    const unservedUs = this.#health.lag.takeUnservedUs(nowUs);
-    if (unservedUs > 0) timekeeper.onUnserved?.(nowUs, unservedUs);
+    const outageUs = this.#health.applyLag.takeOutageUs(nowUs);
+    if (outageUs > 0) timekeeper.onOutage?.(nowUs, outageUs);
     const status = this.#replica.status();
     // A leader whose state is being repaired must not expire leases.
     const commands = timekeeper.onTurn(
@@ -289,7 +289,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'wake':
         return this.#step({ type: 'tick' });
       case 'propose':
-        if (this.#health.rejectsRequests || this.#stateKeeper.isRepairing)
+        if (this.#health.isRejectingRequests || this.#stateKeeper.isRepairing)
           return rejectEarly(input, this.#options.clients);
         this.#options.observer?.onProposed(input.id);
         return this.#step({ type: 'propose', id: input.id, command: input.command });
@@ -314,7 +314,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       decoded = decodeFrame(this.#options.codec, frame);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      this.#malformedFrames++;
+      this.#malformedFrameCount++;
       return;
     }
     const { directory, message, cluster } = decoded;
@@ -339,8 +339,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #onEffect(effect: Effect<Message>, cluster: number | undefined): void {
     switch (effect.type) {
       case 'send': {
-        const peerReadsCluster = this.#options.readsCluster?.(effect.to) !== false;
-        const frame = this.#frames.encode(effect.message, peerReadsCluster ? cluster : undefined);
+        const acceptsClusterId = this.#options.readsCluster?.(effect.to) !== false;
+        const frame = this.#frameWriter.encode(effect.message, acceptsClusterId ? cluster : undefined);
         return this.#heldFrames.send(effect.to, frame, effect.after, this.#persistedMark);
       }
       case 'persist':
@@ -384,7 +384,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const { clock } = this.#options.world;
     const nowUs = clock.monotonicUs();
     const isOverBudget = (): boolean => clock.monotonicUs() - nowUs >= APPLY_BUDGET_US;
-    const appliedCount = this.#applier.run(this.#persistedMark, isOverBudget, (entry, result) => {
+    const appliedCount = this.#applier.applyBatch(this.#persistedMark, isOverBudget, (entry, result) => {
       this.#stateKeeper.onApplied(entry);
       const { origin } = entry;
       if (result !== null) timekeeper?.onApplied(nowUs, result);
@@ -398,7 +398,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   // ── the log ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  #write(): void {
+  #writeNextGroup(): void {
     if (this.#log.busy || this.#groupInFlight !== null || this.#nextGroup.records.length === 0) return;
     this.#groupInFlight = this.#nextGroup;
     this.#nextGroup = { records: [], mark: this.#groupInFlight.mark, snapshot: null };
@@ -414,7 +414,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       if (result.type === 'error' && result.code !== 'ENOENT') throw diskError(result.code, result.message);
       return;
     }
-    this.#health.logProgress++;
+    this.#health.logOperationCount++;
     if (this.#log.failure !== null) throw this.#log.failure;
     if (this.#phase === 'opening') return this.#onLogProgress();
     if (this.#groupInFlight !== null && !this.#log.busy) this.#onGroupWritten(this.#groupInFlight);
@@ -425,7 +425,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     if (this.#log.state === 'open' && recovered !== null) this.#stateKeeper.open(recovered);
   }
 
-  #onGroupWritten(group: Group): void {
+  #onGroupWritten(group: WriteGroup): void {
     this.#groupInFlight = null;
     if (group.mark > this.#persistedMark) {
       this.#persistedMark = group.mark;
@@ -456,16 +456,16 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#nextToken = field(varint, this.#nextToken);
     this.#nextId = field(varint, this.#nextId);
     this.#persistedMark = field(varint, this.#persistedMark);
-    this.#malformedFrames = field(varint, this.#malformedFrames);
-    this.#nextGroup = field(GROUP, this.#nextGroup);
-    this.#groupInFlight = field(orNull(GROUP), this.#groupInFlight);
-    archivePart(field, this.#heldFrames);
-    archivePart(field, this.#applier);
+    this.#malformedFrameCount = field(varint, this.#malformedFrameCount);
+    this.#nextGroup = field(writeGroupCodec, this.#nextGroup);
+    this.#groupInFlight = field(orNull(writeGroupCodec), this.#groupInFlight);
+    archiveObject(field, this.#heldFrames);
+    archiveObject(field, this.#applier);
     this.#requests.archive(field, queryCodec);
     this.#health.archive(field);
-    for (const part of [this.#log, this.#stateKeeper, this.#replica]) archivePart(field, part);
-    if (timekeeper !== undefined) archivePart(field, timekeeper);
-    archivePart(field, selectSavedPart(this.#options));
+    for (const part of [this.#log, this.#stateKeeper, this.#replica]) archiveObject(field, part);
+    if (timekeeper !== undefined) archiveObject(field, timekeeper);
+    archiveObject(field, selectSavedPart(this.#options));
   }
 
   #stop(error: Error): void {
@@ -475,10 +475,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 }
 
-type Machines = Pick<DriverOptions<never, unknown, never, unknown>, 'stateMachine' | 'durable'>;
+type StateMachineOptions = Pick<DriverOptions<never, unknown, never, unknown>, 'stateMachine' | 'durable'>;
 
 /** Returns what the simulator saves of a state machine: all of it, or only the part that is not on disk. */
-function selectSavedPart({ stateMachine, durable }: Machines): Pick<Archived, 'save' | 'load'> {
+function selectSavedPart({ stateMachine, durable }: StateMachineOptions): Pick<Archivable, 'save' | 'load'> {
   if (durable === undefined) {
     assert('save' in stateMachine, 'a simulated state machine can be saved');
     return stateMachine;

@@ -16,13 +16,13 @@ interface EncodedFrame {
 /** Encodes messages. A message to several peers is encoded only once. */
 export class FrameWriter<Message> {
   readonly #codec: Codec<Message>;
-  readonly #directory: number;
+  readonly #directoryId: number;
   readonly #writer = new ByteWriter();
   #lastMessage: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
 
   constructor(codec: Codec<Message>, directory: number) {
     this.#codec = codec;
-    this.#directory = directory;
+    this.#directoryId = directory;
   }
 
   /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
@@ -31,7 +31,7 @@ export class FrameWriter<Message> {
     const cached = this.#lastMessage.encoded.find((encoded) => encoded.cluster === cluster);
     if (cached !== undefined) return cached.frame;
     this.#writer.clear();
-    this.#writer.varint(this.#directory);
+    this.#writer.varint(this.#directoryId);
     this.#codec.encode(this.#writer, message);
     if (cluster !== undefined) this.#writer.varint(cluster);
     const frame = this.#writer.finish();
@@ -75,7 +75,7 @@ export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
 }
 
 /** Payloads of at least this size are sent without copying. Below it, a copy is cheaper than a second write. */
-const LARGE_BYTES = 4 * 1024;
+const ZERO_COPY_MIN_BYTES = 4 * 1024;
 
 interface WrappedFrame {
   readonly channel: number;
@@ -97,7 +97,7 @@ export function framePieces(channel: number, payload: Uint8Array): readonly Uint
 }
 
 function toPieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
-  if (payload.length < LARGE_BYTES) return [wrapFrame(channel, payload)];
+  if (payload.length < ZERO_COPY_MIN_BYTES) return [wrapFrame(channel, payload)];
   const header = new Uint8Array(HEADER_BYTES + 1);
   writeHeader(header, channel, payload);
   return [header, payload];
@@ -116,9 +116,9 @@ function writeHeader(bytes: Uint8Array, channel: number, payload: Uint8Array): v
 export class FrameReader {
   readonly #header = new Uint8Array(HEADER_BYTES);
   readonly #headerView = new DataView(this.#header.buffer);
-  #headerFilled = 0;
+  #headerOffset = 0;
   #body: Uint8Array | null = null;
-  #bodyFilled = 0;
+  #bodyOffset = 0;
   #hasFailed = false;
   #maxBytes: number;
 
@@ -138,18 +138,18 @@ export class FrameReader {
     let offset = 0;
     while (offset < chunk.length && !this.#hasFailed) {
       if (this.#body === null) {
-        const byteCount = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - offset);
-        this.#header.set(chunk.subarray(offset, offset + byteCount), this.#headerFilled);
-        this.#headerFilled += byteCount;
+        const byteCount = Math.min(HEADER_BYTES - this.#headerOffset, chunk.length - offset);
+        this.#header.set(chunk.subarray(offset, offset + byteCount), this.#headerOffset);
+        this.#headerOffset += byteCount;
         offset += byteCount;
-        if (this.#headerFilled === HEADER_BYTES) this.#startBody(receive);
+        if (this.#headerOffset === HEADER_BYTES) this.#startBody(receive);
         continue;
       }
-      const byteCount = Math.min(this.#body.length - this.#bodyFilled, chunk.length - offset);
-      this.#body.set(chunk.subarray(offset, offset + byteCount), this.#bodyFilled);
-      this.#bodyFilled += byteCount;
+      const byteCount = Math.min(this.#body.length - this.#bodyOffset, chunk.length - offset);
+      this.#body.set(chunk.subarray(offset, offset + byteCount), this.#bodyOffset);
+      this.#bodyOffset += byteCount;
       offset += byteCount;
-      if (this.#bodyFilled === this.#body.length) this.#finishBody(this.#body, receive);
+      if (this.#bodyOffset === this.#body.length) this.#finishBody(this.#body, receive);
     }
   }
 
@@ -158,13 +158,13 @@ export class FrameReader {
     if (length > this.#maxBytes) return this.#fail('oversize', receive);
     if (length === 0) return this.#fail('empty', receive);
     this.#body = new Uint8Array(length);
-    this.#bodyFilled = 0;
+    this.#bodyOffset = 0;
   }
 
   #finishBody(body: Uint8Array, receive: (result: ReadResult) => void): void {
     if (crc32c(body) !== this.#headerView.getUint32(4, true)) return this.#fail('checksum', receive);
     this.#body = null;
-    this.#headerFilled = 0;
+    this.#headerOffset = 0;
     receive({ type: 'frame', channel: body[0] as number, payload: body.subarray(1) });
   }
 

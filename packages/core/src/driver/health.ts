@@ -1,18 +1,18 @@
-import { type Archive, Archived, bool, varint } from '../consensus/codecs.ts';
-import { FITNESS } from '../consensus/eligibility.ts';
+import { Archivable, type Archive, bool, varint } from '../consensus/codecs.ts';
+import { FITNESS_CODEC } from '../consensus/eligibility.ts';
 import type { Fitness, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DriverEvent } from './options.ts';
-import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type Waits } from './stall-detector.ts';
+import { ApplyLagMeter, STALL_RULES, StallDetector, type StallRules, type WaitIds } from './stall-detector.ts';
 
 export interface HealthOptions {
   readonly electionTimeoutUs: number;
   readonly rules: Partial<StallRules> | undefined;
-  readonly step: (event: ReplicaEvent<never>) => void;
+  readonly stepReplica: (event: ReplicaEvent<never>) => void;
   readonly report: (event: DriverEvent) => void;
 }
 
 export interface HealthSample {
-  readonly waits: Waits;
+  readonly waitIds: WaitIds;
   readonly replica: ReplicaStatus;
   readonly appliedIndex: number;
   readonly isStoreFull: boolean;
@@ -22,35 +22,35 @@ export interface HealthSample {
 /**
  * Decides whether a member is healthy enough to lead (its `Fitness`) and to accept requests, and informs its replica.
  */
-export class Health extends Archived {
+export class Health extends Archivable {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;
-  readonly #stalls: StallDetector;
-  readonly lag: ApplyLagMeter;
+  readonly #stallDetector: StallDetector;
+  readonly applyLag: ApplyLagMeter;
   #fitness: Fitness = 'sound';
   isDiskStalled = false;
   /** Whether requests that depend on applying an entry are rejected, so that their clients try another member. */
-  rejectsRequests = false;
+  isRejectingRequests = false;
   /** Counts the log's completed disk operations, starting at 1. The stall detector treats any change as progress. */
-  logProgress = 1;
+  logOperationCount = 1;
 
   constructor(options: HealthOptions) {
     super();
     this.#options = options;
     this.#rules = { ...STALL_RULES, ...options.rules };
-    this.#stalls = new StallDetector(options.electionTimeoutUs);
-    this.lag = new ApplyLagMeter(this.#rules);
+    this.#stallDetector = new StallDetector(options.electionTimeoutUs);
+    this.applyLag = new ApplyLagMeter(this.#rules);
   }
 
   /** Called at the end of each driver iteration. */
-  observe(nowUs: number, { waits, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
-    const { step, report } = this.#options;
-    const stalls = this.#stalls;
-    stalls.observe(nowUs, waits);
-    this.lag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
+  observe(nowUs: number, { waitIds, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
+    const { stepReplica, report } = this.#options;
+    const stalls = this.#stallDetector;
+    stalls.observe(nowUs, waitIds);
+    this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
     const fitness = this.#rules.fitness(stalls, isRepairing);
-    if (fitness !== this.#fitness) step({ type: 'fitness', fitness });
+    if (fitness !== this.#fitness) stepReplica({ type: 'fitness', fitness });
     this.#fitness = fitness;
 
     // A full store is not a stalled disk: it has its own alarm, and a restart would not help.
@@ -61,17 +61,18 @@ export class Health extends Archived {
 
     // A single-member cluster keeps accepting requests, because its clients cannot fail over.
     const rejectsRequests = isRepairing || (isBlocked && replica.configuration.members.length > 1);
-    if (rejectsRequests && !this.rejectsRequests) step({ type: 'control', command: { type: 'abandonProposals' } });
-    this.rejectsRequests = rejectsRequests;
+    if (rejectsRequests && !this.isRejectingRequests)
+      stepReplica({ type: 'control', command: { type: 'abandonProposals' } });
+    this.isRejectingRequests = rejectsRequests;
   }
 
   /** Saves or restores this object's state: `field` writes the given value, or returns the stored one. */
   archive(field: Archive): void {
-    this.#stalls.archive(field);
-    this.lag.archive(field);
-    this.#fitness = field(FITNESS, this.#fitness);
+    this.#stallDetector.archive(field);
+    this.applyLag.archive(field);
+    this.#fitness = field(FITNESS_CODEC, this.#fitness);
     this.isDiskStalled = field(bool, this.isDiskStalled);
-    this.rejectsRequests = field(bool, this.rejectsRequests);
-    this.logProgress = field(varint, this.logProgress);
+    this.isRejectingRequests = field(bool, this.isRejectingRequests);
+    this.logOperationCount = field(varint, this.logOperationCount);
   }
 }

@@ -35,8 +35,8 @@ describe('an observer', () => {
   it('has no side effects: a seed produces the same run with and without it', () => {
     for (let seed = 1; seed <= 2; seed++) {
       const observations: Observation[] = [];
-      const observed = generalRaft({ observer: createRecorder(observations) }).record(seed);
-      expect(observed.hash, `seed ${seed}`).toBe(generalRaft().record(seed).hash);
+      const observedRun = generalRaft({ observer: createRecorder(observations) }).record(seed);
+      expect(observedRun.hash, `seed ${seed}`).toBe(generalRaft().record(seed).hash);
       expect(observations.length).toBeGreaterThan(100);
     }
   });
@@ -47,9 +47,9 @@ describe('an observer', () => {
     cluster.run(1_000_000);
     const leader = cluster.leader();
     observations.splice(0);
-    const put = cluster.propose(leader, { type: 'put', key: utf8('k'), value: utf8('v') });
+    const putId = cluster.propose(leader, { type: 'put', key: utf8('k'), value: utf8('v') });
     cluster.run(200_000);
-    expect(cluster.outcome(put).type).toBe('applied');
+    expect(cluster.outcome(putId).type).toBe('applied');
     const index = cluster.member(leader).status()?.lastIndex ?? 0;
     for (const member of [1, 2, 3]) {
       const memberEvents = observations.filter((each) => each.member === member);

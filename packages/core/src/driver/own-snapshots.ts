@@ -3,9 +3,9 @@ import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
-  converted,
+  convertingCodec,
   list,
   map,
   mapBy,
@@ -22,9 +22,9 @@ import {
   checkPiece,
   SnapshotEncoder,
   type SnapshotName,
-  STORED_SNAPSHOT,
   type StoredSnapshot,
   snapshotFile,
+  storedSnapshotCodec,
 } from './snapshot-file.ts';
 import type { SnapshotRules } from './snapshot-install.ts';
 
@@ -34,7 +34,7 @@ const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 /** `make` creates the file, and `empty` truncates it. */
 const STEPS = ['make', 'empty', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
 
-interface Job {
+interface WriteJob {
   readonly encoder: SnapshotEncoder;
   step: (typeof STEPS)[number];
   token: number;
@@ -43,7 +43,7 @@ interface Job {
   readonly checksums: number[];
 }
 
-const JOB = record<Job>({
+const writeJobCodec = record<WriteJob>({
   encoder: { encode: (writer, encoder) => encoder.save(writer), decode: (reader) => SnapshotEncoder.load(reader) },
   step: oneOf(STEPS),
   token: varint,
@@ -60,11 +60,11 @@ const JOB = record<Job>({
  * A crash at any point leaves either the old snapshot or the new one. After `begin`, call `onDisk` whenever `ownsToken` is true.
  * The last call returns the snapshot.
  */
-export class SnapshotWriter extends Archived {
+export class SnapshotWriter extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #pieceBytes: number;
   readonly #rules: SnapshotRules;
-  #job: Job | null = null;
+  #job: WriteJob | null = null;
 
   constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, rules: SnapshotRules) {
     super();
@@ -91,7 +91,7 @@ export class SnapshotWriter extends Archived {
     this.#job = null;
   }
 
-  owns(token: number): boolean {
+  ownsToken(token: number): boolean {
     return this.#job?.token === token;
   }
 
@@ -122,7 +122,7 @@ export class SnapshotWriter extends Archived {
     }
   }
 
-  #append(job: Job): null {
+  #append(job: WriteJob): null {
     // An empty write yields to the driver, so that other work can run between two slices of the preparation.
     if (!job.encoder.prepare())
       return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
@@ -137,14 +137,14 @@ export class SnapshotWriter extends Archived {
     return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes });
   }
 
-  #runStep(job: Job, step: Job['step'], operation: DiskOperation): null {
+  #runStep(job: WriteJob, step: WriteJob['step'], operation: DiskOperation): null {
     job.step = step;
     job.token = this.#submit(operation);
     return null;
   }
 
   archive(field: Archive): void {
-    this.#job = field(orNull(JOB), this.#job);
+    this.#job = field(orNull(writeJobCodec), this.#job);
   }
 }
 
@@ -167,10 +167,10 @@ interface PendingRead {
 }
 
 /** Reuses the nullable snapshot codec, although the snapshots here are never null. */
-const SNAPSHOT = STORED_SNAPSHOT as Codec<StoredSnapshot>;
-const PENDING_READ = record<PendingRead>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
+const snapshotCodec = storedSnapshotCodec as Codec<StoredSnapshot>;
+const pendingReadCodec = record<PendingRead>({ token: varint, to: varint, offset: varint, snapshot: snapshotCodec });
 /** The index is not stored, because a waiting peer always waits for the newest snapshot (index 0). */
-const WAITING_REQUEST = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
+const waitingRequestCodec = convertingCodec<ChunkRequest, Omit<ChunkRequest, 'index'>>(
   record({ to: varint, offset: varint, lengthMax: varint }),
   (request) => request,
   (request) => ({ ...request, index: 0 }),
@@ -180,32 +180,32 @@ const WAITING_REQUEST = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
  * Reads snapshot chunks for peers. A snapshot is retained, even after it is superseded, until `close` has been called
  * for every peer that reads it.
  */
-export class SnapshotReads extends Archived {
+export class SnapshotReads extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
-  #reads: PendingRead[] = [];
+  #pendingReads: PendingRead[] = [];
   /** For each peer, the snapshot that it reads. */
   #snapshotByPeer = new Map<number, StoredSnapshot>();
   /** For each peer that waits for the newest snapshot, the chunk that it needs. */
-  #waiting = new Map<number, ChunkRequest>();
+  #waitingByPeer = new Map<number, ChunkRequest>();
   /** Superseded snapshots that peers are still reading. */
-  #retired: StoredSnapshot[] = [];
+  #retiredSnapshots: StoredSnapshot[] = [];
 
   constructor(submit: (operation: DiskOperation) => number) {
     super();
     this.#submit = submit;
   }
 
-  owns(token: number): boolean {
-    return this.#reads.some((read) => read.token === token);
+  ownsToken(token: number): boolean {
+    return this.#pendingReads.some((read) => read.token === token);
   }
 
   isInUse(index: number): boolean {
     for (const snapshot of this.#snapshotByPeer.values()) if (snapshot.index === index) return true;
-    return this.#reads.some(({ snapshot }) => snapshot.index === index);
+    return this.#pendingReads.some(({ snapshot }) => snapshot.index === index);
   }
 
   waitForNewest(request: ChunkRequest): void {
-    this.#waiting.set(request.to, request);
+    this.#waitingByPeer.set(request.to, request);
   }
 
   /** Starts reading a chunk. Does nothing if the snapshot does not exist. */
@@ -216,21 +216,21 @@ export class SnapshotReads extends Archived {
     const length = Math.min(lengthMax, snapshot.sizeBytes - offset);
     if (length <= 0) return;
     const token = this.#submit({ type: 'read', file: snapshotFile(snapshot.index), offset, length });
-    this.#reads.push({ token, to, offset, snapshot });
+    this.#pendingReads.push({ token, to, offset, snapshot });
   }
 
-  serveWaiting(newest: StoredSnapshot | null): void {
-    const waiting = [...this.#waiting.values()];
-    this.#waiting.clear();
+  serveWaitingPeers(newest: StoredSnapshot | null): void {
+    const waiting = [...this.#waitingByPeer.values()];
+    this.#waitingByPeer.clear();
     for (const request of waiting) this.read(request, newest);
   }
 
   /** Returns null if the token belongs to another component. Throws `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): LoadedChunk | null {
-    const read = this.#reads.find((each) => each.token === token);
+    const read = this.#pendingReads.find((each) => each.token === token);
     if (read === undefined) return null;
     assert(result.type === 'bytes', 'a read returns bytes');
-    this.#reads = this.#reads.filter((each) => each !== read);
+    this.#pendingReads = this.#pendingReads.filter((each) => each !== read);
     const { to, offset, snapshot } = read;
     checkPiece(snapshot, offset, result.bytes);
     const { index, term, sizeBytes } = snapshot;
@@ -239,29 +239,29 @@ export class SnapshotReads extends Archived {
 
   /** Marks a snapshot as superseded. Returns the snapshots that may now be deleted. */
   retire(snapshot: StoredSnapshot): readonly StoredSnapshot[] {
-    this.#retired.push(snapshot);
+    this.#retiredSnapshots.push(snapshot);
     return this.#takeUnused();
   }
 
   close(peer: number): readonly StoredSnapshot[] {
     this.#snapshotByPeer.delete(peer);
-    this.#waiting.delete(peer);
+    this.#waitingByPeer.delete(peer);
     return this.#takeUnused();
   }
 
   #takeUnused(): readonly StoredSnapshot[] {
-    const unused = this.#retired.filter(({ index }) => !this.isInUse(index));
-    this.#retired = this.#retired.filter((snapshot) => !unused.includes(snapshot));
+    const unused = this.#retiredSnapshots.filter(({ index }) => !this.isInUse(index));
+    this.#retiredSnapshots = this.#retiredSnapshots.filter((snapshot) => !unused.includes(snapshot));
     return unused;
   }
 
   archive(field: Archive): void {
-    this.#reads = field(list(PENDING_READ), this.#reads);
-    this.#snapshotByPeer = field(map(varint, SNAPSHOT), this.#snapshotByPeer);
-    this.#waiting = field(
-      mapBy(({ to }) => to, WAITING_REQUEST),
-      this.#waiting,
+    this.#pendingReads = field(list(pendingReadCodec), this.#pendingReads);
+    this.#snapshotByPeer = field(map(varint, snapshotCodec), this.#snapshotByPeer);
+    this.#waitingByPeer = field(
+      mapBy(({ to }) => to, waitingRequestCodec),
+      this.#waitingByPeer,
     );
-    this.#retired = field(list(SNAPSHOT), this.#retired);
+    this.#retiredSnapshots = field(list(snapshotCodec), this.#retiredSnapshots);
   }
 }

@@ -9,7 +9,7 @@ interface ReadyRead {
   readonly index: number;
 }
 
-const READ = record<ReadyRead>({ id: varint, index: varint });
+const readyReadCodec = record<ReadyRead>({ id: varint, index: varint });
 
 /**
  * The reads and membership changes that are waiting for their outcome. Pending proposals are tracked by the replica.
@@ -18,7 +18,7 @@ export class PendingRequests<Result, Query, Answer> {
   readonly #clients: ClientPort<Result, Answer>;
   #readyReads: ReadyRead[] = [];
   #queries = new Map<number, Query | null>();
-  #changes = new Set<number>();
+  #changeIds = new Set<number>();
 
   constructor(clients: ClientPort<Result, Answer>) {
     this.#clients = clients;
@@ -29,7 +29,7 @@ export class PendingRequests<Result, Query, Answer> {
   }
 
   addChange(id: number): void {
-    this.#changes.add(id);
+    this.#changeIds.add(id);
   }
 
   onReadReady(id: number, index: number): void {
@@ -37,12 +37,12 @@ export class PendingRequests<Result, Query, Answer> {
   }
 
   onChanged(id: number, index: number): void {
-    this.#changes.delete(id);
+    this.#changeIds.delete(id);
     this.#clients.onChanged(id, { type: 'changed', index });
   }
 
   reject(id: number, reason: Rejection): void {
-    if (this.#changes.delete(id)) this.#clients.onChanged(id, { type: 'rejected', reason });
+    if (this.#changeIds.delete(id)) this.#clients.onChanged(id, { type: 'rejected', reason });
     else if (this.#queries.delete(id)) this.#clients.onRead(id, { type: 'rejected', reason });
     else this.#clients.onProposed(id, { type: 'rejected', reason });
   }
@@ -66,8 +66,8 @@ export class PendingRequests<Result, Query, Answer> {
   }
 
   archive(field: Archive, queryCodec: Codec<Query>): void {
-    this.#readyReads = field(list(READ), this.#readyReads);
-    this.#changes = field(set(varint), this.#changes);
+    this.#readyReads = field(list(readyReadCodec), this.#readyReads);
+    this.#changeIds = field(set(varint), this.#changeIds);
     assert(![...this.#queries.values()].includes(null), 'a driver cannot be saved while a read(null) is pending');
     this.#queries = field(map(varint, queryCodec as Codec<Query | null>), this.#queries);
   }

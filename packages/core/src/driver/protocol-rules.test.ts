@@ -14,7 +14,7 @@ const ITERATIONS = 50;
 const ITERATION_US = 100_000;
 
 /** Runs a single member on an empty disk for longer than an election takes. */
-function runAlone(protocol: ProtocolName): void {
+function runSingleMember(protocol: ProtocolName): void {
   let nowUs = 0;
   const pending: [token: number, operation: DiskOperation][] = [];
   const random = { word: () => 1, below: () => 0 } as never;
@@ -50,12 +50,12 @@ test.each([
   ['paxos', PAXOS_RULES, () => vi.spyOn(PAXOS_RULES, 'majority')],
   ['pbft', PBFT_RULES, () => vi.spyOn(PBFT_RULES, 'faults')],
 ] as const)('a %s driver uses the original protocol rules, not a modified copy', (protocol, original, spyOnRule) => {
-  const rule = spyOnRule();
+  const ruleSpy = spyOnRule();
   try {
-    runAlone(protocol);
-    expect(rule).toHaveBeenCalled();
-    for (const rules of rule.mock.contexts) expect(rules).toBe(original);
+    runSingleMember(protocol);
+    expect(ruleSpy).toHaveBeenCalled();
+    for (const rules of ruleSpy.mock.contexts) expect(rules).toBe(original);
   } finally {
-    rule.mockRestore();
+    ruleSpy.mockRestore();
   }
 });

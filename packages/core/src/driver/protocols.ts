@@ -40,13 +40,13 @@ export interface MemberProtocol {
   readonly wordsOf: (frame: Uint8Array) => string;
 }
 
-function defineCrashTolerant<Message, Rules>(
+function defineLogProtocol<Message, Rules>(
   { codec, newReplica, wordsOf }: LogProtocol<Message, Rules>,
-  changesMembers: MemberProtocol['changesMembers'] = () => true,
+  mayChangeMembers: MemberProtocol['changesMembers'] = () => true,
 ): MemberProtocol {
   return {
     signs: false,
-    changesMembers,
+    changesMembers: mayChangeMembers,
     newDriver: (common, options) =>
       new Driver({ ...common, codec, createReplica: (outbox) => newReplica(options, outbox) }),
     wordsOf: (frame) => wordsOf(decodeFrame(codec, frame).message),
@@ -54,10 +54,10 @@ function defineCrashTolerant<Message, Rules>(
 }
 
 export const PROTOCOLS = {
-  raft: defineCrashTolerant(RAFT),
+  raft: defineLogProtocol(RAFT),
   // Paxos had fixed membership in the first release. Once the cluster has agreed on a later rules version, no member
   // can still be running that release.
-  paxos: defineCrashTolerant(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
+  paxos: defineLogProtocol(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
   pbft: {
     signs: true,
     changesMembers: () => true,

@@ -1,13 +1,13 @@
 /** The driver's queues: inputs for the next iteration, records for the disk, and entries to apply. */
 import { assert } from '../base/assert.ts';
-import { type Archive, Archived, converted, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, convertingCodec, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
 import { entryCodec } from '../consensus/entry-codec.ts';
 import type { Entry, LogRecord, Mark, MembershipChange, ReplicaCommand } from '../consensus/replica.ts';
 import type { BaseStateMachine } from '../consensus/state-machine.ts';
 import { logRecordCodec } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import type { ClientPort } from './options.ts';
-import { SNAPSHOT_NAME_OR_NULL, type SnapshotName } from './snapshot-file.ts';
+import { nullableSnapshotNameCodec, type SnapshotName } from './snapshot-file.ts';
 import type { SnapshotOrigin } from './snapshots.ts';
 
 /** An input that is queued for the driver's next iteration. */
@@ -32,19 +32,23 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
  * The records of one group commit. `mark` is the sequence number of its last write. If the records include a snapshot
  * record, the snapshot is adopted once they are durable.
  */
-export interface Group {
+export interface WriteGroup {
   records: LogRecord[];
   mark: Mark;
   snapshot: { readonly snapshot: SnapshotName; readonly origin: SnapshotOrigin } | null;
 }
 
 /** Encodes `Group.snapshot` as the snapshot's name and origin. The origin is ignored if the name is null. */
-const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
-  pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
+const recordedSnapshotCodec = convertingCodec<WriteGroup['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
+  pair(nullableSnapshotNameCodec, oneOf(['peer', 'own'])),
   (recorded) => [recorded?.snapshot ?? null, recorded?.origin ?? 'peer'],
   ([snapshot, origin]) => (snapshot === null ? null : { snapshot, origin }),
 );
-export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
+export const writeGroupCodec = record<WriteGroup>({
+  records: list(logRecordCodec),
+  mark: varint,
+  snapshot: recordedSnapshotCodec,
+});
 
 /**
  * Maximum total size of the commands that one iteration applies, counting `ENTRY_OVERHEAD_BYTES` extra per command.
@@ -55,21 +59,21 @@ const ENTRY_OVERHEAD_BYTES = 128;
 
 interface QueuedEntry {
   readonly entry: Entry;
-  readonly after: Mark;
+  readonly barrier: Mark;
 }
 
-const QUEUED_ENTRY = record<QueuedEntry>({ entry: entryCodec, after: varint });
+const queuedEntryCodec = record<QueuedEntry>({ entry: entryCodec, barrier: varint });
 
 /**
  * Applies committed entries in order, once they are durable. One iteration applies only a limited batch, because a
  * member that is catching up may have a hundred thousand entries queued.
  */
-export class Applier<Result> extends Archived {
+export class Applier<Result> extends Archivable {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
-  #queued: QueuedEntry[] = [];
+  #queue: QueuedEntry[] = [];
   /** Whether entries are left that the next iteration can apply. */
-  hasMore = false;
+  hasReadyEntries = false;
 
   constructor(machine: BaseStateMachine<Result, never, unknown>, mayApply: () => boolean) {
     super();
@@ -78,51 +82,51 @@ export class Applier<Result> extends Archived {
   }
 
   get isEmpty(): boolean {
-    return this.#queued.length === 0;
+    return this.#queue.length === 0;
   }
 
   /** The index of the last queued entry, or 0. */
   get lastIndex(): number {
-    return this.#queued.at(-1)?.entry.index ?? 0;
+    return this.#queue.at(-1)?.entry.index ?? 0;
   }
 
-  add(entry: Entry, after: Mark): void {
-    this.#queued.push({ entry, after });
+  add(entry: Entry, barrier: Mark): void {
+    this.#queue.push({ entry, barrier });
   }
 
   /**
    * Applies a batch of entries, passes each with its result to `onApplied`, and returns how many were applied. Stops
    * early if `isOverBudget` returns true, because the cost of a command is not known in advance.
    */
-  run(
+  applyBatch(
     persistedMark: Mark,
     isOverBudget: () => boolean,
     onApplied: (entry: Entry, result: Result | null) => void,
   ): number {
     let appliedCount = 0;
     let remainingBytes = MAX_BYTES_PER_ITERATION;
-    this.hasMore = false;
-    for (const { entry, after } of this.#queued) {
-      if (after > persistedMark || !this.#mayApply()) break;
-      this.hasMore =
+    this.hasReadyEntries = false;
+    for (const { entry, barrier } of this.#queue) {
+      if (barrier > persistedMark || !this.#mayApply()) break;
+      this.hasReadyEntries =
         remainingBytes <= 0 || (appliedCount > 0 && isOverBudget()) || this.#machine.prepare?.(entry) === false;
-      if (this.hasMore) break;
+      if (this.hasReadyEntries) break;
       assert(entry.index === this.#machine.appliedIndex() + 1, 'entries are applied in order, without a gap');
       onApplied(entry, this.#machine.apply(entry));
       remainingBytes -= ENTRY_OVERHEAD_BYTES + entry.command.length;
       appliedCount++;
     }
-    this.#queued = this.#queued.slice(appliedCount);
+    this.#queue = this.#queue.slice(appliedCount);
     return appliedCount;
   }
 
   /** Drops the entries that a snapshot at `index` contains. */
   dropThrough(index: number): void {
-    this.#queued = this.#queued.filter(({ entry }) => entry.index > index);
-    this.hasMore = false;
+    this.#queue = this.#queue.filter(({ entry }) => entry.index > index);
+    this.hasReadyEntries = false;
   }
 
   archive(field: Archive): void {
-    this.#queued = field(list(QUEUED_ENTRY), this.#queued);
+    this.#queue = field(list(queuedEntryCodec), this.#queue);
   }
 }

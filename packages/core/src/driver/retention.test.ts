@@ -7,18 +7,18 @@ describe('log retention', () => {
   it('triggers a snapshot after a number of entries or bytes, whichever comes first (R17)', () => {
     const retention = new Retention({ snapshotEntries: 100, snapshotBytes: 1_000 }, true);
     for (let index = 1; index <= 99; index++) retention.onApplied(index, 1);
-    expect(retention.isDue(0, 99)).toBe(false);
-    expect(retention.isDue(0, 100)).toBe(true);
+    expect(retention.isSnapshotDue(0, 99)).toBe(false);
+    expect(retention.isSnapshotDue(0, 100)).toBe(true);
     retention.onApplied(100, 950);
-    expect(retention.isDue(50, 100)).toBe(true);
-    expect(retention.isDue(100, 100)).toBe(false);
+    expect(retention.isSnapshotDue(50, 100)).toBe(true);
+    expect(retention.isSnapshotDue(100, 100)).toBe(false);
   });
 
   it('triggers no snapshot until the log has grown as large as the previous snapshot (R17)', () => {
     const retention = new Retention({ snapshotBytes: 1_000 }, false);
     for (let index = 1; index <= 5; index++) retention.onApplied(index, 1_000);
-    expect(retention.isDue(0, 5, 4_000)).toBe(true);
-    expect(retention.isDue(0, 5, 6_000)).toBe(false);
+    expect(retention.isSnapshotDue(0, 5, 4_000)).toBe(true);
+    expect(retention.isSnapshotDue(0, 5, 6_000)).toBe(false);
   });
 
   it('keeps some entries for peers that are slightly behind, and fewer if they are large (R17)', () => {

@@ -4,7 +4,7 @@
  * restart must replay them. With a durable store, a log record that refers to the store takes the place of the
  * snapshot.
  */
-import { type Archive, Archived, list, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, list, record, varint } from '../consensus/codecs.ts';
 
 export interface RetentionOptions {
   /** Number of entries after which the next snapshot is due. Default: 100,000, or 10,000 with a durable store. */
@@ -38,15 +38,15 @@ interface Sample {
   readonly totalBytes: number;
 }
 
-const SAMPLE = record<Sample>({ index: varint, totalBytes: varint });
+const sampleCodec = record<Sample>({ index: varint, totalBytes: varint });
 
 /** `onApplied` must be called for every applied entry, in order. */
-export class Retention extends Archived {
+export class Retention extends Archivable {
   readonly #snapshotEntries: number;
   readonly #snapshotBytes: number;
   readonly #trailingEntries: number;
   readonly #trailingBytes: number;
-  readonly #sampleBytes: number;
+  readonly #sampleIntervalBytes: number;
   /** Forces a snapshot once this index is applied, regardless of the limits. */
   forcedSnapshotIndex = 0;
   #totalBytes = 0;
@@ -60,13 +60,13 @@ export class Retention extends Archived {
     this.#snapshotBytes = snapshotBytes ?? SNAPSHOT_BYTES;
     this.#trailingEntries = trailingEntries ?? TRAILING_ENTRIES;
     this.#trailingBytes = trailingBytes ?? TRAILING_BYTES;
-    this.#sampleBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / SAMPLE_COUNT;
+    this.#sampleIntervalBytes = Math.min(this.#snapshotBytes, this.#trailingBytes) / SAMPLE_COUNT;
   }
 
   onApplied(index: number, bytes: number): void {
     this.#totalBytes += bytes;
     const last = this.#samples.at(-1);
-    if (last === undefined || this.#totalBytes - last.totalBytes >= this.#sampleBytes) {
+    if (last === undefined || this.#totalBytes - last.totalBytes >= this.#sampleIntervalBytes) {
       this.#samples.push({ index, totalBytes: this.#totalBytes });
     }
   }
@@ -75,11 +75,11 @@ export class Retention extends Archived {
    * Whether a snapshot at `index` is due. `snapshotIndex` is the index of the previous snapshot, and `estimatedBytes`
    * is the expected size of the new snapshot.
    */
-  isDue(snapshotIndex: number, index: number, costBytes = 0): boolean {
+  isSnapshotDue(snapshotIndex: number, index: number, estimatedBytes = 0): boolean {
     if (index - snapshotIndex >= this.#snapshotEntries) return true;
     if (index <= snapshotIndex) return false;
     if (snapshotIndex < this.forcedSnapshotIndex && index >= this.forcedSnapshotIndex) return true;
-    return this.#totalBytes - this.#sampleAt(snapshotIndex).totalBytes >= Math.max(this.#snapshotBytes, costBytes);
+    return this.#totalBytes - this.#sampleAt(snapshotIndex).totalBytes >= Math.max(this.#snapshotBytes, estimatedBytes);
   }
 
   /** Returns the last index that may be dropped from memory, now that there is a snapshot at `snapshotIndex`. */
@@ -92,8 +92,8 @@ export class Retention extends Archived {
       snapshotIndex - this.#trailingEntries,
       Math.min(snapshotIndex, sizeLimitSample?.index ?? 0),
     );
-    const firstKept = this.#samples.indexOf(this.#sampleAt(compactionLimit));
-    this.#samples = this.#samples.slice(Math.max(0, firstKept));
+    const firstRetainedSample = this.#samples.indexOf(this.#sampleAt(compactionLimit));
+    this.#samples = this.#samples.slice(Math.max(0, firstRetainedSample));
     return compactionLimit;
   }
 
@@ -105,6 +105,6 @@ export class Retention extends Archived {
   archive(field: Archive): void {
     this.forcedSnapshotIndex = field(varint, this.forcedSnapshotIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
-    this.#samples = field(list(SAMPLE), this.#samples);
+    this.#samples = field(list(sampleCodec), this.#samples);
   }
 }

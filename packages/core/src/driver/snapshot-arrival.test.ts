@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SnapshotTransfer } from '../consensus/snapshot-transfer.ts';
-import { SNAPSHOT_RULES, SnapshotArrival, type StoreProgress } from './snapshot-install.ts';
+import { IncomingSnapshotWriter, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-install.ts';
 
 const CHUNKS = 200;
 const WINDOW = 4;
@@ -9,12 +9,12 @@ const STALL_US = 1_000_000;
 /** A sender of one-byte chunks and its receiver, joined by an ordered link like TCP. */
 class Link {
   sentChunkCount = 0;
-  losesReplies = false;
+  dropsReplies = false;
   #nowUs = 0;
   #lastToken = 0;
   #transfer = Link.#newTransfer();
   readonly #inFlightOffsets: number[] = [];
-  readonly #arrival = new SnapshotArrival(() => ++this.#lastToken, SNAPSHOT_RULES);
+  readonly #receiver = new IncomingSnapshotWriter(() => ++this.#lastToken, SNAPSHOT_RULES);
 
   static #newTransfer(): SnapshotTransfer {
     const transfer = new SnapshotTransfer({ chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 }, 0);
@@ -27,7 +27,7 @@ class Link {
   }
 
   get isComplete(): boolean {
-    return this.#arrival.completeSnapshot !== null;
+    return this.#receiver.completeSnapshot !== null;
   }
 
   /** Delivers up to `count` chunks. The receiver writes each one before the next arrives. */
@@ -36,7 +36,7 @@ class Link {
       const offset = this.#inFlightOffsets.shift();
       if (offset === undefined) return;
       const chunk = { index: 9, term: 1, offset, data: Uint8Array.of(1), done: offset === CHUNKS - 1 };
-      this.#reply(this.#arrival.store(chunk) ?? this.#arrival.onDisk(this.#lastToken));
+      this.#reply(this.#receiver.store(chunk) ?? this.#receiver.onDisk(this.#lastToken));
     }
   }
 
@@ -52,8 +52,8 @@ class Link {
     this.#send();
   }
 
-  #reply(progress: StoreProgress | null): void {
-    if (progress === null || this.losesReplies) return;
+  #reply(progress: ReceiveProgress | null): void {
+    if (progress === null || this.dropsReplies) return;
     this.#transfer.onReply(progress.index, progress.nextOffset, this.#nowUs);
     this.#send();
   }
@@ -81,9 +81,9 @@ describe('a snapshot transfer', () => {
   it('continues after all acknowledgements of a window were lost (RI31)', () => {
     const link = new Link();
     link.deliver(3);
-    link.losesReplies = true;
+    link.dropsReplies = true;
     link.deliver();
-    link.losesReplies = false;
+    link.dropsReplies = false;
     for (let i = 0; i < 2; i++) {
       link.stall();
       link.deliver();

@@ -12,11 +12,11 @@ import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
   bool,
   bytes,
-  converted,
+  convertingCodec,
   list,
   orNull,
   record,
@@ -32,10 +32,10 @@ export interface SnapshotName {
   readonly term: number;
 }
 
-export const SNAPSHOT_NAME = record<SnapshotName>({ index: varint, term: varint });
+export const snapshotNameCodec = record<SnapshotName>({ index: varint, term: varint });
 /** Encodes null as index 0, which no snapshot has. */
-export const SNAPSHOT_NAME_OR_NULL = converted<SnapshotName | null, SnapshotName>(
-  SNAPSHOT_NAME,
+export const nullableSnapshotNameCodec = convertingCodec<SnapshotName | null, SnapshotName>(
+  snapshotNameCodec,
   (name) => name ?? { index: 0, term: 0 },
   (name) => (name.index === 0 ? null : name),
 );
@@ -62,7 +62,7 @@ export class SnapshotEncoder {
   #crc = 0;
   /** The unread part of the header or trailer. */
   #framing: Uint8Array;
-  #ended = false;
+  #isBodyDone = false;
 
   constructor(name: SnapshotName, source: SnapshotSource) {
     assert(source.index === name.index, 'the source is at the snapshot’s index');
@@ -80,7 +80,7 @@ export class SnapshotEncoder {
   /** Returns exactly `maxBytes` bytes: fewer at the end, and an empty array after that. */
   read(maxBytes: number): Uint8Array {
     let body: Uint8Array = EMPTY_BYTES;
-    if (!this.#ended && this.#framing.length < maxBytes) {
+    if (!this.#isBodyDone && this.#framing.length < maxBytes) {
       body = this.#source.read(maxBytes - this.#framing.length);
       this.#crc = crc32c(body, 0, body.length, this.#crc);
       // Fast path: almost all pieces contain only body bytes.
@@ -88,10 +88,10 @@ export class SnapshotEncoder {
     }
     const piece = new ByteWriter(Math.min(maxBytes, this.#framing.length + body.length + TRAILER_BYTES));
     this.#readFraming(piece, maxBytes);
-    if (!this.#ended && piece.length < maxBytes) {
+    if (!this.#isBodyDone && piece.length < maxBytes) {
       piece.raw(body);
       if (piece.length < maxBytes) {
-        this.#ended = true;
+        this.#isBodyDone = true;
         this.#framing = encodeTrailer(this.#crc);
         this.#readFraming(piece, maxBytes);
       }
@@ -115,27 +115,33 @@ export class SnapshotEncoder {
   }
 
   save(writer: ByteWriter): void {
-    const rest = this.#ended ? EMPTY_BYTES : this.#source.rest();
-    SAVED_ENCODER.encode(writer, { name: this.name, rest, crc: this.#crc, framing: this.#framing, ended: this.#ended });
+    const rest = this.#isBodyDone ? EMPTY_BYTES : this.#source.rest();
+    encoderStateCodec.encode(writer, {
+      name: this.name,
+      rest,
+      crc: this.#crc,
+      framing: this.#framing,
+      ended: this.#isBodyDone,
+    });
   }
 
   static load(reader: ByteReader): SnapshotEncoder {
-    const { name, rest, crc, framing, ended } = SAVED_ENCODER.decode(reader);
+    const { name, rest, crc, framing, ended } = encoderStateCodec.decode(reader);
     const encoder = new SnapshotEncoder(name, new BytesSource(name.index, rest));
     encoder.#crc = crc;
     encoder.#framing = framing;
-    encoder.#ended = ended;
+    encoder.#isBodyDone = ended;
     return encoder;
   }
 }
 
-const SAVED_ENCODER = record({ name: SNAPSHOT_NAME, rest: bytes, crc: u32, framing: bytes, ended: bool });
+const encoderStateCodec = record({ name: snapshotNameCodec, rest: bytes, crc: u32, framing: bytes, ended: bool });
 
 /**
  * Decodes a snapshot file as it arrives: verifies it and passes the body to the sink. `end` checks that the file is
  * complete.
  */
-export class SnapshotDecoder extends Archived {
+export class SnapshotDecoder extends Archivable {
   readonly sink: SnapshotSink;
   #name: SnapshotName | null = null;
   #crc = 0;
@@ -178,7 +184,7 @@ export class SnapshotDecoder extends Archived {
 
   archive(field: Archive): void {
     const hasName = field(bool, this.#name !== null);
-    const name = field(SNAPSHOT_NAME, this.#name ?? { index: 0, term: 0 });
+    const name = field(snapshotNameCodec, this.#name ?? { index: 0, term: 0 });
     this.#name = hasName ? name : null;
     this.#crc = field(u32, this.#crc);
     this.#buffered = field(bytes, this.#buffered);
@@ -260,7 +266,7 @@ export interface StoredSnapshot {
   readonly pieceBytes: number;
 }
 
-export const STORED_SNAPSHOT = orNull(
+export const storedSnapshotCodec = orNull(
   record<StoredSnapshot>({ index: varint, term: varint, sizeBytes: varint, pieceBytes: varint, checksums: list(u32) }),
 );
 

@@ -7,12 +7,12 @@ import { EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
   list,
+  objectCodec,
   oneOf,
   orNull,
-  part,
   record,
   string,
   u32,
@@ -22,16 +22,16 @@ import {
 import type { SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
-  SNAPSHOT_NAME,
   SnapshotDecoder,
   type SnapshotName,
   type SnapshotSink,
-  STORED_SNAPSHOT,
   type StoredSnapshot,
   snapshotFile,
+  snapshotNameCodec,
+  storedSnapshotCodec,
 } from './snapshot-file.ts';
 
-export const ARRIVING_FILE = 'snapshot.arriving';
+export const INCOMING_FILE = 'snapshot.arriving';
 /** Maximum number of chunk writes in progress, which bounds memory use. A leader's send window is smaller than this. */
 const MAX_PENDING_APPENDS = 16;
 
@@ -70,27 +70,27 @@ interface IncomingSnapshot extends SnapshotName {
   sizeBytes: number;
   /** Offset of the latest chunk that arrived more than once. */
   duplicateOffset: number;
-  appends: { readonly token: number; readonly end: number }[];
+  pendingAppends: { readonly token: number; readonly end: number }[];
 }
 
-const INCOMING_SNAPSHOT = record<IncomingSnapshot>({
+const incomingSnapshotCodec = record<IncomingSnapshot>({
   index: varint,
   term: varint,
   submittedBytes: varint,
   writtenBytes: varint,
   sizeBytes: varint,
   duplicateOffset: varint,
-  appends: list(record({ token: varint, end: varint })),
+  pendingAppends: list(record({ token: varint, end: varint })),
 });
 
 /** How much of the snapshot is stored. */
-export interface StoreProgress extends SnapshotName {
+export interface ReceiveProgress extends SnapshotName {
   readonly nextOffset: number;
   readonly whole: boolean;
 }
 
 /** Tells the leader that nothing is stored, so that it starts again. */
-export function emptyProgress({ index, term }: SnapshotName): StoreProgress {
+export function emptyProgress({ index, term }: SnapshotName): ReceiveProgress {
   return { index, term, nextOffset: 0, whole: false };
 }
 
@@ -98,7 +98,7 @@ export function emptyProgress({ index, term }: SnapshotName): StoreProgress {
  * Writes a peer's chunks to a file in order and acknowledges each of them, while the current state stays in use. Once
  * the snapshot is complete, no other snapshot is accepted until `drop` is called.
  */
-export class SnapshotArrival extends Archived {
+export class IncomingSnapshotWriter extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
   #incoming: IncomingSnapshot | null = null;
@@ -111,9 +111,9 @@ export class SnapshotArrival extends Archived {
 
   /** The incoming snapshot if it is complete, otherwise null. */
   get completeSnapshot(): SnapshotName | null {
-    const arriving = this.#incoming;
-    return arriving !== null && arriving.sizeBytes > 0 && arriving.writtenBytes === arriving.sizeBytes
-      ? arriving
+    const incoming = this.#incoming;
+    return incoming !== null && incoming.sizeBytes > 0 && incoming.writtenBytes === incoming.sizeBytes
+      ? incoming
       : null;
   }
 
@@ -121,29 +121,29 @@ export class SnapshotArrival extends Archived {
     return this.#incoming !== null;
   }
 
-  owns(token: number): boolean {
-    return this.#incoming?.appends.some((append) => append.token === token) === true;
+  ownsToken(token: number): boolean {
+    return this.#incoming?.pendingAppends.some((append) => append.token === token) === true;
   }
 
   /**
    * Writes a chunk. Returns the reply, or null if the reply must wait for the disk or none is needed. An out-of-order
    * chunk is dropped, and the reply says where to continue.
    */
-  store(chunk: Chunk): StoreProgress | null {
+  store(chunk: Chunk): ReceiveProgress | null {
     const { index, term, offset, data, done } = chunk;
     if (this.completeSnapshot !== null) return null;
     const isSameSnapshot = this.#incoming !== null && this.#rules.continues(this.#incoming, chunk);
     if (!isSameSnapshot && offset > 0) return { index, term, nextOffset: 0, whole: false };
-    const arriving = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
-    const isNextChunk = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
-    if (!isNextChunk && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
-    if (!isNextChunk || arriving.appends.length >= MAX_PENDING_APPENDS) {
-      return { index, term, nextOffset: arriving.writtenBytes, whole: false };
+    const incoming = isSameSnapshot && this.#incoming !== null ? this.#incoming : this.#begin(index, term);
+    const isNextChunk = this.#rules.fits(offset, incoming.submittedBytes) && incoming.sizeBytes === 0;
+    if (!isNextChunk && offset < incoming.submittedBytes && !this.#shouldAckDuplicate(incoming, offset)) return null;
+    if (!isNextChunk || incoming.pendingAppends.length >= MAX_PENDING_APPENDS) {
+      return { index, term, nextOffset: incoming.writtenBytes, whole: false };
     }
-    const token = this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: data });
-    arriving.submittedBytes += data.length;
-    if (done) arriving.sizeBytes = arriving.submittedBytes;
-    arriving.appends.push({ token, end: arriving.submittedBytes });
+    const token = this.#submit({ type: 'append', file: INCOMING_FILE, bytes: data });
+    incoming.submittedBytes += data.length;
+    if (done) incoming.sizeBytes = incoming.submittedBytes;
+    incoming.pendingAppends.push({ token, end: incoming.submittedBytes });
     return null;
   }
 
@@ -153,27 +153,35 @@ export class SnapshotArrival extends Archived {
    * §4.2.3.1). The leader needs a reply only if it has rewound, and only if no pending write is about to be
    * acknowledged.
    */
-  #shouldAckDuplicate(arriving: IncomingSnapshot, offset: number): boolean {
-    const hasRewound = offset <= arriving.duplicateOffset;
-    arriving.duplicateOffset = offset;
-    return hasRewound && arriving.appends.length === 0;
+  #shouldAckDuplicate(incoming: IncomingSnapshot, offset: number): boolean {
+    const hasRewound = offset <= incoming.duplicateOffset;
+    incoming.duplicateOffset = offset;
+    return hasRewound && incoming.pendingAppends.length === 0;
   }
 
   #begin(index: number, term: number): IncomingSnapshot {
-    this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: EMPTY_BYTES });
-    this.#submit({ type: 'truncate', file: ARRIVING_FILE, length: 0 });
-    this.#incoming = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, duplicateOffset: 0, appends: [] };
+    this.#submit({ type: 'append', file: INCOMING_FILE, bytes: EMPTY_BYTES });
+    this.#submit({ type: 'truncate', file: INCOMING_FILE, length: 0 });
+    this.#incoming = {
+      index,
+      term,
+      submittedBytes: 0,
+      writtenBytes: 0,
+      sizeBytes: 0,
+      duplicateOffset: 0,
+      pendingAppends: [],
+    };
     return this.#incoming;
   }
 
   /** Returns null if the token belongs to another component. */
-  onDisk(token: number): StoreProgress | null {
-    const arriving = this.#incoming;
-    const append = arriving?.appends.find((each) => each.token === token);
-    if (arriving === null || append === undefined) return null;
-    arriving.appends = arriving.appends.filter((each) => each !== append);
-    arriving.writtenBytes = append.end;
-    const { index, term } = arriving;
+  onDisk(token: number): ReceiveProgress | null {
+    const incoming = this.#incoming;
+    const append = incoming?.pendingAppends.find((each) => each.token === token);
+    if (incoming === null || append === undefined) return null;
+    incoming.pendingAppends = incoming.pendingAppends.filter((each) => each !== append);
+    incoming.writtenBytes = append.end;
+    const { index, term } = incoming;
     return { index, term, nextOffset: append.end, whole: this.completeSnapshot !== null };
   }
 
@@ -183,11 +191,11 @@ export class SnapshotArrival extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#incoming = field(orNull(INCOMING_SNAPSHOT), this.#incoming);
+    this.#incoming = field(orNull(incomingSnapshotCodec), this.#incoming);
   }
 }
 
-interface Job {
+interface LoadJob {
   readonly name: SnapshotName;
   readonly file: string;
   readonly decoder: SnapshotDecoder;
@@ -207,11 +215,11 @@ export type LoadProgress =
 const WORKING: LoadProgress = { type: 'working' };
 
 /** Reads the file of a snapshot in pieces, checks it and passes it on: `size` ──► `read` … `read` ──► loaded. */
-export class SnapshotLoader extends Archived {
+export class SnapshotLoader extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #pieceBytes: number;
   readonly #getSink: () => SnapshotSink;
-  #job: Job | null = null;
+  #job: LoadJob | null = null;
 
   /** `getSink` returns the sink that the loader was filling when it was saved. */
   constructor(submit: (operation: DiskOperation) => number, pieceBytes: number, getSink: () => SnapshotSink) {
@@ -230,7 +238,7 @@ export class SnapshotLoader extends Archived {
     return this.#job?.token === 0;
   }
 
-  owns(token: number): boolean {
+  ownsToken(token: number): boolean {
     return this.#job?.token === token;
   }
 
@@ -274,7 +282,7 @@ export class SnapshotLoader extends Archived {
     this.#read(this.#job);
   }
 
-  #onPiece(job: Job, bytes: Uint8Array): LoadProgress {
+  #onPiece(job: LoadJob, bytes: Uint8Array): LoadProgress {
     job.decoder.write(bytes);
     job.checksums.push(crc32c(bytes));
     job.offset += bytes.length;
@@ -292,16 +300,16 @@ export class SnapshotLoader extends Archived {
     return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, pieceBytes: this.#pieceBytes } };
   }
 
-  #read(job: Job): LoadProgress {
+  #read(job: LoadJob): LoadProgress {
     const { file, offset } = job;
     job.token = this.#submit({ type: 'read', file, offset, length: this.#pieceBytes });
     return WORKING;
   }
 
   archive(field: Archive): void {
-    const decoder = part(() => new SnapshotDecoder(this.#getSink()));
-    const job = record<Job>({
-      name: SNAPSHOT_NAME,
+    const decoder = objectCodec(() => new SnapshotDecoder(this.#getSink()));
+    const job = record<LoadJob>({
+      name: snapshotNameCodec,
       file: string,
       decoder,
       token: varint,
@@ -324,14 +332,14 @@ const NO_OP: DiskOperation = { type: 'list' };
  *
  *   sync ──► loaded into a stage ──► rename ──► syncDirectory ──► (recorded in the log) ──► finish
  */
-export class SnapshotInstall extends Archived {
+export class SnapshotInstaller extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
   readonly #newStage: () => SnapshotStage;
   #step: (typeof STEPS)[number] = 'idle';
   #token = 0;
   #stage: SnapshotStage | null = null;
-  #loaded: StoredSnapshot | null = null;
+  #loadedSnapshot: StoredSnapshot | null = null;
 
   constructor(submit: (operation: DiskOperation) => number, rules: SnapshotRules, newStage: () => SnapshotStage) {
     super();
@@ -346,7 +354,7 @@ export class SnapshotInstall extends Archived {
   }
 
   get loadedSnapshot(): StoredSnapshot | null {
-    return this.#loaded;
+    return this.#loadedSnapshot;
   }
 
   get isBusy(): boolean {
@@ -355,10 +363,10 @@ export class SnapshotInstall extends Archived {
 
   /** The snapshot once its rename is durable, otherwise null. */
   get renamedSnapshot(): SnapshotName | null {
-    return this.#step === 'named' ? this.#loaded : null;
+    return this.#step === 'named' ? this.#loadedSnapshot : null;
   }
 
-  owns(token: number): boolean {
+  ownsToken(token: number): boolean {
     return this.#token === token && this.isBusy;
   }
 
@@ -369,7 +377,7 @@ export class SnapshotInstall extends Archived {
   }
 
   begin(): void {
-    this.#runStep('sync', this.#rules.syncsArrived() ? { type: 'sync', file: ARRIVING_FILE } : NO_OP);
+    this.#runStep('sync', this.#rules.syncsArrived() ? { type: 'sync', file: INCOMING_FILE } : NO_OP);
   }
 
   onDisk(name: SnapshotName): 'working' | 'synced' | 'named' {
@@ -383,7 +391,7 @@ export class SnapshotInstall extends Archived {
       return 'working';
     }
     assert(
-      this.#step === 'syncDirectory' && this.#loaded?.index === name.index,
+      this.#step === 'syncDirectory' && this.#loadedSnapshot?.index === name.index,
       'the directory sync after the rename has completed',
     );
     this.#step = 'named';
@@ -391,8 +399,8 @@ export class SnapshotInstall extends Archived {
   }
 
   onLoaded(snapshot: StoredSnapshot): void {
-    this.#loaded = snapshot;
-    this.#runStep('rename', { type: 'rename', file: ARRIVING_FILE, to: snapshotFile(snapshot.index) });
+    this.#loadedSnapshot = snapshot;
+    this.#runStep('rename', { type: 'rename', file: INCOMING_FILE, to: snapshotFile(snapshot.index) });
   }
 
   finish(): void {
@@ -407,7 +415,7 @@ export class SnapshotInstall extends Archived {
 
   #reset(): void {
     this.#stage = null;
-    this.#loaded = null;
+    this.#loadedSnapshot = null;
     this.#step = 'idle';
     this.#token = 0;
   }
@@ -420,7 +428,7 @@ export class SnapshotInstall extends Archived {
   archive(field: Archive): void {
     this.#step = field(oneOf(STEPS), this.#step);
     this.#token = field(varint, this.#token);
-    this.#loaded = field(STORED_SNAPSHOT, this.#loaded);
-    this.#stage = field(orNull(part(this.#newStage)), this.#stage);
+    this.#loadedSnapshot = field(storedSnapshotCodec, this.#loadedSnapshot);
+    this.#stage = field(orNull(objectCodec(this.#newStage)), this.#stage);
   }
 }

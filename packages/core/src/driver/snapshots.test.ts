@@ -153,7 +153,7 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
   });
   let token = 0;
   const receive = (index: number): string | null => {
-    snapshots.store({
+    snapshots.storeChunk({
       index,
       term: 1,
       offset: 0,

@@ -10,7 +10,7 @@
  */
 import { assert, defined } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
 import type { Recovered } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -20,18 +20,18 @@ import {
   diskError,
   type SnapshotName,
   type SnapshotSink,
-  STORED_SNAPSHOT,
   type StoredSnapshot,
   snapshotFile,
+  storedSnapshotCodec,
 } from './snapshot-file.ts';
 import {
-  ARRIVING_FILE,
   type Chunk,
-  SnapshotArrival,
-  SnapshotInstall,
+  INCOMING_FILE,
+  IncomingSnapshotWriter,
+  type ReceiveProgress,
+  SnapshotInstaller,
   SnapshotLoader,
   type SnapshotRules,
-  type StoreProgress,
 } from './snapshot-install.ts';
 
 /** `own` for a snapshot of this member's state, `peer` for one from the leader that will be installed. */
@@ -61,7 +61,7 @@ export type SnapshotProgress =
   /** This member's own snapshot is durable, but not yet recorded in the log. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
   | { readonly type: 'chunk'; readonly chunk: LoadedChunk }
-  | { readonly type: 'stored'; readonly stored: StoreProgress }
+  | { readonly type: 'stored'; readonly stored: ReceiveProgress }
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
   /**
@@ -79,17 +79,17 @@ const LEFTOVER_PATTERN = /^snapshot[-.]/;
  * After `written` or `arrived`, it records the snapshot in the log. Once that record is durable it calls `adopt`, and
  * then `finish` if the snapshot replaces the state.
  */
-export class Snapshots extends Archived {
+export class Snapshots extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #options: SnapshotsOptions;
   readonly #writer: SnapshotWriter;
   readonly #loader: SnapshotLoader;
-  readonly #arrival: SnapshotArrival;
-  readonly #installer: SnapshotInstall;
+  readonly #incoming: IncomingSnapshotWriter;
+  readonly #installer: SnapshotInstaller;
   readonly #reads: SnapshotReads;
   #newest: StoredSnapshot | null = null;
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
-  #unrecorded: StoredSnapshot | null = null;
+  #unrecordedSnapshot: StoredSnapshot | null = null;
   #listToken = 0;
   /** Index of the last unusable snapshot from a peer, to avoid repeated warnings. */
   #rejectedIndex = 0;
@@ -101,12 +101,12 @@ export class Snapshots extends Archived {
     this.#options = options;
     this.#writer = new SnapshotWriter(submit, pieceBytes, rules);
     this.#loader = new SnapshotLoader(submit, pieceBytes, () => options.sink ?? this.#installer.stage);
-    this.#arrival = new SnapshotArrival(submit, rules);
-    this.#installer = new SnapshotInstall(submit, rules, options.createStage);
+    this.#incoming = new IncomingSnapshotWriter(submit, rules);
+    this.#installer = new SnapshotInstaller(submit, rules, options.createStage);
     this.#reads = new SnapshotReads(submit);
   }
 
-  get newestBytes(): number {
+  get newestSizeBytes(): number {
     return this.#newest?.sizeBytes ?? 0;
   }
 
@@ -117,7 +117,7 @@ export class Snapshots extends Archived {
 
   /** Whether a local snapshot is being written, or a peer's snapshot is being installed. */
   get isBusy(): boolean {
-    return this.#writer.isBusy || this.#arrival.completeSnapshot !== null;
+    return this.#writer.isBusy || this.#incoming.completeSnapshot !== null;
   }
 
   get isWriting(): boolean {
@@ -127,7 +127,7 @@ export class Snapshots extends Archived {
   // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Loads the snapshot that the log refers to. Throws `WrongStorage`. */
-  start({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: Recovered): void {
+  loadAtStartup({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: Recovered): void {
     if (recordedFile !== snapshotFile(index)) {
       const message = `The log names ${recordedFile}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
       throw new PolderError('WrongStorage', message);
@@ -155,7 +155,7 @@ export class Snapshots extends Archived {
   #onListed(names: readonly string[]): void {
     this.#listToken = 0;
     // A snapshot is in progress and its files must stay, so cleanup waits until the next start.
-    if (this.#writer.isBusy || this.#unrecorded !== null || this.#arrival.isBusy) return;
+    if (this.#writer.isBusy || this.#unrecordedSnapshot !== null || this.#incoming.isBusy) return;
     const currentFile = this.#newest === null ? '' : snapshotFile(this.#newest.index);
     for (const file of names) {
       if (LEFTOVER_PATTERN.test(file) && file !== currentFile) this.#submit({ type: 'remove', file });
@@ -173,13 +173,13 @@ export class Snapshots extends Archived {
    * immediately if the file exists only for peers.
    */
   adopt({ index }: SnapshotName, origin: SnapshotOrigin): void {
-    const snapshot = origin === 'own' ? this.#unrecorded : this.#installer.loadedSnapshot;
+    const snapshot = origin === 'own' ? this.#unrecordedSnapshot : this.#installer.loadedSnapshot;
     assert(snapshot?.index === index, 'only a durable snapshot is adopted');
-    if (origin === 'own') this.#unrecorded = null;
-    this.#replace(snapshot);
+    if (origin === 'own') this.#unrecordedSnapshot = null;
+    this.#replaceNewest(snapshot);
   }
 
-  #replace(snapshot: StoredSnapshot | null): void {
+  #replaceNewest(snapshot: StoredSnapshot | null): void {
     const previous = this.#newest;
     this.#newest = snapshot;
     if (previous !== null && previous.index !== snapshot?.index) this.#remove(this.#reads.retire(previous));
@@ -207,25 +207,26 @@ export class Snapshots extends Archived {
     return this.#options.sink !== null;
   }
 
-  serveWaiting(): void {
-    this.#reads.serveWaiting(this.#newest);
+  serveWaitingPeers(): void {
+    this.#reads.serveWaitingPeers(this.#newest);
   }
 
   close(peer: number): void {
     this.#remove(this.#reads.close(peer));
-    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.isInUse(this.#newest.index)) this.#replace(null);
+    if (this.#hasDurableStore && this.#newest !== null && !this.#reads.isInUse(this.#newest.index))
+      this.#replaceNewest(null);
   }
 
   // ── snapshots from the leader ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Stores a chunk from the leader. Returns the reply, or null if the reply must wait for the disk. */
-  store(chunk: Chunk): StoreProgress | null {
-    return this.#arrival.store(chunk);
+  storeChunk(chunk: Chunk): ReceiveProgress | null {
+    return this.#incoming.store(chunk);
   }
 
   /** Installs the complete snapshot. A local snapshot in progress is older, so it is cancelled. */
   install(): void {
-    assert(this.#arrival.completeSnapshot !== null, 'only a complete snapshot is installed');
+    assert(this.#incoming.completeSnapshot !== null, 'only a complete snapshot is installed');
     this.#writer.cancel();
     if (!this.#hasDurableStore) this.#installer.begin();
   }
@@ -233,21 +234,21 @@ export class Snapshots extends Archived {
   /** Passes the snapshot's next bytes to the sink. */
   fillSink(): void {
     const { sink } = this.#options;
-    const name = this.#arrival.completeSnapshot;
+    const name = this.#incoming.completeSnapshot;
     assert(sink !== null && name !== null, 'only a complete snapshot is passed to the sink');
     if (this.#loader.isBusy) this.#loader.resume();
-    else this.#loader.begin(name, ARRIVING_FILE, sink);
+    else this.#loader.begin(name, INCOMING_FILE, sink);
   }
 
-  get isFillPaused(): boolean {
+  get isLoaderPaused(): boolean {
     return this.#loader.isPaused;
   }
 
   /** Replaces the current state with the snapshot, which is now recorded in the log. */
   finish(): void {
     this.#installer.finish();
-    this.drop();
-    if (this.#hasDurableStore) this.#submit({ type: 'remove', file: ARRIVING_FILE });
+    this.dropIncoming();
+    if (this.#hasDurableStore) this.#submit({ type: 'remove', file: INCOMING_FILE });
   }
 
   /** Whether a peer's snapshot is replacing an in-memory state. */
@@ -256,13 +257,13 @@ export class Snapshots extends Archived {
   }
 
   /** The peer's snapshot, once it is ready to be recorded in the log. */
-  get arrivedSnapshot(): SnapshotName | null {
+  get receivedSnapshot(): SnapshotName | null {
     return this.#installer.renamedSnapshot;
   }
 
   /** Discards the incoming snapshot. */
-  drop(): void {
-    this.#arrival.drop();
+  dropIncoming(): void {
+    this.#incoming.drop();
     this.#loader.cancel();
   }
 
@@ -270,7 +271,7 @@ export class Snapshots extends Archived {
 
   /** Returns null if the token belongs to another component. Throws `DiskError` and `CorruptSnapshot`. */
   onDisk(token: number, result: DiskResult): SnapshotProgress | null {
-    const loading = this.#arrival.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
+    const loading = this.#incoming.completeSnapshot === null ? this.#loader.findSnapshotByToken(token) : null;
     if (loading !== null && result.type === 'error' && result.code === 'ENOENT')
       throw corruptSnapshotError(loading.index);
     const progress = this.#onDisk(token, result);
@@ -280,38 +281,38 @@ export class Snapshots extends Archived {
 
   #onDisk(token: number, result: DiskResult): SnapshotProgress | null {
     // The caller throws on errors, so the components below need not handle them.
-    if (result.type === 'error') return this.#owns(token) ? WORKING : null;
+    if (result.type === 'error') return this.#ownsToken(token) ? WORKING : null;
     if (token === this.#listToken && result.type === 'names') {
       this.#onListed(result.names);
       return WORKING;
     }
-    if (this.#writer.owns(token)) return this.#onWritten(this.#writer.onDisk());
-    if (this.#installer.owns(token)) return this.#onInstalling();
-    if (this.#loader.owns(token)) return this.#onLoading(result);
+    if (this.#writer.ownsToken(token)) return this.#onWritten(this.#writer.onDisk());
+    if (this.#installer.ownsToken(token)) return this.#onInstalling();
+    if (this.#loader.ownsToken(token)) return this.#onLoading(result);
     const chunk = this.#reads.onDisk(token, result);
     if (chunk !== null) return { type: 'chunk', chunk };
-    const stored = this.#arrival.onDisk(token);
+    const stored = this.#incoming.onDisk(token);
     return stored === null ? null : { type: 'stored', stored };
   }
 
-  #owns(token: number): boolean {
-    const parts = [this.#writer, this.#installer, this.#loader, this.#reads, this.#arrival];
-    return token === this.#listToken || parts.some((part) => part.owns(token));
+  #ownsToken(token: number): boolean {
+    const parts = [this.#writer, this.#installer, this.#loader, this.#reads, this.#incoming];
+    return token === this.#listToken || parts.some((part) => part.ownsToken(token));
   }
 
   #onWritten(snapshot: StoredSnapshot | null): SnapshotProgress {
     if (snapshot === null) return WORKING;
-    this.#unrecorded = snapshot;
+    this.#unrecordedSnapshot = snapshot;
     return { type: 'written', snapshot };
   }
 
   #onInstalling(): SnapshotProgress {
-    const name = defined(this.#arrival.completeSnapshot ?? undefined, 'only a complete snapshot is installed');
+    const name = defined(this.#incoming.completeSnapshot ?? undefined, 'only a complete snapshot is installed');
     switch (this.#installer.onDisk(name)) {
       case 'working':
         return WORKING;
       case 'synced':
-        this.#loader.begin(name, ARRIVING_FILE, this.#installer.openStage());
+        this.#loader.begin(name, INCOMING_FILE, this.#installer.openStage());
         return WORKING;
       case 'named':
         return { type: 'arrived', snapshot: name };
@@ -324,9 +325,9 @@ export class Snapshots extends Archived {
       case 'working':
         return WORKING;
       case 'malformed':
-        if (this.#arrival.completeSnapshot === null) throw corruptSnapshotError(progress.name.index);
+        if (this.#incoming.completeSnapshot === null) throw corruptSnapshotError(progress.name.index);
         this.#installer.drop();
-        this.#arrival.drop();
+        this.#incoming.drop();
         return {
           type: 'refused',
           snapshot: progress.name,
@@ -346,7 +347,7 @@ export class Snapshots extends Archived {
   }
 
   #onLoaded(snapshot: StoredSnapshot): SnapshotProgress {
-    if (this.#arrival.completeSnapshot === null) {
+    if (this.#incoming.completeSnapshot === null) {
       this.#installer.finish();
       this.#newest = snapshot;
       return { type: 'started' };
@@ -357,10 +358,10 @@ export class Snapshots extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#newest = field(STORED_SNAPSHOT, this.#newest);
-    this.#unrecorded = field(STORED_SNAPSHOT, this.#unrecorded);
+    this.#newest = field(storedSnapshotCodec, this.#newest);
+    this.#unrecordedSnapshot = field(storedSnapshotCodec, this.#unrecordedSnapshot);
     this.#listToken = field(varint, this.#listToken);
-    for (const part of [this.#writer, this.#arrival, this.#installer, this.#loader, this.#reads])
-      archivePart(field, part);
+    for (const part of [this.#writer, this.#incoming, this.#installer, this.#loader, this.#reads])
+      archiveObject(field, part);
   }
 }

@@ -1,5 +1,5 @@
 /** Detects that a member makes no progress although its process is running. SPEC.md, "A stalled disk", explains the limits. */
-import { type Archive, Archived, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, varint } from '../consensus/codecs.ts';
 import type { Fitness } from '../consensus/replica.ts';
 
 /**
@@ -44,12 +44,12 @@ export const STALL_RULES: StallRules = {
  * Times one kind of wait. The limit is at least twice the previous wait, so a steadily slow disk is reported as stalled
  * only once.
  */
-class Watchdog extends Archived {
+class Watchdog extends Archivable {
   readonly #limitUs: number;
   /** Identifies the current wait; 0 if there is none. */
-  #id = 0;
+  #waitId = 0;
   #waitedUs = 0;
-  #previousUs = 0;
+  #previousWaitUs = 0;
 
   constructor(limitUs: number) {
     super();
@@ -57,37 +57,37 @@ class Watchdog extends Archived {
   }
 
   get isOverdue(): boolean {
-    return this.#waitedUs >= Math.max(this.#limitUs, 2 * this.#previousUs);
+    return this.#waitedUs >= Math.max(this.#limitUs, 2 * this.#previousWaitUs);
   }
 
-  observe(id: number, elapsedUs: number): void {
-    if (this.#id !== 0) this.#waitedUs += elapsedUs;
-    if (id === this.#id) return;
-    if (this.#id !== 0) this.#previousUs = this.#waitedUs;
-    this.#id = id;
+  observe(waitId: number, elapsedUs: number): void {
+    if (this.#waitId !== 0) this.#waitedUs += elapsedUs;
+    if (waitId === this.#waitId) return;
+    if (this.#waitId !== 0) this.#previousWaitUs = this.#waitedUs;
+    this.#waitId = waitId;
     this.#waitedUs = 0;
   }
 
   archive(field: Archive): void {
-    this.#id = field(varint, this.#id);
+    this.#waitId = field(varint, this.#waitId);
     this.#waitedUs = field(varint, this.#waitedUs);
-    this.#previousUs = field(varint, this.#previousUs);
+    this.#previousWaitUs = field(varint, this.#previousWaitUs);
   }
 }
 
 /** For each kind of wait, a number that changes with every step of progress; 0 if the member is not waiting. */
-export type Waits = Readonly<Record<keyof Stalls, number>>;
+export type WaitIds = Readonly<Record<keyof Stalls, number>>;
 
 /**
  * The driver calls `observe` at the end of each iteration. The detector needs no timer, because the replica's own
  * deadlines cause regular iterations.
  */
-export class StallDetector extends Archived implements Stalls {
+export class StallDetector extends Archivable implements Stalls {
   readonly #electionTimeoutUs: number;
   readonly #log: Watchdog;
   readonly #checkpoint: Watchdog;
   readonly #apply: Watchdog;
-  #observedUs = 0;
+  #lastObservedUs = 0;
 
   constructor(electionTimeoutUs: number) {
     super();
@@ -112,16 +112,16 @@ export class StallDetector extends Archived implements Stalls {
   /**
    * A pause of the whole process counts as at most one election timeout, since the disk's result may already be queued.
    */
-  observe(nowUs: number, { log, checkpoint, apply }: Waits): void {
-    const elapsedUs = Math.min(nowUs - this.#observedUs, this.#electionTimeoutUs);
-    this.#observedUs = nowUs;
+  observe(nowUs: number, { log, checkpoint, apply }: WaitIds): void {
+    const elapsedUs = Math.min(nowUs - this.#lastObservedUs, this.#electionTimeoutUs);
+    this.#lastObservedUs = nowUs;
     this.#log.observe(log, elapsedUs);
     this.#checkpoint.observe(checkpoint, elapsedUs);
     this.#apply.observe(apply, elapsedUs);
   }
 
   archive(field: Archive): void {
-    this.#observedUs = field(varint, this.#observedUs);
+    this.#lastObservedUs = field(varint, this.#lastObservedUs);
     for (const watchdog of [this.#log, this.#checkpoint, this.#apply]) watchdog.archive(field);
   }
 }
@@ -130,12 +130,12 @@ export class StallDetector extends Archived implements Stalls {
  * Measures the time in which a leader cannot serve lease renewals. A renewal is a linearizable read, so it waits for
  * the entries before it. The meter samples one entry at a time, from its append until it is applied.
  */
-export class ApplyLagMeter extends Archived {
+export class ApplyLagMeter extends Archivable {
   readonly #rules: StallRules;
   /** Index of the sampled entry, or 0. */
-  #index = 0;
-  #sinceUs = 0;
-  #reportedUs = 0;
+  #sampledIndex = 0;
+  #sampledAtUs = 0;
+  #reportedOutageUs = 0;
 
   constructor(rules: StallRules) {
     super();
@@ -144,23 +144,23 @@ export class ApplyLagMeter extends Archived {
 
   /** Called at the end of each driver iteration. `lastIndex` is 0 unless this member leads. */
   observe(nowUs: number, lastIndex: number, appliedIndex: number): void {
-    if (this.#index > appliedIndex && lastIndex > 0) return;
-    this.#index = lastIndex > appliedIndex ? lastIndex : 0;
-    this.#sinceUs = nowUs;
-    this.#reportedUs = 0;
+    if (this.#sampledIndex > appliedIndex && lastIndex > 0) return;
+    this.#sampledIndex = lastIndex > appliedIndex ? lastIndex : 0;
+    this.#sampledAtUs = nowUs;
+    this.#reportedOutageUs = 0;
   }
 
   /** Returns how long the leader has been unable to serve renewals since the last call. */
-  takeUnservedUs(nowUs: number): number {
-    if (this.#index === 0) return 0;
-    const previouslyReportedUs = this.#reportedUs;
-    this.#reportedUs = this.#rules.unservedUs(nowUs - this.#sinceUs);
-    return this.#reportedUs - previouslyReportedUs;
+  takeOutageUs(nowUs: number): number {
+    if (this.#sampledIndex === 0) return 0;
+    const previouslyReportedUs = this.#reportedOutageUs;
+    this.#reportedOutageUs = this.#rules.unservedUs(nowUs - this.#sampledAtUs);
+    return this.#reportedOutageUs - previouslyReportedUs;
   }
 
   archive(field: Archive): void {
-    this.#index = field(varint, this.#index);
-    this.#sinceUs = field(varint, this.#sinceUs);
-    this.#reportedUs = field(varint, this.#reportedUs);
+    this.#sampledIndex = field(varint, this.#sampledIndex);
+    this.#sampledAtUs = field(varint, this.#sampledAtUs);
+    this.#reportedOutageUs = field(varint, this.#reportedOutageUs);
   }
 }

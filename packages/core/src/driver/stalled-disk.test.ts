@@ -25,14 +25,14 @@ describe.each([
     cluster.propose(follower, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
     cluster.member(leader).world.setDiskSlowness(HANGING_SLOWDOWN);
-    let renewal = 0;
+    let renewalId = 0;
     for (let i = 0; i < 20; i++) {
       cluster.propose(follower, PUT);
-      renewal = cluster.read(cluster.leader(), { type: 'leaseGet', id: 7n });
+      renewalId = cluster.read(cluster.leader(), { type: 'leaseGet', id: 7n });
       cluster.run(200_000);
     }
     expect(cluster.member(leader).status()).toMatchObject({ role: 'follower', isDiskStalled: true });
-    expect(cluster.outcome(renewal)).toMatchObject({ answer: { type: 'ok' } });
+    expect(cluster.outcome(renewalId)).toMatchObject({ answer: { type: 'ok' } });
 
     const requests = [cluster.propose(leader, PUT), cluster.read(leader, { type: 'range', key: PUT.key })];
     cluster.run(50_000);
@@ -50,12 +50,12 @@ describe.each([
     cluster.propose(1, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
     cluster.member(1).world.setDiskSlowness(HANGING_SLOWDOWN);
-    const before = cluster.member(1).status()?.appliedIndex;
+    const indexBefore = cluster.member(1).status()?.appliedIndex;
     cluster.propose(1, PUT);
     cluster.run(3 * SECOND_US);
     expect(cluster.member(1).status()).toMatchObject({ role: 'leader', isDiskStalled: true });
     cluster.member(1).world.setDiskSlowness(1);
-    cluster.runUntil(() => cluster.member(1).status()?.appliedIndex !== before, 15 * SECOND_US);
+    cluster.runUntil(() => cluster.member(1).status()?.appliedIndex !== indexBefore, 15 * SECOND_US);
     cluster.run(200_000);
     const renewal = cluster.read(1, { type: 'leaseGet', id: 7n });
     cluster.run(2 * SECOND_US);

@@ -2,16 +2,16 @@
 import { assert, unreachable } from '../base/assert.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, varint } from '../consensus/codecs.ts';
 import type { Effect, Entry, Recovered, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { CHECKPOINT_RULES, type CheckpointProgress, Checkpoints, storeName } from './checkpoints.ts';
 import type { DriverEvent, DriverOptions } from './options.ts';
 import type { LoadedChunk } from './own-snapshots.ts';
-import type { Applier, Group } from './queues.ts';
+import type { Applier, WriteGroup } from './queues.ts';
 import { Retention } from './retention.ts';
 import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
-import { emptyProgress, SNAPSHOT_RULES, type StoreProgress } from './snapshot-install.ts';
+import { emptyProgress, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-install.ts';
 import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
 import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 
@@ -27,7 +27,7 @@ type SnapshotEffect = Extract<Effect<never>, { type: `${string}Snapshot` }>;
 /** What `StateKeeper` needs from its driver. */
 export interface DriverPort {
   readonly electionTimeoutUs: number;
-  readonly applier: Pick<Applier<unknown>, 'hasMore' | 'lastIndex' | 'dropThrough'>;
+  readonly applier: Pick<Applier<unknown>, 'hasReadyEntries' | 'lastIndex' | 'dropThrough'>;
   nextToken(): number;
   submit(operation: DiskOperation): number;
   status(): ReplicaStatus;
@@ -40,14 +40,14 @@ export interface DriverPort {
   getRecoveredLog(): Recovered | null;
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
   /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
-  recordInLog(recorded: NonNullable<Group['snapshot']>, file: string): void;
+  recordInLog(snapshotRecord: NonNullable<WriteGroup['snapshot']>, file: string): void;
   /** Whether a snapshot record is waiting to become durable. */
-  isRecording(): boolean;
+  isRecordingSnapshot(): boolean;
   compactLog(through: number): void;
 }
 
 /** Coordinates checkpoints, snapshots and repairs with each other, with the log and with the replica. */
-export class StateKeeper extends Archived {
+export class StateKeeper extends Archivable {
   readonly #options: Options;
   readonly #driver: DriverPort;
   readonly #snapshots: Snapshots;
@@ -113,7 +113,7 @@ export class StateKeeper extends Archived {
   open(recovered: Recovered): void {
     if (this.#checkpoints !== null) this.#checkpoints.open(recovered.snapshotFile);
     else if (recovered.snapshotIndex === 0) this.#start();
-    else this.#snapshots.start(recovered);
+    else this.#snapshots.loadAtStartup(recovered);
   }
 
   #start(): void {
@@ -146,7 +146,7 @@ export class StateKeeper extends Archived {
     const { repairs: isRepairEnabled = false, durable, stateMachine } = this.#options;
     const log = this.#driver.getRecoveredLog();
     const memberCount = (log && countMembers(log)) ?? this.#driver.status().configuration.members.length;
-    const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
+    const isReplaceable = durable === undefined ? log !== null : durable.quarantine !== undefined;
     const willRepair = isRepairEnabled && isReplaceable && this.#repairRules.canRepair(memberCount);
     this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs: willRepair });
     if (!willRepair) throw unrepairableError(damage);
@@ -208,7 +208,7 @@ export class StateKeeper extends Archived {
       case 'storeSnapshot':
         this.#report({ type: 'chunkReceived', index: effect.index, bytes: effect.data.length });
         this.#repair.onProgress(this.#nowUs);
-        return this.#onStored(this.#snapshots.store(effect));
+        return this.#onChunkStored(this.#snapshots.storeChunk(effect));
       case 'installSnapshot':
         this.#snapshots.install();
         return this.#checkpoints?.stage({ index: effect.index, term: effect.term });
@@ -221,7 +221,7 @@ export class StateKeeper extends Archived {
   #readForPeer(request: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
     const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
-    if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.snapshotSoon();
+    if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.scheduleSnapshot();
     const minUsefulIndex = Math.max(this.#driver.status().firstIndex - 1, minIndex);
     this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot());
   }
@@ -234,7 +234,7 @@ export class StateKeeper extends Archived {
 
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  snapshotSoon(): void {
+  scheduleSnapshot(): void {
     this.#retention.forcedSnapshotIndex = this.#options.stateMachine.appliedIndex();
   }
 
@@ -248,10 +248,10 @@ export class StateKeeper extends Archived {
     if (this.#checkpoints !== null) {
       return this.#checkpoints.maybeBegin(this.#options.world.clock.monotonicUs(), this.appliedTerm);
     }
-    const applied = this.#options.stateMachine.appliedIndex();
-    const isDue = this.#retention.isDue(this.snapshotIndex, applied, this.#snapshots.newestBytes);
+    const appliedIndex = this.#options.stateMachine.appliedIndex();
+    const isDue = this.#retention.isSnapshotDue(this.snapshotIndex, appliedIndex, this.#snapshots.newestSizeBytes);
     if (!isDue || this.isTakingSnapshot) return;
-    this.snapshotIndex = applied;
+    this.snapshotIndex = appliedIndex;
     this.#snapshots.write(this.openSnapshot());
   }
 
@@ -260,7 +260,7 @@ export class StateKeeper extends Archived {
    * snapshot after a newer one from the leader, and the entries between the two would be missing (zoo rule R17).
    */
   get isTakingSnapshot(): boolean {
-    return this.#snapshots.isBusy || this.#driver.isRecording();
+    return this.#snapshots.isBusy || this.#driver.isRecordingSnapshot();
   }
 
   #onCheckpoint(progress: CheckpointProgress | null): void {
@@ -276,8 +276,8 @@ export class StateKeeper extends Archived {
       case 'staged':
         return this.#maybeRecordStore();
       case 'stagingFailed':
-        this.#snapshots.drop();
-        return this.#onStored(emptyProgress(progress.snapshot));
+        this.#snapshots.dropIncoming();
+        return this.#onChunkStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
     }
@@ -289,14 +289,14 @@ export class StateKeeper extends Archived {
    */
   #maybeRecordStore(): void {
     const { durable, checkpointRules = CHECKPOINT_RULES } = this.#options;
-    if (this.#checkpoints === null || durable === undefined || this.#driver.isRecording()) return;
+    if (this.#checkpoints === null || durable === undefined || this.#driver.isRecordingSnapshot()) return;
     const { stagedSnapshot } = this.#checkpoints;
     if (stagedSnapshot !== null)
       return this.#recordInLog(stagedSnapshot, 'peer', storeName(stagedSnapshot.index, stagedSnapshot.term));
     if (this.isRepairing) return;
-    const applied = { index: durable.appliedIndex(), term: this.appliedTerm };
-    const { index, term } = checkpointRules.mayForget(durable.durable, applied);
-    if (!this.#retention.isDue(this.snapshotIndex, index)) return;
+    const appliedPosition = { index: durable.appliedIndex(), term: this.appliedTerm };
+    const { index, term } = checkpointRules.mayForget(durable.durable, appliedPosition);
+    if (!this.#retention.isSnapshotDue(this.snapshotIndex, index)) return;
     this.snapshotIndex = index;
     this.#recordInLog({ index, term }, 'own', durable.store);
   }
@@ -304,45 +304,45 @@ export class StateKeeper extends Archived {
   #onSnapshot(progress: SnapshotProgress): void {
     switch (progress.type) {
       case 'working':
-        if (this.#snapshots.isFillPaused) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
+        if (this.#snapshots.isLoaderPaused) this.#onCheckpoint(this.#checkpoints?.flush() ?? null);
         return;
       case 'started':
         return this.#start();
       case 'written':
         if (this.#checkpoints === null) return this.#recordInLog(progress.snapshot, 'own');
         this.#snapshots.adopt(progress.snapshot, 'own');
-        return this.#snapshots.serveWaiting();
+        return this.#snapshots.serveWaitingPeers();
       case 'chunk':
         return this.#onChunkRead(progress.chunk);
       case 'stored':
-        return this.#onStored(progress.stored);
+        return this.#onChunkStored(progress.stored);
       case 'arrived':
         if (this.#checkpoints !== null) return this.#onCheckpoint(this.#checkpoints.finish(progress.snapshot));
-        return this.#maybeRecordArrived();
+        return this.#maybeRecordReceived();
       case 'refused':
         this.#checkpoints?.discard();
         if (progress.warning !== '')
           this.#options.clients.onWarning?.('SnapshotRefused', this.#options.member, progress.warning);
-        return this.#onStored(emptyProgress(progress.snapshot));
+        return this.#onChunkStored(emptyProgress(progress.snapshot));
       default:
         return unreachable(progress);
     }
   }
 
   /** Records a peer's snapshot in the log. Any local snapshot in progress is older, so it must be recorded first. */
-  #maybeRecordArrived(): void {
-    const { arrivedSnapshot } = this.#snapshots;
-    if (arrivedSnapshot !== null && !this.#driver.isRecording() && !this.#snapshots.isWriting)
-      this.#recordInLog(arrivedSnapshot, 'peer');
+  #maybeRecordReceived(): void {
+    const { receivedSnapshot } = this.#snapshots;
+    if (receivedSnapshot !== null && !this.#driver.isRecordingSnapshot() && !this.#snapshots.isWriting)
+      this.#recordInLog(receivedSnapshot, 'peer');
   }
 
-  #onStored(stored: StoreProgress | null): void {
-    if (stored === null) return;
-    this.#driver.step({ type: 'snapshotStored', ...stored });
+  #onChunkStored(progress: ReceiveProgress | null): void {
+    if (progress === null) return;
+    this.#driver.step({ type: 'snapshotStored', ...progress });
     this.#driver.runEffects();
     // Drop a complete snapshot that the replica chose not to install, because the state is already ahead of it.
-    if (stored.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
-      this.#snapshots.drop();
+    if (progress.whole && !this.#snapshots.isInstalling && this.#checkpoints?.hasPeerSnapshot !== true)
+      this.#snapshots.dropIncoming();
   }
 
   #recordInLog(snapshot: SnapshotName, origin: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
@@ -360,13 +360,13 @@ export class StateKeeper extends Archived {
       this.#install(snapshot);
     }
     this.#maybeRecordStore();
-    this.#maybeRecordArrived();
+    this.#maybeRecordReceived();
   }
 
   #install({ index, term }: SnapshotName): void {
     const { applier } = this.#driver;
     do this.#driver.apply();
-    while (applier.hasMore && !this.isRepairing);
+    while (applier.hasReadyEntries && !this.isRepairing);
     const { stateMachine, member } = this.#options;
     const keepsLog = this.isRepairing && index <= this.#driver.status().commitIndex;
     assert(stateMachine.appliedIndex() < index, 'a snapshot never rolls the state back');
@@ -397,7 +397,7 @@ export class StateKeeper extends Archived {
     this.boot = field(varint, this.boot);
     this.appliedTerm = field(varint, this.appliedTerm);
     this.snapshotIndex = field(varint, this.snapshotIndex);
-    for (const part of [this.#snapshots, this.#retention, this.#repair]) archivePart(field, part);
-    if (this.#checkpoints !== null) archivePart(field, this.#checkpoints);
+    for (const part of [this.#snapshots, this.#retention, this.#repair]) archiveObject(field, part);
+    if (this.#checkpoints !== null) archiveObject(field, this.#checkpoints);
   }
 }

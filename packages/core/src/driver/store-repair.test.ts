@@ -35,11 +35,11 @@ function injectDamage(cluster: Cluster, member: number): void {
 
 /** Asserts that these members finish repairing and converge to the same state. */
 function expectConverged(cluster: Cluster, members = cluster.ids): void {
-  const isCurrent = (id: number): boolean => {
+  const isCaughtUp = (id: number): boolean => {
     const status = cluster.member(id).status();
     return status?.isRepairing === false && status.appliedIndex === cluster.invariants.appliedIndex;
   };
-  expect(cluster.runUntil(() => members.every(isCurrent), 5 * SECOND_US)).toBe(true);
+  expect(cluster.runUntil(() => members.every(isCaughtUp), 5 * SECOND_US)).toBe(true);
   expect(new Set(members.map((id) => String(cluster.member(id).stateBytes()))).size).toBe(1);
 }
 
@@ -56,7 +56,7 @@ describe.each([
     write(cluster, 40);
     cluster.run(200_000);
     const leader = cluster.leader();
-    return { cluster, leader, follower: (leader % 3) + 1, third: ((leader + 1) % 3) + 1 };
+    return { cluster, leader, follower: (leader % 3) + 1, otherFollower: ((leader + 1) % 3) + 1 };
   }
 
   it('serves no requests, and can be repaired repeatedly in an idle cluster', () => {
@@ -73,8 +73,8 @@ describe.each([
   });
 
   it('does not prevent its member from acknowledging entries', () => {
-    const { cluster, leader, follower, third } = start(2);
-    cluster.crash(third);
+    const { cluster, leader, follower, otherFollower } = start(2);
+    cluster.crash(otherFollower);
     cluster.network.filter = (_from, _to, frame) => (frame.length > 400 ? 'drop' : 'deliver');
     injectDamage(cluster, follower);
     const id = cluster.propose(leader, put(1));
@@ -85,13 +85,13 @@ describe.each([
   });
 
   it('is repaired while the leader is down, even on the only member whose log is up to date', () => {
-    const { cluster, leader, follower, third } = start(3);
-    cluster.partition([third], [leader, follower]);
+    const { cluster, leader, follower, otherFollower } = start(3);
+    cluster.partition([otherFollower], [leader, follower]);
     write(cluster, 1);
     cluster.crash(leader);
     injectDamage(cluster, follower);
     cluster.heal();
-    expectConverged(cluster, [follower, third]);
+    expectConverged(cluster, [follower, otherFollower]);
   });
 
   it.each([true, false])('is repaired if its file is missing or truncated at startup (durable: %s)', (durable) => {
@@ -173,8 +173,8 @@ describe.each([
       message: expect.stringContaining('snapshot restore'),
     });
 
-    const { cluster, leader, follower, third } = start(1, { mayStop: true });
-    for (const id of [leader, third]) cluster.crash(id);
+    const { cluster, leader, follower, otherFollower } = start(1, { mayStop: true });
+    for (const id of [leader, otherFollower]) cluster.crash(id);
     injectDamage(cluster, follower);
     cluster.run(31 * SECOND_US);
     expect(cluster.stopped.get(follower)).toMatchObject({ code: 'CorruptStore' });

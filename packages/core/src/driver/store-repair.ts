@@ -1,7 +1,7 @@
 /** Decides whether a damaged state is repaired, and with which snapshot. The safety argument is in raft/SPEC.md, "Repairing a store". */
 import { STATE_DAMAGE } from '../base/damage-codes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, bool, string, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, bool, string, varint } from '../consensus/codecs.ts';
 import { decodeConfiguration, isConfiguration } from '../consensus/configuration.ts';
 import type { Recovered } from '../consensus/replica.ts';
 import { REPLACE_MEMBER_ADVICE } from '../log/index.ts';
@@ -27,7 +27,7 @@ export const REPAIR_RULES: RepairRules = {
   minIndex: (logStart, appliedIndex) => Math.max(1, logStart, appliedIndex),
 };
 
-export function isDamage(error: unknown, isStarting: boolean): error is PolderError {
+export function isCorruptionError(error: unknown, isStarting: boolean): error is PolderError {
   if (!(error instanceof PolderError)) return false;
   return isStarting ? STATE_DAMAGE.includes(error.code) : error.code === 'CorruptStore';
 }
@@ -46,9 +46,9 @@ export function unrepairableError(damage: PolderError): PolderError {
 }
 
 /** The repair in progress. */
-export class StoreRepair extends Archived {
+export class StoreRepair extends Archivable {
   readonly #timeoutUs: number;
-  readonly #aloneTimeoutUs: number;
+  readonly #noPeerTimeoutUs: number;
   /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
   /** Whether the damaged state has been quarantined, so that the snapshot can reuse its file name. */
@@ -56,20 +56,20 @@ export class StoreRepair extends Archived {
   #reason = '';
   #lastProgressUs = 0;
   /** True until there is evidence that this member has peers. */
-  #mayBeAlone = false;
+  #mayBeOnlyMember = false;
 
   constructor(electionTimeoutUs: number) {
     super();
     this.#timeoutUs = REPAIR_TIMEOUTS * electionTimeoutUs;
-    this.#aloneTimeoutUs = NO_PEER_TIMEOUTS * electionTimeoutUs;
+    this.#noPeerTimeoutUs = NO_PEER_TIMEOUTS * electionTimeoutUs;
   }
 
   get isActive(): boolean {
     return this.minIndex > 0;
   }
 
-  begin(nowUs: number, minIndex: number, reason: string, mayBeAlone: boolean): void {
-    this.#mayBeAlone = mayBeAlone;
+  begin(nowUs: number, minIndex: number, reason: string, mayBeOnlyMember: boolean): void {
+    this.#mayBeOnlyMember = mayBeOnlyMember;
     this.minIndex = minIndex;
     this.isQuarantined = false;
     this.#reason = reason;
@@ -82,8 +82,8 @@ export class StoreRepair extends Archived {
 
   /** Throws `CorruptStore` if no snapshot has arrived in time. */
   checkDeadline(nowUs: number, hasLeader: boolean): void {
-    if (hasLeader) this.#mayBeAlone = false;
-    if (this.#mayBeAlone && nowUs - this.#lastProgressUs >= this.#aloneTimeoutUs) {
+    if (hasLeader) this.#mayBeOnlyMember = false;
+    if (this.#mayBeOnlyMember && nowUs - this.#lastProgressUs >= this.#noPeerTimeoutUs) {
       const description = `This member's data is damaged (${this.#reason}). Its member list names no other member, and no leader has contacted it.`;
       throw unrepairableError(new PolderError('CorruptStore', description));
     }
@@ -104,6 +104,6 @@ export class StoreRepair extends Archived {
     this.isQuarantined = field(bool, this.isQuarantined);
     this.#reason = field(string, this.#reason);
     this.#lastProgressUs = field(varint, this.#lastProgressUs);
-    this.#mayBeAlone = field(bool, this.#mayBeAlone);
+    this.#mayBeOnlyMember = field(bool, this.#mayBeOnlyMember);
   }
 }

@@ -89,55 +89,55 @@ function checkPut(put: PutRequest): KvErrorCode | null {
 
 /** A nested transaction may have only as many operations as its parent has left. This also limits the depth. */
 function checkTxnOps(txn: TxnRequest, opsLeft: number, depth: number): KvErrorCode | null {
-  const ops = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
-  if (ops > opsLeft || depth > MAX_TXN_DEPTH) return 'tooManyOps';
+  const opCount = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
+  if (opCount > opsLeft || depth > MAX_TXN_DEPTH) return 'tooManyOps';
   if (txn.compare.some((compare) => compare.key.length === 0)) return 'emptyKey';
   for (const op of [...txn.success, ...txn.failure]) {
-    const problem = checkOp(op, opsLeft - ops, depth + 1);
+    const problem = checkOp(op, opsLeft - opCount, depth + 1);
     if (problem !== null) return problem;
   }
   return null;
 }
 
-interface Changes {
+interface WriteSet {
   /** The keys, indexed by their string form. */
   readonly puts: Map<string, Uint8Array>;
   readonly deletes: KeyIntervals;
 }
 
 function checkDuplicates(txn: TxnRequest): KvErrorCode | null {
-  return collectChanges(txn.success) === null || collectChanges(txn.failure) === null ? 'duplicateKey' : null;
+  return collectWriteSet(txn.success) === null || collectWriteSet(txn.failure) === null ? 'duplicateKey' : null;
 }
 
 /**
  * Returns the keys that a branch can put and delete, or null if it could put a key twice, or put a key that it deletes.
  */
-function collectChanges(ops: readonly RequestOp[]): Changes | null {
+function collectWriteSet(ops: readonly RequestOp[]): WriteSet | null {
   const puts = new Map<string, Uint8Array>();
   const deletes = new KeyIntervals();
   for (const op of ops) if (op.type === 'deleteRange') deletes.add(op.key, rangeEndForDuplicateCheck(op));
   for (const op of ops) {
     if (op.type !== 'txn') continue;
-    const success = collectChanges(op.success);
-    const failure = collectChanges(op.failure);
+    const success = collectWriteSet(op.success);
+    const failure = collectWriteSet(op.failure);
     if (success === null || failure === null) return null;
-    for (const [name, key] of success.puts) {
-      if (puts.has(name) || deletes.has(key)) return null;
-      puts.set(name, key);
+    for (const [keyString, key] of success.puts) {
+      if (puts.has(keyString) || deletes.has(key)) return null;
+      puts.set(keyString, key);
     }
-    for (const [name, key] of failure.puts) {
+    for (const [keyString, key] of failure.puts) {
       // Both branches may put the same key, because only one of them will run.
-      if ((puts.has(name) && !success.puts.has(name)) || deletes.has(key)) return null;
-      puts.set(name, key);
+      if ((puts.has(keyString) && !success.puts.has(keyString)) || deletes.has(key)) return null;
+      puts.set(keyString, key);
     }
     deletes.addAll(success.deletes);
     deletes.addAll(failure.deletes);
   }
   for (const op of ops) {
     if (op.type !== 'put') continue;
-    const name = keyToString(op.key);
-    if (puts.has(name) || deletes.has(op.key)) return null;
-    puts.set(name, op.key);
+    const keyString = keyToString(op.key);
+    if (puts.has(keyString) || deletes.has(op.key)) return null;
+    puts.set(keyString, op.key);
   }
   return { puts, deletes };
 }
@@ -155,15 +155,15 @@ const MAX_CHARS_PER_CALL = 4_096;
 
 /** Returns a string with one character per byte, because a Set cannot compare byte arrays. */
 function keyToString(key: Uint8Array): string {
-  let name = '';
+  let keyString = '';
   for (let offset = 0; offset < key.length; offset += MAX_CHARS_PER_CALL) {
-    name += Reflect.apply(
+    keyString += Reflect.apply(
       String.fromCharCode,
       null,
       key.length > MAX_CHARS_PER_CALL ? key.subarray(offset, offset + MAX_CHARS_PER_CALL) : key,
     );
   }
-  return name;
+  return keyString;
 }
 
 function estimateSize(request: RequestOp): number {

@@ -74,7 +74,7 @@ export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' =
 }
 
 /** Whether the bytes encode a request that may delete many keys. This is much faster than a full decode. */
-export function isDeletion(bytes: Uint8Array): boolean {
+export function mayDeleteManyKeys(bytes: Uint8Array): boolean {
   if (bytes[0] !== FORMAT) return false;
   const reader = new ByteReader(bytes, 'shared');
   reader.u8();
@@ -313,9 +313,9 @@ function encodeInteger(writer: ByteWriter, value: number): void {
 }
 
 function decodeInteger(reader: ByteReader): number {
-  const negative = reader.bool();
+  const isNegative = reader.bool();
   const magnitude = reader.varint();
-  return negative && magnitude !== 0 ? -magnitude : magnitude;
+  return isNegative && magnitude !== 0 ? -magnitude : magnitude;
 }
 
 /** Rejects a string, which would otherwise be written as zeros. */

@@ -74,7 +74,7 @@ describe('a compaction', () => {
       const origin = { member: 1, boot: 1, sequence: log.length + 1, acknowledgedThrough: log.length };
       const entry = { term: 1, index: log.length + 1, origin, command: encodeKvRequest(request) };
       log.push(entry);
-      for (const each of [machine, reference]) each.apply(entry);
+      for (const target of [machine, reference]) target.apply(entry);
     };
     for (let n = 0; n < 12_000; n++) apply({ type: 'put', key: utf8(`${n % 10}`), value: utf8('v') });
     apply({ type: 'compact', revision: 12_000 });

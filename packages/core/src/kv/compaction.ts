@@ -11,7 +11,7 @@ import { versionSize } from './version-reader.ts';
 
 /** Bytes that one step reads. Each version counts as `VERSION_OVERHEAD_BYTES` plus its key and value. */
 const STEP_BYTES = 1024 * 1024;
-const VERSION_BYTES = 200;
+const VERSION_OVERHEAD_BYTES = 200;
 
 export class Compaction {
   readonly #stepBytes: number;
@@ -49,18 +49,18 @@ export class Compaction {
     if (this.#nextKey === null) return 0;
     const from = this.#nextKey;
     this.#nextKey = null;
-    const removed: Uint8Array[] = [];
-    let [sizeBytes, remainingBytes] = [0, this.#stepBytes];
+    const keysToRemove: Uint8Array[] = [];
+    let [removedBytes, remainingBytes] = [0, this.#stepBytes];
     pastVersions.scan(from, generationPrefix(revisionToGeneration(compactedRevision) + 1), (key, version) => {
       if (isCompacted(version, compactedRevision)) {
-        removed.push(key);
-        sizeBytes += versionSize(version);
+        keysToRemove.push(key);
+        removedBytes += versionSize(version);
       }
-      remainingBytes -= VERSION_BYTES + versionSize(version);
+      remainingBytes -= VERSION_OVERHEAD_BYTES + versionSize(version);
       if (remainingBytes <= 0) this.#nextKey = successor(key);
       return remainingBytes > 0;
     });
-    for (const key of removed) pastVersions.remove(key);
-    return sizeBytes;
+    for (const key of keysToRemove) pastVersions.remove(key);
+    return removedBytes;
   }
 }

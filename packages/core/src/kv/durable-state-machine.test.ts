@@ -92,13 +92,13 @@ const steps = fc.array(
 describe('a durable state machine', () => {
   it('recovers its last checkpoint after a crash, then behaves like an in-memory machine (R29, T4, LE5)', () => {
     fc.assert(
-      fc.property(steps, (list) => {
+      fc.property(steps, (stepList) => {
         const storage = new MemoryStorage();
         let machine = open(storage);
         const log: Entry[] = [];
         const reference = new KvStateMachine();
         let isWriting = false;
-        for (const step of list) {
+        for (const step of stepList) {
           if (typeof step === 'object' || step === 'raise') {
             log.push(entry(log.length + 1, step));
             expect(machine.apply(log.at(-1) as Entry)).toEqual(reference.apply(log.at(-1) as Entry));
@@ -115,7 +115,7 @@ describe('a durable state machine', () => {
             expect(machine.durable).toEqual({ index, term: index === 0 ? 0 : 3 });
             expect(machine.appliedIndex()).toBe(index);
             expect(serialize(machine)).toEqual(serialize(replayInMemory(log.slice(0, index))));
-            for (const missed of log.slice(index)) machine.apply(missed);
+            for (const lostEntry of log.slice(index)) machine.apply(lostEntry);
             isWriting = false;
           }
           expect(equalBytes(serialize(machine), serialize(reference))).toBe(true);
@@ -131,13 +131,13 @@ describe('a durable state machine', () => {
     machine.apply(put(1));
     machine.checkpoint(2, 3);
     settle(machine, storage, 'done');
-    const before = serialize(machine);
+    const stateBefore = serialize(machine);
     const peer = replayInMemory([1, 2, 3, 4].map((index) => put(index)));
     stage(machine, storage, peer);
-    expect(serialize(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(stateBefore);
     storage.crash();
     machine = open(storage);
-    expect(serialize(machine)).toEqual(before);
+    expect(serialize(machine)).toEqual(stateBefore);
     expect([...storage.stores.keys()]).toEqual([FIRST_STORE]);
 
     stage(machine, storage, peer);
@@ -157,7 +157,7 @@ describe('a durable state machine', () => {
     ];
     const storage = new MemoryStorage();
     let machine = open(storage);
-    for (const each of log) machine.apply(each);
+    for (const logEntry of log) machine.apply(logEntry);
     machine.checkpoint(2, 3);
     settle(machine, storage, 'done');
     storage.crash();
@@ -165,9 +165,9 @@ describe('a durable state machine', () => {
     const leaseWithKey = { response: { lease: { id: LEASE, ttlSeconds: 2, grantedAt: 1 }, keys: [utf8('leased')] } };
     expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
 
-    const other = new MemoryStorage();
-    machine = open(other);
-    stage(machine, other, replayInMemory([...log, put(4)]));
+    const otherStorage = new MemoryStorage();
+    machine = open(otherStorage);
+    stage(machine, otherStorage, replayInMemory([...log, put(4)]));
     machine.adopt();
     expect(machine.query({ type: 'leaseGet', id: LEASE, keys: true })).toMatchObject(leaseWithKey);
     machine.apply(entry(5, { type: 'leaseRevoke', id: LEASE }));
@@ -287,6 +287,6 @@ describe('large values', () => {
 
 function replayInMemory(log: readonly Entry[]): KvStateMachine {
   const machine = new KvStateMachine();
-  for (const each of log) machine.apply(each);
+  for (const logEntry of log) machine.apply(logEntry);
   return machine;
 }

@@ -10,7 +10,14 @@ import type { Entry } from '../consensus/replica.ts';
 import type { DurableStateMachine, SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import { isCorruptStore } from './integrity/damage.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
-import { OpenStore, type OpenStoreOptions, type Position, readPosition, START, writePosition } from './open-store.ts';
+import {
+  OpenStore,
+  type OpenStoreOptions,
+  type Position,
+  readPosition,
+  START_POSITION,
+  writePosition,
+} from './open-store.ts';
 import type { LongQuery, LongRange } from './query.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KV_RULES } from './rules.ts';
@@ -29,12 +36,12 @@ const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 const MAX_CHECKPOINT_CHARGE_BYTES = MAX_OVERLAY_BYTES * 0.75;
 
 /** Size of the changes in memory at which compaction waits for the next checkpoint. */
-const COMPACTION_BYTES = 4 * 1024 * 1024;
+const COMPACTION_PAUSE_BYTES = 4 * 1024 * 1024;
 /**
  * Compaction steps per checkpoint that are allowed even above `COMPACTION_PAUSE_BYTES`, so that heavy writes cannot
  * starve compaction.
  */
-const COMPACTION_STEPS = 4;
+const MIN_COMPACTION_STEPS = 4;
 
 /** How many bytes of entries are indexed when the store opens. The owner calls `buildIndexes` for the rest. */
 const INDEXED_AT_OPEN_BYTES = 16 * 1024 * 1024;
@@ -121,12 +128,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   /** The current store, or null if it is not open yet or was quarantined. */
   #currentStore: OpenStore | null = null;
   /** Name of the current store, even if it could not be opened. */
-  #name = '';
+  #storeName = '';
   /** Whether the store was quarantined, and no snapshot has replaced it yet. */
-  #isLost = false;
+  #isQuarantined = false;
   #staging: Staging | null = null;
   /** A peer's snapshot that is complete and durable, and can be adopted. */
-  #staged: OpenStore | null = null;
+  #stagedStore: OpenStore | null = null;
   #job: Job = IDLE;
   /** Number of compaction steps since the last checkpoint began. */
   #compactionSteps = 0;
@@ -146,11 +153,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   // ── the store ─────────────────────────────────────────────────────────────────────────────────────────────
 
   get durable(): Position {
-    return this.#currentStore?.durable ?? START;
+    return this.#currentStore?.durable ?? START_POSITION;
   }
 
   get store(): string {
-    return this.#name;
+    return this.#storeName;
   }
 
   get isStoreNew(): boolean {
@@ -159,12 +166,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** The first evidence that the current store is damaged, or null if there is none. */
   get damage(): PolderError | null {
-    return this.#isLost ? storeLostError() : (this.#currentStore?.damage ?? null);
+    return this.#isQuarantined ? storeLostError() : (this.#currentStore?.damage ?? null);
   }
 
   /** Records evidence that the current store is damaged. */
   reportDamage(error: PolderError): void {
-    if (!this.#isLost) this.#store.reportDamage(error);
+    if (!this.#isQuarantined) this.#store.reportDamage(error);
   }
 
   /** The current store, exposed for background integrity checks. Null if it is not open yet. */
@@ -191,11 +198,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   open(token: number, store: string): void {
     assert(this.#currentStore === null && this.#job.type === 'idle', 'a machine is opened once, before anything else');
     this.#job = { type: 'opening', name: store };
-    this.#name = store;
+    this.#storeName = store;
     this.#storage.open(token, store);
   }
 
-  setAside(token: number): void {
+  quarantine(token: number): void {
     if (this.#storage.setAside === undefined)
       throw this.damage ?? new PolderError('CorruptStore', CANNOT_QUARANTINE_MESSAGE);
     const store = this.#currentStore;
@@ -203,10 +210,10 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     // quarantined file.
     const keepFile = store === null || store.durable.index > 0 || store.damage !== null;
     this.#currentStore = null;
-    this.#isLost = true;
+    this.#isQuarantined = true;
     this.#job = { type: 'settingAside' };
     store?.close();
-    this.#storage.setAside(token, this.#name, keepFile);
+    this.#storage.setAside(token, this.#storeName, keepFile);
   }
 
   checkpoint(token: number, term: number): void {
@@ -220,7 +227,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   stage(token: number, store: string): void {
     assert(
-      this.#job.type === 'idle' && (store !== this.store || this.#isLost),
+      this.#job.type === 'idle' && (store !== this.store || this.#isQuarantined),
       'another store is created only when nothing else is in progress',
     );
     this.discardStage();
@@ -238,7 +245,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   flushStage(token: number): void {
     assert(this.#job.type === 'idle', 'no other job is in progress');
-    this.#currentStaging.store.commit(token, START.term);
+    this.#currentStaging.store.commit(token, START_POSITION.term);
     this.#job = { type: 'flushing' };
   }
 
@@ -255,9 +262,9 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
    */
   discardStage(): void {
     this.#staging?.store.close();
-    this.#staged?.close();
+    this.#stagedStore?.close();
     this.#staging = null;
-    this.#staged = null;
+    this.#stagedStore = null;
     // The partial snapshot may have filled the disk, so its store is removed immediately.
     this.#storage.keepOnly(this.store);
   }
@@ -269,7 +276,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
       case 'idle':
         throw new AssertionError('settle was called with no job in progress');
       case 'opening':
-        if (outcome === 'done') this.#currentStore = this.#openIndexed(job.name);
+        if (outcome === 'done') this.#currentStore = this.#openAndIndex(job.name);
         if (outcome === 'done') this.#storage.keepOnly(job.name);
         return;
       case 'settingAside':
@@ -280,11 +287,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
         if (outcome === 'done') this.#staging = this.#newStaging(job.name);
         return;
       case 'flushing':
-        return this.#currentStaging.store.settle(outcome, START);
+        return this.#currentStaging.store.settle(outcome, START_POSITION);
       case 'finishing':
         this.#currentStaging.store.settle(outcome, job.position);
         if (outcome === 'error') return;
-        this.#staged = this.#currentStaging.store;
+        this.#stagedStore = this.#currentStaging.store;
         this.#staging = null;
         return;
       default:
@@ -293,23 +300,23 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   adopt(): void {
-    const staged = this.#staged;
+    const staged = this.#stagedStore;
     assert(staged !== null && this.#job.type === 'idle', 'only a staged and durable snapshot is adopted');
     assert(staged.durable.index > this.appliedIndex(), 'a snapshot never rolls the state back');
     this.#currentStore?.close();
     this.#currentStore = staged;
-    this.#name = staged.name;
-    this.#isLost = false;
-    this.#staged = null;
+    this.#storeName = staged.name;
+    this.#isQuarantined = false;
+    this.#stagedStore = null;
     this.#storage.keepOnly(staged.name);
   }
 
-  #openEngine(name: string): OpenStore {
+  #openStore(name: string): OpenStore {
     return new OpenStore(name, this.#storage.engine(name), this.#storeOptions);
   }
 
-  #openIndexed(name: string): OpenStore {
-    const store = this.#openEngine(name);
+  #openAndIndex(name: string): OpenStore {
+    const store = this.#openStore(name);
     try {
       store.checksums.buildIndexes(INDEXED_AT_OPEN_BYTES);
     } catch (error) {
@@ -320,7 +327,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   #newStaging(name: string): Staging {
-    const store = this.#openEngine(name);
+    const store = this.#openStore(name);
     return { store, stage: store.machine.stageSnapshot() };
   }
 
@@ -413,7 +420,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** Runs one compaction step, but pauses once the next checkpoint has enough to write. */
   continueCompaction(): boolean {
-    const shouldPause = this.overlayBytes >= COMPACTION_BYTES && this.#compactionSteps >= COMPACTION_STEPS;
+    const shouldPause = this.overlayBytes >= COMPACTION_PAUSE_BYTES && this.#compactionSteps >= MIN_COMPACTION_STEPS;
     if (shouldPause || this.#currentStore === null) return false;
     this.#compactionSteps++;
     return this.#currentStore.machine.continueCompaction();
@@ -450,12 +457,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   saveProcess(writer: ByteWriter): void {
     const job = this.#job;
-    writer.string(this.#name);
-    writer.bool(this.#isLost);
+    writer.string(this.#storeName);
+    writer.bool(this.#isQuarantined);
     writer.u8(JOBS.indexOf(job.type));
     if (job.type === 'opening' || job.type === 'making') writer.string(job.name);
     if (job.type === 'writing' || job.type === 'finishing') writePosition(writer, job.position);
-    for (const store of [this.#currentStore, this.#staged, this.#staging?.store ?? null]) {
+    for (const store of [this.#currentStore, this.#stagedStore, this.#staging?.store ?? null]) {
       writer.bool(store !== null);
       store?.save(writer);
     }
@@ -463,13 +470,13 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   loadProcess(reader: ByteReader): void {
-    this.#name = reader.string();
-    this.#isLost = reader.bool();
+    this.#storeName = reader.string();
+    this.#isQuarantined = reader.bool();
     this.#job = readJob(reader);
     const loadStore = (): OpenStore | null =>
       reader.bool() ? OpenStore.load(reader, this.#storage, this.#storeOptions) : null;
     this.#currentStore = loadStore();
-    this.#staged = loadStore();
+    this.#stagedStore = loadStore();
     const stagingStore = loadStore();
     this.#staging = stagingStore === null ? null : { store: stagingStore, stage: stagingStore.machine.stageSnapshot() };
     this.#staging?.stage.loadScalars(reader);

@@ -7,15 +7,15 @@ import type { Version } from './version.ts';
 import type { VersionedStore } from './versioned-store.ts';
 
 /** Maximum number of keys that one read returns or sorts. Each takes about 500 bytes of memory. */
-export const MAX_FOUND_KEYS = 2_000_000;
+export const MAX_RESULT_KEYS = 2_000_000;
 
 type Sortable = Pick<Version, 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'>;
 
 /** Whether a read would return or sort more than `MAX_RESULT_KEYS` keys. */
 export function exceedsKeyLimit(store: VersionedStore, request: RangeRequest): boolean {
   if (request.countOnly === true || (request.rangeEnd?.length ?? 0) === 0) return false;
-  if (!needsFullScan(request) && (request.limit ?? 0) <= MAX_FOUND_KEYS) return false;
-  return store.count(request.key, upperBound(request.key, request.rangeEnd), store.revision) > MAX_FOUND_KEYS;
+  if (!needsFullScan(request) && (request.limit ?? 0) <= MAX_RESULT_KEYS) return false;
+  return store.count(request.key, upperBound(request.key, request.rangeEnd), store.revision) > MAX_RESULT_KEYS;
 }
 
 /** Whether all keys in the range must be read, because the request has no limit, or sorts or filters its results. */
@@ -23,7 +23,7 @@ function needsFullScan(request: RangeRequest): boolean {
   return (request.limit ?? 0) <= 0 || (request.sortOrder ?? 'none') !== 'none' || hasFilter(request);
 }
 
-export function range(store: VersionedStore, request: RangeRequest): RangeResponse {
+export function executeRange(store: VersionedStore, request: RangeRequest): RangeResponse {
   const header = { revision: store.revision };
   const to = upperBound(request.key, request.rangeEnd);
   const requestedRevision = request.revision ?? 0;
@@ -33,15 +33,15 @@ export function range(store: VersionedStore, request: RangeRequest): RangeRespon
   }
   const limit = Math.max(0, request.limit ?? 0);
   // Reads one key beyond the limit, to find out whether there are more.
-  const found = store.range(request.key, to, revision, needsFullScan(request) ? 0 : limit + 1);
+  const result = store.range(request.key, to, revision, needsFullScan(request) ? 0 : limit + 1);
   let versions = hasFilter(request)
-    ? found.versions.filter((version) => passesFilters(request, version))
-    : found.versions;
+    ? result.versions.filter((version) => passesFilters(request, version))
+    : result.versions;
   versions = sortVersions(request, versions);
   const more = limit > 0 && versions.length > limit;
   if (more) versions = versions.slice(0, limit);
   const kvs = versions.map((version) => toKeyValue(version, request.keysOnly === true));
-  return { type: 'range', header, kvs, more, count: found.count };
+  return { type: 'range', header, kvs, more, count: result.count };
 }
 
 export function hasFilter(request: RangeRequest): boolean {

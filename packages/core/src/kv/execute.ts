@@ -11,7 +11,7 @@ import { checkPermission } from './auth/rights.ts';
 import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { evaluateCompare } from './execute-compare.ts';
-import { exceedsKeyLimit, MAX_FOUND_KEYS, range, toKeyValue } from './execute-range.ts';
+import { exceedsKeyLimit, executeRange, MAX_RESULT_KEYS, toKeyValue } from './execute-range.ts';
 import { KeyIntervals } from './key-intervals.ts';
 import { executeLease } from './lease/execute.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
@@ -47,7 +47,7 @@ export interface KvState {
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
 /** Fixed cost of reading a range, even an empty one: recently deleted keys are skipped one by one. */
-const RANGE_BYTES = 512 * 1024;
+const RANGE_OVERHEAD_BYTES = 512 * 1024;
 /** Maximum number of keys that one request deletes. Each takes about 1.3 KB of memory until the change is on disk. */
 export const MAX_DELETED_KEYS = 500_000;
 
@@ -67,7 +67,7 @@ export function execute(state: KvState, request: KvRequest, position: Pick<Entry
   if (!isRequestOp(request)) return executeLease(state, request, position);
   const budget = new ScanBudget(store);
   const plan = buildPlan(store, request, budget);
-  const problem = checkPlan(state, plan, { inTxn: false, deleted: new KeyIntervals(), budget });
+  const problem = checkPlan(state, plan, { inTxn: false, deletedKeys: new KeyIntervals(), budget });
   if (problem !== null) return { type: 'error', code: problem };
   if (budget.isExceeded) return { type: 'error', code: 'requestTooLarge' };
   if (countOperations(plan) > 1) store.operations.txn++;
@@ -96,8 +96,8 @@ class ScanBudget {
   readonly #startBytes: number;
   /** Size of the values that the request itself has put, which later reads in the same request may return. */
   #writtenBytes = 0;
-  #plannedBytes = 0;
-  #deletedKeys = 0;
+  #estimatedBytes = 0;
+  #deletedKeyCount = 0;
   isExceeded = false;
 
   constructor(store: VersionedStore) {
@@ -112,15 +112,15 @@ class ScanBudget {
   onDelete({ key, rangeEnd }: DeleteRangeRequest): void {
     if (!this.tryChargeRead(rangeEnd)) return;
     const isSingleKey = (rangeEnd?.length ?? 0) === 0;
-    this.#deletedKeys += isSingleKey ? 1 : this.#store.count(key, upperBound(key, rangeEnd), this.#store.revision);
-    this.isExceeded = this.#deletedKeys > MAX_DELETED_KEYS;
+    this.#deletedKeyCount += isSingleKey ? 1 : this.#store.count(key, upperBound(key, rangeEnd), this.#store.revision);
+    this.isExceeded = this.#deletedKeyCount > MAX_DELETED_KEYS;
   }
 
   /** Whether the request may start another read. Counts its cost if so. */
   tryChargeRead(rangeEnd: Uint8Array | undefined): boolean {
-    const bytes = this.#store.lookedAtBytes - this.#startBytes + this.#plannedBytes;
+    const bytes = this.#store.lookedAtBytes - this.#startBytes + this.#estimatedBytes;
     this.isExceeded ||= bytes > MAX_SCANNED_BYTES;
-    this.#plannedBytes += this.#writtenBytes + ((rangeEnd?.length ?? 0) > 0 ? RANGE_BYTES : 0);
+    this.#estimatedBytes += this.#writtenBytes + ((rangeEnd?.length ?? 0) > 0 ? RANGE_OVERHEAD_BYTES : 0);
     return !this.isExceeded;
   }
 }
@@ -139,14 +139,14 @@ function countOperations(plan: Plan): number {
   return plan.type === 'single' ? 1 : plan.plans.reduce((sum, child) => sum + countOperations(child), 0);
 }
 
-interface Context {
+interface CheckContext {
   readonly inTxn: boolean;
   /** Keys that earlier operations of the transaction delete. */
-  readonly deleted: KeyIntervals;
+  readonly deletedKeys: KeyIntervals;
   readonly budget: ScanBudget;
 }
 
-function checkPlan(state: KvState, plan: Plan, context: Context): KvErrorCode | null {
+function checkPlan(state: KvState, plan: Plan, context: CheckContext): KvErrorCode | null {
   if (plan.type === 'single') return checkOperation(state, plan.op, context);
   for (const child of plan.plans) {
     const problem = checkPlan(state, child, { ...context, inTxn: true });
@@ -155,9 +155,9 @@ function checkPlan(state: KvState, plan: Plan, context: Context): KvErrorCode | 
   return null;
 }
 
-function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: Context): KvErrorCode | null {
+function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: CheckContext): KvErrorCode | null {
   const { store } = state;
-  const { inTxn, deleted, budget } = context;
+  const { inTxn, deletedKeys, budget } = context;
   switch (op.type) {
     case 'range': {
       const revision = op.revision ?? 0;
@@ -165,28 +165,32 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       if (revision > 0 && revision < store.compacted) return 'compacted';
       // Skip the check for a single read in a small store, which cannot exceed the limit. In a transaction the check
       // always runs, because its count is charged to the budget.
-      if ((inTxn || store.keyCount > MAX_FOUND_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
+      if ((inTxn || store.keyCount > MAX_RESULT_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
       // Dry-run the read before anything changes, to measure its cost.
-      if (inTxn && budget.tryChargeRead(op.rangeEnd)) range(store, op);
+      if (inTxn && budget.tryChargeRead(op.rangeEnd)) executeRange(store, op);
       return null;
     }
     case 'put':
       budget.onPut(op);
       return checkPut(state, op, context);
     case 'deleteRange':
-      deleted.add(op.key, upperBound(op.key, op.rangeEnd));
+      deletedKeys.add(op.key, upperBound(op.key, op.rangeEnd));
       budget.onDelete(op);
       return null;
   }
 }
 
-function checkPut({ store, leases }: KvState, put: PutRequest, { inTxn, deleted }: Context): KvErrorCode | null {
+function checkPut(
+  { store, leases }: KvState,
+  put: PutRequest,
+  { inTxn, deletedKeys }: CheckContext,
+): KvErrorCode | null {
   const { lease: id = NO_LEASE } = put;
   const leaseError: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
   const needsKey = put.ignoreValue === true || put.ignoreLease === true;
   // Keys that this transaction has deleted count as missing. etcd 3.4.23 overlooks them, so such a put crashes all of
   // its members.
-  const isMissing = needsKey && (store.get(put.key) === undefined || deleted.has(put.key));
+  const isMissing = needsKey && (store.get(put.key) === undefined || deletedKeys.has(put.key));
   const keyError: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
   // etcd checks the lease first in a single put, and the key first in a transaction.
   return inTxn ? (keyError ?? leaseError) : (leaseError ?? keyError);
@@ -197,7 +201,7 @@ function run(state: KvState, plan: Plan): ResponseOp {
   state.store.operations[plan.op.type]++;
   switch (plan.op.type) {
     case 'range':
-      return range(state.store, plan.op);
+      return executeRange(state.store, plan.op);
     case 'put':
       return put(state, plan.op);
     case 'deleteRange':
@@ -250,13 +254,13 @@ export function deleteVersions(
 export function deleteRangeResponse(
   store: VersionedStore,
   request: DeleteRangeRequest,
-  deleted: number,
+  deletedCount: number,
   versions: readonly Version[],
 ): DeleteRangeResponse {
   return {
     type: 'deleteRange',
     header: { revision: store.revision },
-    deleted,
+    deleted: deletedCount,
     prevKvs: request.prevKv === true ? versions.map((version) => toKeyValue(version, false)) : [],
   };
 }

@@ -4,15 +4,15 @@ import type { StepSize } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-export class KeyCount {
+export class KeyCounter {
   readonly #stepSize: StepSize;
   readonly #revision: number;
   /** Used at past revisions, where counting requires reading the versions. */
   readonly #walk: VersionWalk;
   readonly #to: Uint8Array | null;
   #from: Uint8Array | null;
-  value = 0;
-  steps = 0;
+  count = 0;
+  stepCount = 0;
 
   constructor(range: KeyRange, revision: number, stepSize: StepSize) {
     this.#stepSize = stepSize;
@@ -24,21 +24,21 @@ export class KeyCount {
 
   /** Counts the next batch of keys. Returns true once all keys are counted. */
   step(view: VersionsView): boolean {
-    this.steps++;
+    this.stepCount++;
     if (this.#revision < view.revision) {
-      this.value += this.#walk.next(view).length;
+      this.count += this.#walk.next(view).length;
       return this.#walk.isDone;
     }
     if (this.#from === null) return true;
     const { count, next } = view.current.countSome(this.#from, this.#to, this.#stepSize.maxCountedKeys);
-    this.value += count;
+    this.count += count;
     this.#from = next;
     return next === null;
   }
 }
 
 /** Maximum number of cached counts, and maximum size of their keys. */
-const MAX_COUNTS = 1_000;
+const MAX_CACHED_COUNTS = 1_000;
 const MAX_KEY_BYTES = 1_024;
 
 /**
@@ -59,7 +59,7 @@ export class CountCache {
     this.#counts.delete(key);
     this.#counts.set(key, count);
     const [oldest] = this.#counts.keys();
-    if (this.#counts.size > MAX_COUNTS && oldest !== undefined) this.#counts.delete(oldest);
+    if (this.#counts.size > MAX_CACHED_COUNTS && oldest !== undefined) this.#counts.delete(oldest);
   }
 }
 

@@ -14,7 +14,7 @@ import { LARGE_VALUE_PLACEHOLDER, type Version, type VersionStores } from './ver
 /** From about this size on, LMDB stores a value in overflow pages anyway. */
 export const LARGE_VALUE_BYTES = 2_048;
 
-export const LARGE_VALUES: ValueCodec<Uint8Array> = {
+export const largeValueCodec: ValueCodec<Uint8Array> = {
   encode: (value) => value,
   decode: (_, bytes) => bytes,
   sizeOf: (value) => value.length,

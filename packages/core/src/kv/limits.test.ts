@@ -89,23 +89,23 @@ describe('limits for one request', () => {
   });
 
   test('a transaction may not read its own large writes repeatedly (K17)', () => {
-    const large: RequestOp = { type: 'put', key: utf8('a'), value: new Uint8Array(MIB) };
+    const largePut: RequestOp = { type: 'put', key: utf8('a'), value: new Uint8Array(MIB) };
     const read: RequestOp = { type: 'range', key: utf8('a') };
-    expect(apply(txn([large, ...repeat(120, read)]))).toBe('ok');
+    expect(apply(txn([largePut, ...repeat(120, read)]))).toBe('ok');
     const manyReads = repeat(4, txn(repeat(100, read)));
-    expect(apply(txn([large, ...manyReads]))).toBe('requestTooLarge');
+    expect(apply(txn([largePut, ...manyReads]))).toBe('requestTooLarge');
   });
 
   test('a transaction above etcd’s default limits is executed only from rules version 1 on', () => {
     const manyPuts = txn(Array.from({ length: 1_000 }, (_, i) => ({ type: 'put', key: utf8(`${i}`) })));
-    const large: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
-    expect([apply(manyPuts), apply(large)]).toEqual(['tooManyOps', 'requestTooLarge']);
+    const largePut: RequestOp = { type: 'put', key: utf8('large'), value: new Uint8Array(2 * MIB) };
+    expect([apply(manyPuts), apply(largePut)]).toEqual(['tooManyOps', 'requestTooLarge']);
     const index = machine.appliedIndex() + 1;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
     machine.apply({ term: 1, index, origin, command: encodeVersionUpgrade(1) });
-    expect([apply(manyPuts), apply(large)]).toEqual(['ok', 'ok']);
+    expect([apply(manyPuts), apply(largePut)]).toEqual(['ok', 'ok']);
     const value = new Uint8Array(HIGHEST_LIMITS.requestBytes);
-    expect(apply({ ...large, value })).toBe('requestTooLarge');
+    expect(apply({ ...largePut, value })).toBe('requestTooLarge');
     expect(MIB + HIGHEST_LIMITS.requestBytes).toBeLessThan(MAX_FRAME_BYTES);
     let nested = txn([]);
     for (let depth = 0; depth < 128; depth++) nested = txn([nested]);
@@ -129,8 +129,8 @@ describe('limits for one request', () => {
       minCreateRevision: longestInteger,
       maxCreateRevision: longestInteger,
     };
-    const longest: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
-    const acceptedTxn = txn(repeat(42, txn(repeat(42, txn(repeat(11, longest))))));
+    const largestRangeOp: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
+    const acceptedTxn = txn(repeat(42, txn(repeat(42, txn(repeat(11, largestRangeOp))))));
     expect(checkKvRequest(acceptedTxn)).toBeNull();
     expect(encodeKvRequest(acceptedTxn).length).toBeLessThan(MAX_REQUEST_BYTES);
     // The same message between members can contain 1 MiB of other requests.

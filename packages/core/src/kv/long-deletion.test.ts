@@ -18,14 +18,14 @@ function toEntry(index: number, request: KvRequest): Entry {
 }
 
 /** Three state machines: one on disk, one in memory, and a reference that executes each entry in one step. */
-class Members {
+class StateMachines {
   readonly storage = new MemoryStorage();
-  readonly durable = new DurableKvStateMachine({ storage: this.storage });
-  readonly memory = new KvStateMachine();
+  readonly onDisk = new DurableKvStateMachine({ storage: this.storage });
+  readonly inMemory = new KvStateMachine();
   readonly reference = new KvStateMachine();
 
   constructor() {
-    this.durable.open(1, 'store-0-0');
+    this.onDisk.open(1, 'store-0-0');
     this.settle('done');
     this.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     this.fill();
@@ -44,7 +44,7 @@ class Members {
 
   settle(outcome: 'done' | 'error'): void {
     this.storage.deliver(outcome);
-    this.durable.settle(outcome);
+    this.onDisk.settle(outcome);
   }
 
   /** Calls `betweenSteps` after each step of a long deletion. Returns the number of steps. */
@@ -52,7 +52,7 @@ class Members {
     const entry = toEntry(this.reference.appliedIndex() + 1, request);
     const expected = this.reference.apply(entry);
     let steps = 0;
-    for (const machine of [this.durable, this.memory]) {
+    for (const machine of [this.onDisk, this.inMemory]) {
       for (steps = 1; !machine.prepare(entry); steps++) betweenSteps(steps);
       expect(machine.apply(entry)).toEqual(expected);
     }
@@ -61,7 +61,7 @@ class Members {
 
   expectEqual(): void {
     const bytes = this.reference.openSnapshot().rest();
-    for (const machine of [this.durable, this.memory]) {
+    for (const machine of [this.onDisk, this.inMemory]) {
       expect(equalBytes(machine.openSnapshot().rest(), bytes)).toBe(true);
       expect([machine.sizeBytes(), machine.keyCount()]).toEqual([
         this.reference.sizeBytes(),
@@ -81,79 +81,80 @@ const deletions: readonly KvRequest[] = [
 describe('a deletion of many keys', () => {
   it('happens in steps, is invisible until it completes, and gives the same result as a single step (K2, K7)', () => {
     for (const request of deletions) {
-      const members = new Members();
+      const machines = new StateMachines();
       const observedKeyCounts = new Set<number>();
-      const steps = members.apply(request, () => {
+      const steps = machines.apply(request, () => {
         // The in-memory machine runs after the durable one has finished.
-        observedKeyCounts.add(members.memory.keyCount());
-        if (members.durable.revision() === members.memory.revision()) observedKeyCounts.add(members.durable.keyCount());
+        observedKeyCounts.add(machines.inMemory.keyCount());
+        if (machines.onDisk.revision() === machines.inMemory.revision())
+          observedKeyCounts.add(machines.onDisk.keyCount());
       });
       expect([steps > 2, [...observedKeyCounts]]).toEqual([true, [KEYS + 1]]);
-      members.expectEqual();
-      members.apply({ type: 'put', key: utf8('k1') });
-      members.expectEqual();
+      machines.expectEqual();
+      machines.apply({ type: 'put', key: utf8('k1') });
+      machines.expectEqual();
     }
   });
 
   it('restarts if its member writes a checkpoint meanwhile, even a failed one (R29)', () => {
     for (const outcome of ['done', 'error'] as const) {
-      const members = new Members();
-      members.apply(deletions[2] as KvRequest, (step) => {
-        if (step === 2 && members.durable.durable.index === 0) members.durable.checkpoint(2, 1);
-        if (step === 3 && members.storage.pendingTokens.length > 0) members.settle(outcome);
+      const machines = new StateMachines();
+      machines.apply(deletions[2] as KvRequest, (step) => {
+        if (step === 2 && machines.onDisk.durable.index === 0) machines.onDisk.checkpoint(2, 1);
+        if (step === 3 && machines.storage.pendingTokens.length > 0) machines.settle(outcome);
       });
-      members.expectEqual();
-      members.durable.checkpoint(3, 1);
-      members.settle('done');
-      members.expectEqual();
+      machines.expectEqual();
+      machines.onDisk.checkpoint(3, 1);
+      machines.settle('done');
+      machines.expectEqual();
     }
   });
 
   it('restarts if a snapshot forces a pending compaction to finish meanwhile (K11)', () => {
-    const members = new Members();
-    members.fill();
-    members.fill();
-    members.apply({ type: 'compact', revision: members.reference.revision() });
-    expect(members.memory.versions.isCompacting).toBe(true);
-    members.apply(deletions[2] as KvRequest, (step) => {
-      if (step === 2) for (const machine of [members.durable, members.memory]) machine.openSnapshot().close();
+    const machines = new StateMachines();
+    machines.fill();
+    machines.fill();
+    machines.apply({ type: 'compact', revision: machines.reference.revision() });
+    expect(machines.inMemory.versions.isCompacting).toBe(true);
+    machines.apply(deletions[2] as KvRequest, (step) => {
+      if (step === 2) for (const machine of [machines.onDisk, machines.inMemory]) machine.openSnapshot().close();
     });
-    members.expectEqual();
-    expect(members.memory.versions.past.size).toBe(members.reference.versions.past.size);
-    expect(members.durable.versions.past.size).toBe(members.reference.versions.past.size);
+    machines.expectEqual();
+    expect(machines.inMemory.versions.past.size).toBe(machines.reference.versions.past.size);
+    expect(machines.onDisk.versions.past.size).toBe(machines.reference.versions.past.size);
   });
 
   it.each([
     ['', KEYS],
     [', even if it overflows the recent-changes buffer', KEYS / 2],
   ])('is reported to watches that start before it completes%s (W1)', (_, changes) => {
-    const members = new Members();
-    const watches = new Watches(members.memory, { ...WATCH_LIMITS, recent: { changes, sizeBytes: 2 ** 20 } });
+    const machines = new StateMachines();
+    const watches = new Watches(machines.inMemory, { ...WATCH_LIMITS, recent: { changes, sizeBytes: 2 ** 20 } });
     const keys = { from: RANGE.key, to: RANGE.rangeEnd };
-    let events = 0;
-    members.apply(deletions[2] as KvRequest, (step) => {
+    let eventCount = 0;
+    machines.apply(deletions[2] as KvRequest, (step) => {
       if (step !== 2 || watches.size > 0) return;
-      const watch = watches.open({ keys, fromRevision: members.memory.revision() + 1 }, () => {
+      const watch = watches.open({ keys, fromRevision: machines.inMemory.revision() + 1 }, () => {
         for (let more = true; more; ) {
           const batch = watch.read();
           if (batch.type !== 'events') throw new Error('unexpected compaction');
-          events += batch.events.length;
+          eventCount += batch.events.length;
           more = batch.more;
         }
       });
       watch.read();
     });
     watches.observe();
-    expect(events).toBe(KEYS);
+    expect(eventCount).toBe(KEYS);
   });
 
   it('is rejected or deduplicated like any other request (K9, K10)', () => {
-    const members = new Members();
-    expect(members.apply({ type: 'leaseRevoke', id: LEASE, expired: { grantedAt: 1, term: 2 } })).toBe(1);
-    const entry = toEntry(members.memory.appliedIndex() + 1, deletions[2] as KvRequest);
+    const machines = new StateMachines();
+    expect(machines.apply({ type: 'leaseRevoke', id: LEASE, expired: { grantedAt: 1, term: 2 } })).toBe(1);
+    const entry = toEntry(machines.inMemory.appliedIndex() + 1, deletions[2] as KvRequest);
     const duplicate = { ...entry, origin: { member: 1, boot: 1, sequence: 5, acknowledgedThrough: 4 } };
-    while (!members.memory.prepare(duplicate));
-    expect(members.memory.apply(duplicate)).toBeNull();
-    expect(members.memory.keyCount()).toBe(KEYS + 1);
+    while (!machines.inMemory.prepare(duplicate));
+    expect(machines.inMemory.apply(duplicate)).toBeNull();
+    expect(machines.inMemory.keyCount()).toBe(KEYS + 1);
   });
 });

@@ -7,11 +7,11 @@ import type { Entry } from '../consensus/replica.ts';
 import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import { deleteRangeResponse, deleteVersions, type KvState, MAX_DELETED_KEYS } from './execute.ts';
-import { endLease, leaseToRevoke } from './lease/execute.ts';
+import { finishRevocation, leaseToRevoke } from './lease/execute.ts';
 import type { DeleteRangeRequest, KvRequest, KvResult, LeaseRevokeRequest } from './request.ts';
 import type { Version } from './version.ts';
 
-const STEP_KEYS = 1_000;
+const KEYS_PER_STEP = 1_000;
 
 type Deletion = DeleteRangeRequest | LeaseRevokeRequest;
 
@@ -24,7 +24,7 @@ export class LongDeletion {
    * The deleted versions, kept only if the response needs them. Otherwise they are garbage-collected in the young generation,
    * which is much cheaper.
    */
-  readonly #versions: Version[] = [];
+  readonly #deletedVersions: Version[] = [];
   #nextKey: Uint8Array | null;
 
   private constructor(state: KvState, request: Deletion) {
@@ -40,7 +40,7 @@ export class LongDeletion {
       const isDenied = checkPermission(state, request.caller, request.request) !== null;
       return isDenied ? null : LongDeletion.begin(state, request.request, position);
     }
-    return isLong(state, request, position) ? new LongDeletion(state, request) : null;
+    return isLargeDeletion(state, request, position) ? new LongDeletion(state, request) : null;
   }
 
   /** Deletes the next batch of keys. Returns whether more remain. */
@@ -50,8 +50,8 @@ export class LongDeletion {
     deleteVersions(this.#fork, versions);
     this.#deletedCount += versions.length;
     const wantsPrevKv = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
-    if (wantsPrevKv) for (const version of versions) this.#versions.push(version);
-    const last = versions.length < STEP_KEYS ? undefined : versions.at(-1);
+    if (wantsPrevKv) for (const version of versions) this.#deletedVersions.push(version);
+    const last = versions.length < KEYS_PER_STEP ? undefined : versions.at(-1);
     this.#nextKey = last === undefined || this.exceedsLimit ? null : successor(last.key);
     return this.#nextKey !== null;
   }
@@ -66,9 +66,9 @@ export class LongDeletion {
     const { store, leases } = this.#state;
     store.join(this.#fork.store);
     leases.join(this.#fork.leases);
-    if (this.#request.type === 'leaseRevoke') return endLease(this.#state, this.#request);
+    if (this.#request.type === 'leaseRevoke') return finishRevocation(this.#state, this.#request);
     store.operations.deleteRange++;
-    const response = deleteRangeResponse(store, this.#request, this.#deletedCount, this.#versions);
+    const response = deleteRangeResponse(store, this.#request, this.#deletedCount, this.#deletedVersions);
     store.commit();
     return { type: 'ok', response };
   }
@@ -84,21 +84,25 @@ export class LongDeletion {
     const request = this.#request;
     const versions: Version[] = [];
     if (request.type === 'deleteRange') {
-      const add = (_: Uint8Array, version: Version): boolean => versions.push(version) < STEP_KEYS;
+      const add = (_: Uint8Array, version: Version): boolean => versions.push(version) < KEYS_PER_STEP;
       store.current.scan(from, upperBound(request.key, request.rangeEnd), add);
     } else {
-      for (const key of leases.keysOf(request.id, from, STEP_KEYS)) versions.push(store.existing(key));
+      for (const key of leases.keysOf(request.id, from, KEYS_PER_STEP)) versions.push(store.existing(key));
     }
     return versions;
   }
 }
 
-function isLong(state: KvState, request: KvRequest, position: Pick<Entry, 'index' | 'term'>): request is Deletion {
+function isLargeDeletion(
+  state: KvState,
+  request: KvRequest,
+  position: Pick<Entry, 'index' | 'term'>,
+): request is Deletion {
   if (request.type === 'leaseRevoke') {
     if (leaseToRevoke(state, request, position) === undefined) return false;
-    return state.leases.keysOf(request.id, EMPTY_BYTES, STEP_KEYS).length === STEP_KEYS;
+    return state.leases.keysOf(request.id, EMPTY_BYTES, KEYS_PER_STEP).length === KEYS_PER_STEP;
   }
   if (request.type !== 'deleteRange' || (request.rangeEnd?.length ?? 0) === 0) return false;
   const to = upperBound(request.key, request.rangeEnd);
-  return state.store.current.countSome(request.key, to, STEP_KEYS).count >= STEP_KEYS;
+  return state.store.current.countSome(request.key, to, KEYS_PER_STEP).count >= KEYS_PER_STEP;
 }

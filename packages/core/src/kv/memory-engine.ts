@@ -134,8 +134,8 @@ class MemoryTree implements Tree {
     return this.#store.count(from, to);
   }
 
-  skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null {
-    let remaining = keys;
+  skip(from: Uint8Array, to: Uint8Array | null, keyCount: number): Uint8Array | null {
+    let remaining = keyCount;
     let next: Uint8Array | null = null;
     this.#store.scan(from, to, (key) => {
       if (remaining === 0) next = key;

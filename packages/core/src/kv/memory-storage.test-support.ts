@@ -18,9 +18,9 @@ export class MemoryStorage implements Storage {
       this.#pending = { name, transaction };
       this.pendingTokens.push(commitToken);
     });
-    const durable = this.stores.get(name) ?? [];
-    this.stores.set(name, durable);
-    for (const transaction of durable) engine.restore(transaction);
+    const transactions = this.stores.get(name) ?? [];
+    this.stores.set(name, transactions);
+    for (const transaction of transactions) engine.restore(transaction);
     this.#engines.set(name, engine);
   }
 

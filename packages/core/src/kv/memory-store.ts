@@ -6,7 +6,7 @@ import { assert, defined } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
 import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 
-const CHUNK_KEYS = 256;
+const MAX_CHUNK_KEYS = 256;
 
 interface Chunk<Value> {
   readonly keys: Uint8Array[];
@@ -64,7 +64,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     chunk.keys.splice(position, 0, key);
     chunk.values.splice(position, 0, value);
     this.#size++;
-    if (chunk.keys.length > CHUNK_KEYS) this.#split(index, position);
+    if (chunk.keys.length > MAX_CHUNK_KEYS) this.#split(index, position);
   }
 
   delete(key: Uint8Array): boolean {
@@ -79,7 +79,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     writableChunk.values.splice(position, 1);
     this.#size--;
     if (writableChunk.keys.length === 0) this.#chunks.splice(index, 1);
-    else if (writableChunk.keys.length < CHUNK_KEYS / 4) this.#merge(index);
+    else if (writableChunk.keys.length < MAX_CHUNK_KEYS / 4) this.#merge(index);
     return true;
   }
 
@@ -162,14 +162,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
    */
   cursor(from: Uint8Array, to: Uint8Array | null, direction: Direction): StoreCursor<Value> {
     const end = to !== null && compareBytes(from, to) >= 0 ? from : to;
-    const start = direction === 'ascending' ? this.#firstNotBelow(from) : this.#lastBelow(end);
+    const start = direction === 'ascending' ? this.#firstAtOrAbove(from) : this.#lastBelow(end);
     const step = direction === 'ascending' ? 1 : -1;
     return new ChunkCursor(this.#chunks, start, step, (key) =>
       direction === 'ascending' ? end === null || compareBytes(key, end) < 0 : compareBytes(key, from) >= 0,
     );
   }
 
-  #firstNotBelow(from: Uint8Array): Position {
+  #firstAtOrAbove(from: Uint8Array): Position {
     const chunk = this.#findChunk(from);
     return { chunk, offset: lowerBound(this.#chunks[chunk]?.keys ?? [], from) };
   }
@@ -227,7 +227,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const next = this.#chunks[left + 1];
     if (next === undefined) return;
     const chunk = this.#getWritableChunk(left);
-    if (chunk.keys.length + next.keys.length > CHUNK_KEYS) return;
+    if (chunk.keys.length + next.keys.length > MAX_CHUNK_KEYS) return;
     chunk.keys.push(...next.keys);
     chunk.values.push(...next.values);
     this.#chunks.splice(left + 1, 1);
@@ -252,7 +252,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
   readonly #chunks: readonly Chunk<Value>[];
   readonly #step: 1 | -1;
   readonly #isWithinRange: (key: Uint8Array) => boolean;
-  #chunk: number;
+  #chunkIndex: number;
   #position: number;
   #key: Uint8Array | null = null;
 
@@ -265,7 +265,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
     this.#chunks = chunks;
     this.#step = step;
     this.#isWithinRange = isWithinRange;
-    this.#chunk = start.chunk;
+    this.#chunkIndex = start.chunk;
     this.#position = start.offset;
     this.#normalize();
   }
@@ -276,7 +276,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
 
   get value(): Value {
     assert(this.#key !== null, 'the cursor has an entry');
-    return this.#chunks[this.#chunk]?.values[this.#position] as Value;
+    return this.#chunks[this.#chunkIndex]?.values[this.#position] as Value;
   }
 
   next(): void {
@@ -287,13 +287,13 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
 
   /** Moves to the adjacent chunk if the position has left the current one, and updates the current key. */
   #normalize(): void {
-    const keys = this.#chunks[this.#chunk]?.keys ?? [];
+    const keys = this.#chunks[this.#chunkIndex]?.keys ?? [];
     if (this.#position >= keys.length || this.#position < 0) {
-      this.#chunk += this.#step;
-      const length = this.#chunks[this.#chunk]?.keys.length ?? 0;
+      this.#chunkIndex += this.#step;
+      const length = this.#chunks[this.#chunkIndex]?.keys.length ?? 0;
       this.#position = this.#step === 1 ? 0 : length - 1;
     }
-    const key = this.#chunks[this.#chunk]?.keys[this.#position] ?? null;
+    const key = this.#chunks[this.#chunkIndex]?.keys[this.#position] ?? null;
     this.#key = key !== null && this.#isWithinRange(key) ? key : null;
   }
 }

@@ -171,24 +171,24 @@ function runStep(model: Model, subject: TestMachine, step: Step): void {
 }
 
 function checkRange(model: Model, subject: TestMachine, step: Extract<Step, { type: 'range' }>): void {
-  const requested = model.revision - step.back;
-  const revision = requested <= 0 ? model.revision : requested;
+  const requestedRevision = model.revision - step.back;
+  const revision = requestedRevision <= 0 ? model.revision : requestedRevision;
   const result = subject.machine.query({
     type: 'range',
     key: utf8(step.key),
     rangeEnd: utf8(step.end),
-    revision: requested,
+    revision: requestedRevision,
     limit: step.limit,
     sortOrder: step.descend ? 'descend' : 'none',
   });
   if (revision > model.revision) return expect(result).toEqual({ type: 'error', code: 'futureRevision' });
   if (revision < model.compactedRevision) return expect(result).toEqual({ type: 'error', code: 'compacted' });
   if (result.type !== 'ok' || result.response.type !== 'range') throw new Error('expected a range response');
-  const names = model.keysInRange(step.key, step.end, revision);
-  if (step.descend) names.reverse();
-  const expectedKeys = step.limit > 0 ? names.slice(0, step.limit) : names;
-  expect(result.response.count).toBe(names.length);
-  expect(result.response.more).toBe(expectedKeys.length < names.length);
+  const matchingKeys = model.keysInRange(step.key, step.end, revision);
+  if (step.descend) matchingKeys.reverse();
+  const expectedKeys = step.limit > 0 ? matchingKeys.slice(0, step.limit) : matchingKeys;
+  expect(result.response.count).toBe(matchingKeys.length);
+  expect(result.response.more).toBe(expectedKeys.length < matchingKeys.length);
   const state = model.stateAt(revision);
   const actual = result.response.kvs.map((kv) => ({
     key: text(kv.key),
@@ -206,10 +206,10 @@ describe('the store against a naive model of all versions', () => {
       fc.property(
         fc.constantFrom(1, END_OF_GENERATION),
         fc.array(steps, { minLength: 1, maxLength: 60, size: 'max' }),
-        (initialRevision, list) => {
+        (initialRevision, stepList) => {
           const model = new Model(initialRevision);
           const subject = new TestMachine(initialRevision);
-          for (const step of list) runStep(model, subject, step);
+          for (const step of stepList) runStep(model, subject, step);
         },
       ),
       { numRuns: 300 },

@@ -6,9 +6,9 @@ import type { Engine } from './engine.ts';
 import { ChecksummedEngine } from './integrity/checksummed-engine.ts';
 import { corruptStore } from './integrity/damage.ts';
 import { INTEGRITY_RULES, type IntegrityRules } from './integrity/rules.ts';
-import { LARGE_VALUES, VersionsWithValues } from './large-values.ts';
+import { largeValueCodec, VersionsWithValues } from './large-values.ts';
 import type { Lease } from './lease/lease.ts';
-import { LEASED_KEYS, LEASES } from './lease/lease-table.ts';
+import { leasedKeyCodec, leaseValueCodec } from './lease/lease-table.ts';
 import { OverlayStore } from './overlay-store.ts';
 import { CHECKSUM_RULES } from './rules.ts';
 import { KvStateMachine } from './state-machine.ts';
@@ -24,14 +24,14 @@ export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
 export const KV_TREES: readonly string[] = ['current', 'past', 'leases', 'leased', LARGE_VALUES_TREE];
 /** The first rules version that has `LARGE_VALUES_TREE`. */
-const LARGE_VALUES_RULES = 3;
+const LARGE_VALUES_MIN_VERSION = 3;
 
 export interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-export const START: Position = { index: 0, term: 0 };
+export const START_POSITION: Position = { index: 0, term: 0 };
 
 export interface OpenStoreOptions {
   readonly supportedRules: number;
@@ -55,34 +55,34 @@ export class OpenStore {
   readonly #overlays: readonly (readonly [string, OverlayStore<unknown>])[];
   readonly machine: KvStateMachine;
   /** Log position of the last durable checkpoint. */
-  durable: Position = START;
+  durable: Position = START_POSITION;
   readonly #onDamage: () => void;
   #damage: PolderError | null = null;
 
   /** Throws `CorruptStore`, `UnknownFormat` or `UnsupportedRules`. */
-  constructor(name: string, raw: Engine, options: OpenStoreOptions) {
+  constructor(name: string, rawEngine: Engine, options: OpenStoreOptions) {
     const { supportedRules, onDamage, integrityRules: rules = INTEGRITY_RULES } = options;
     this.#onDamage = onDamage;
     this.name = name;
-    this.engine = raw;
-    const engine = new ChecksummedEngine(raw, {
+    this.engine = rawEngine;
+    const engine = new ChecksummedEngine(rawEngine, {
       store: name,
       trees: KV_TREES,
       referencedTree: LARGE_VALUES_TREE,
       mutableTrees: ['current', 'leases', 'leased'],
-      claimsChecksums,
+      declaresChecksums,
       rules,
       onDamage: (error) => this.reportDamage(error),
     });
     this.checksums = engine;
     this.#current = new OverlayStore(engine.tree('current'), CURRENT_VERSIONS);
     this.#past = new OverlayStore(engine.tree('past'), PAST_VERSIONS);
-    this.#leases = new OverlayStore(engine.tree('leases'), LEASES);
-    this.#leasedKeys = new OverlayStore(engine.tree('leased'), LEASED_KEYS);
-    this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), LARGE_VALUES);
+    this.#leases = new OverlayStore(engine.tree('leases'), leaseValueCodec);
+    this.#leasedKeys = new OverlayStore(engine.tree('leased'), leasedKeyCodec);
+    this.#values = new OverlayStore(engine.tree(LARGE_VALUES_TREE), largeValueCodec);
     const overlays = { current: this.#current, past: this.#past, leases: this.#leases, leased: this.#leasedKeys };
     this.#overlays = Object.entries({ ...overlays, [LARGE_VALUES_TREE]: this.#values });
-    const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_RULES;
+    const maySeparateValues = (): boolean => this.machine.rules.agreed >= LARGE_VALUES_MIN_VERSION;
     const current = new VersionsWithValues('current', this.#current, this.#values, maySeparateValues);
     const stores = { ...overlays, current, past: new VersionsWithValues('past', this.#past, this.#values) };
     // Keys and values can share the entries' memory, because the log keeps each entry until the engine has its changes.
@@ -124,11 +124,15 @@ export class OpenStore {
     const hasValueChanges = this.#values.activeBytes > 0;
     const changes = new Map(this.#overlays.map(([name, overlay]) => [name, overlay.freeze(this.engine.memory)]));
     if (!hasValueChanges) changes.delete(LARGE_VALUES_TREE);
-    const sizes = this.#overlays.map(([, overlay]) => overlay.size);
-    this.checksums.commit(token, { changes, record: this.#encodeRecord(term) }, this.#hasChecksumRules ? sizes : null);
+    const keyCounts = this.#overlays.map(([, overlay]) => overlay.size);
+    this.checksums.commit(
+      token,
+      { changes, record: this.#encodeRecord(term) },
+      this.#mayUseChecksums ? keyCounts : null,
+    );
   }
 
-  get #hasChecksumRules(): boolean {
+  get #mayUseChecksums(): boolean {
     return Math.max(this.machine.rules.agreed, this.machine.stagedRules) >= CHECKSUM_RULES;
   }
 
@@ -137,8 +141,8 @@ export class OpenStore {
    * if there is nothing to do at the moment. Do not call it until the members' hashes agree, or damaged data would get
    * a valid checksum.
    */
-  addChecksums(maxBytes: number): boolean {
-    return this.#hasChecksumRules && this.checksums.planBackfill(maxBytes);
+  planChecksumBackfill(maxBytes: number): boolean {
+    return this.#mayUseChecksums && this.checksums.planBackfill(maxBytes);
   }
 
   settle(outcome: 'done' | 'error', position: Position): void {
@@ -162,8 +166,8 @@ export class OpenStore {
     writeFormat(writer, FORMAT, this.machine.rules.agreed);
     this.machine.saveRecord(writer);
     for (const [, overlay] of this.#overlays) overlay.saveOverlay(writer);
-    writer.bool(this.#hasChecksumRules);
-    if (this.#hasChecksumRules) this.checksums.save(writer);
+    writer.bool(this.#mayUseChecksums);
+    if (this.#mayUseChecksums) this.checksums.save(writer);
     writer.string(this.#damage?.message ?? '');
   }
 
@@ -199,22 +203,22 @@ export class OpenStore {
 
   #load(record: Uint8Array): void {
     const reader = new ByteReader(record);
-    const rules = readFormat(reader, FORMAT);
-    if (rules === null) {
+    const rulesVersion = readFormat(reader, FORMAT);
+    if (rulesVersion === null) {
       throw new PolderError(
         'UnknownFormat',
         `${this.name} was written by another version of Polder. Run that version.`,
       );
     }
     const term = reader.varint();
-    this.machine.loadRecord(reader, rules);
+    this.machine.loadRecord(reader, rulesVersion);
     reader.end();
     this.durable = { index: this.machine.appliedIndex(), term };
   }
 }
 
 /** Whether the record's header has a rules version with checksums. Versions below 128 take one byte. */
-function claimsChecksums(record: Uint8Array): boolean {
+function declaresChecksums(record: Uint8Array): boolean {
   const start = Uint8Array.of(record[0] ?? 0, (record[1] ?? 0) & 0x7f);
   return (readFormat(new ByteReader(start), FORMAT) ?? 0) >= CHECKSUM_RULES;
 }

@@ -10,10 +10,10 @@ import type { OrderedStore } from './ordered-store.ts';
 export const MAX_CONFORMANCE_KEY_BYTES = 20_000;
 
 /** Key lengths near common limits of stores. LMDB has limits of 511 and 1,978 bytes. */
-const LENGTHS = [
+const KEY_LENGTHS = [
   1, 1, 1, 2, 2, 3, 5, 510, 511, 512, 1_023, 1_024, 1_899, 1_900, 1_901, 1_978, 1_979, 3_800, 3_801, 9_999,
 ];
-const FILLS = [0x00, 0x01, 0x61, 0xfe, 0xff];
+const FILL_BYTES = [0x00, 0x01, 0x61, 0xfe, 0xff];
 const VALUE_LENGTHS = [0, 1, 7, 63, 64, 300, 4_096, 40_000];
 const MAX_SNAPSHOTS = 3;
 
@@ -158,26 +158,26 @@ function lowerBound(model: readonly Pair[], key: Uint8Array): number {
 
 class RandomChoices {
   readonly #numbers: readonly number[];
-  #next = 0;
+  #nextIndex = 0;
 
   constructor(numbers: readonly number[]) {
     this.#numbers = numbers;
   }
 
   get hasMore(): boolean {
-    return this.#next < this.#numbers.length;
+    return this.#nextIndex < this.#numbers.length;
   }
 
   intBelow(bound: number): number {
-    return (this.#numbers[this.#next++] ?? 0) % bound;
+    return (this.#numbers[this.#nextIndex++] ?? 0) % bound;
   }
 
   /** Repeats one byte and varies the last two, so that many keys share a prefix. */
   key(): Uint8Array {
-    const length = LENGTHS[this.intBelow(LENGTHS.length)] as number;
-    const key = new Uint8Array(length).fill(FILLS[this.intBelow(FILLS.length)] as number);
+    const length = KEY_LENGTHS[this.intBelow(KEY_LENGTHS.length)] as number;
+    const key = new Uint8Array(length).fill(FILL_BYTES[this.intBelow(FILL_BYTES.length)] as number);
     if (length > 1) key[length - 2] = this.intBelow(256);
-    key[length - 1] = FILLS[this.intBelow(FILLS.length)] as number;
+    key[length - 1] = FILL_BYTES[this.intBelow(FILL_BYTES.length)] as number;
     return key;
   }
 

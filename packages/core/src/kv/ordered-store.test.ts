@@ -7,7 +7,7 @@ import { checkOrderedStore } from './ordered-store.conformance.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { OverlayStore, type ValueCodec } from './overlay-store.ts';
 
-const BYTES: ValueCodec<Uint8Array> = {
+const bytesCodec: ValueCodec<Uint8Array> = {
   encode: (value) => value,
   decode: (_, bytes) => bytes,
   sizeOf: (value) => value.length,
@@ -27,7 +27,7 @@ const createMemoryStore = (): Subject => ({ store: new MemoryStore<Uint8Array>()
 /** Creates an overlay whose commits (freeze, then settle or thaw) are driven by the test. */
 function createOverlay(): Subject & { readonly store: OverlayStore<Uint8Array> } {
   const engine = new MemoryEngine(() => undefined);
-  const store = new OverlayStore(engine.tree('t'), BYTES);
+  const store = new OverlayStore(engine.tree('t'), bytesCodec);
   let isFrozen = false;
   const advanceCommit = (choice: number): void => {
     if (!isFrozen) engine.commit(1, { changes: new Map([['t', store.freeze()]]), record: utf8('r') });

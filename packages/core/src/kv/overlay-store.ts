@@ -28,12 +28,12 @@ interface Cell<Value> {
 }
 
 /** The tombstone that all deleted keys share. */
-const DELETED: Cell<never> = { value: null, existsBelow: true };
+const TOMBSTONE: Cell<never> = { value: null, existsBelow: true };
 
 type Layer<Value> = MemoryStore<Cell<Value>>;
 
 /** Memory that a cell takes besides the bytes of its key and value. */
-const CELL_BYTES = 120;
+const CELL_OVERHEAD_BYTES = 120;
 const LOWEST_KEY = new Uint8Array(1);
 /** `countSome` counts a whole range if the tree has at most this multiple of `maxCount` keys. */
 const SMALL_TREE_FACTOR = 4;
@@ -43,7 +43,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   #tree: Tree;
   #active: Layer<Value> = new MemoryStore();
   /** Layers below the active one, newest first. A store has one during a commit; a snapshot can have several. */
-  #frozen: readonly Layer<Value>[] = [];
+  #frozenLayers: readonly Layer<Value>[] = [];
   #size: number;
   #activeBytes = 0;
   #frozenBytes = 0;
@@ -84,7 +84,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
       if (old === undefined ? !existsBelow : old.value === null) this.#size++;
-      return this.#accountReplacement(key, old, { value, existsBelow });
+      return this.#trackSizeChange(key, old, { value, existsBelow });
     });
   }
 
@@ -96,7 +96,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       assert(old === undefined || old.value === null, 'an added key is new');
       this.#size++;
-      return this.#accountReplacement(key, old, { value, existsBelow: old?.existsBelow ?? false });
+      return this.#trackSizeChange(key, old, { value, existsBelow: old?.existsBelow ?? false });
     });
   }
 
@@ -105,7 +105,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
       const previous = old === undefined ? this.#getBelow(key) : (old.value ?? undefined);
       if (previous === undefined) this.#size++;
       const existsBelow = old?.existsBelow ?? previous !== undefined;
-      return this.#accountReplacement(key, old, { value: change(previous), existsBelow });
+      return this.#trackSizeChange(key, old, { value: change(previous), existsBelow });
     });
   }
 
@@ -114,7 +114,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     const existsBelow = old?.existsBelow ?? this.#existsBelow(key);
     if (old === undefined ? !existsBelow : old.value === null) return false;
     this.#size--;
-    this.#setCell(key, old, existsBelow ? DELETED : null);
+    this.#setCell(key, old, existsBelow ? TOMBSTONE : null);
     return true;
   }
 
@@ -123,18 +123,18 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     let existsBelow = true;
     this.#active.update(key, (old) => {
       existsBelow = old?.existsBelow ?? true;
-      return this.#accountReplacement(key, old, DELETED);
+      return this.#trackSizeChange(key, old, TOMBSTONE);
     });
     this.#size--;
-    if (!existsBelow) this.#setCell(key, DELETED, null);
+    if (!existsBelow) this.#setCell(key, TOMBSTONE, null);
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
-    this.#merge(from, to, 'ascending', visit);
+    this.#mergeScan(from, to, 'ascending', visit);
   }
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
-    this.#merge(from, to, 'descending', visit);
+    this.#mergeScan(from, to, 'descending', visit);
   }
 
   /** Counting all keys takes constant time. Any other range costs a count in the tree plus a scan of the layers. */
@@ -156,7 +156,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   /** Returns the layers' net effect on the number of keys in the range. */
   #countLayers(from: Uint8Array, to: Uint8Array | null): number {
     let count = 0;
-    for (const layer of [this.#active, ...this.#frozen]) {
+    for (const layer of [this.#active, ...this.#frozenLayers]) {
       layer.scan(from, to, (_, cell) => {
         if (cell.value === null) count--;
         else if (!cell.existsBelow) count++;
@@ -169,7 +169,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   /** Returns a snapshot that shares the layers. Changes to the snapshot stay in memory. */
   snapshot(): OverlayStore<Value> {
     const copy = new OverlayStore(this.#tree.snapshot(), this.#codec);
-    copy.#frozen = [this.#active.snapshot(), ...this.#frozen.map((layer) => layer.snapshot())];
+    copy.#frozenLayers = [this.#active.snapshot(), ...this.#frozenLayers.map((layer) => layer.snapshot())];
     copy.#size = this.#size;
     return copy;
   }
@@ -179,7 +179,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     const copy = new OverlayStore(this.#tree.snapshot(), this.#codec);
     copy.#active = this.#active.snapshot();
     copy.#activeBytes = this.#activeBytes;
-    copy.#frozen = this.#frozen;
+    copy.#frozenLayers = this.#frozenLayers;
     copy.#size = this.#size;
     return copy;
   }
@@ -201,9 +201,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
    * happen before `settled` or `thaw`. Reads of the store still see them.
    */
   freeze(writer?: ByteWriter): Iterable<Change> {
-    assert(this.#frozen.length === 0, 'one layer is committed at a time');
+    assert(this.#frozenLayers.length === 0, 'one layer is committed at a time');
     const layer = this.#active;
-    this.#frozen = [layer];
+    this.#frozenLayers = [layer];
     this.#frozenBytes = this.#activeBytes;
     this.#active = new MemoryStore();
     this.#activeBytes = 0;
@@ -219,8 +219,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   /** Call when the commit has succeeded. `tree` includes the changes of the frozen layer. */
   settled(tree: Tree): void {
-    assert(this.#frozen.length === 1, 'a frozen layer exists until its commit settles');
-    this.#frozen = [];
+    assert(this.#frozenLayers.length === 1, 'a frozen layer exists until its commit settles');
+    this.#frozenLayers = [];
     this.#frozenBytes = 0;
     this.#tree.close();
     this.#tree = tree;
@@ -228,12 +228,12 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   /** Call when the commit has failed. The frozen changes become part of the next commit. */
   thaw(): void {
-    const frozen = this.#frozen[0];
-    assert(frozen !== undefined && this.#frozen.length === 1, 'a frozen layer exists during a commit');
+    const frozen = this.#frozenLayers[0];
+    assert(frozen !== undefined && this.#frozenLayers.length === 1, 'a frozen layer exists during a commit');
     const newer = this.#active;
     this.#active = frozen;
     this.#activeBytes = this.#frozenBytes;
-    this.#frozen = [];
+    this.#frozenLayers = [];
     this.#frozenBytes = 0;
     newer.scan(EMPTY_BYTES, null, (key, cell) => {
       const old = this.#active.get(key);
@@ -246,8 +246,9 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
 
   /** Saves the layers, but not the tree. */
   saveOverlay(writer: ByteWriter): void {
-    for (const value of [this.#size, this.#activeBytes, this.#frozenBytes, this.#frozen.length]) writer.varint(value);
-    for (const layer of [this.#active, ...this.#frozen]) {
+    for (const value of [this.#size, this.#activeBytes, this.#frozenBytes, this.#frozenLayers.length])
+      writer.varint(value);
+    for (const layer of [this.#active, ...this.#frozenLayers]) {
       writer.varint(layer.size);
       layer.scan(EMPTY_BYTES, null, (key, { value, existsBelow }) => {
         writer.bytes(key);
@@ -267,7 +268,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     const frozenCount = reader.varint();
     const layers = Array.from({ length: frozenCount + 1 }, () => this.#loadLayer(reader));
     this.#active = layers.shift() ?? new MemoryStore();
-    this.#frozen = layers;
+    this.#frozenLayers = layers;
   }
 
   #loadLayer(reader: ByteReader): Layer<Value> {
@@ -281,7 +282,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   #frozenCell(key: Uint8Array): Cell<Value> | undefined {
-    for (const layer of this.#frozen) {
+    for (const layer of this.#frozenLayers) {
       const cell = layer.get(key);
       if (cell !== undefined) return cell;
     }
@@ -301,26 +302,26 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   #setCell(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value> | null): void {
-    if (cell !== null) return this.#active.put(key, this.#accountReplacement(key, old, cell));
+    if (cell !== null) return this.#active.put(key, this.#trackSizeChange(key, old, cell));
     if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#active.delete(key);
   }
 
   /** Returns the new cell and updates the size of the layer. */
-  #accountReplacement(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
+  #trackSizeChange(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
     if (old !== undefined) this.#activeBytes -= this.#cellBytes(key, old);
     this.#activeBytes += this.#cellBytes(key, cell);
     return cell;
   }
 
   #cellBytes(key: Uint8Array, cell: Cell<Value>): number {
-    return CELL_BYTES + key.length + (cell.value === null ? 0 : this.#codec.sizeOf(cell.value));
+    return CELL_OVERHEAD_BYTES + key.length + (cell.value === null ? 0 : this.#codec.sizeOf(cell.value));
   }
 
   /** Merges the tree and the layers in key order: before each tree key, it visits the layers' keys up to that key. */
-  #merge(from: Uint8Array, to: Uint8Array | null, direction: Direction, visit: Visit<Value>): void {
+  #mergeScan(from: Uint8Array, to: Uint8Array | null, direction: Direction, visit: Visit<Value>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
-    const cells = new LayerCursor([this.#active, ...this.#frozen], from, to, direction);
+    const cells = new LayerCursor([this.#active, ...this.#frozenLayers], from, to, direction);
     const sign = direction === 'ascending' ? 1 : -1;
     let shouldContinue = true;
     const visitTree: Visit<Uint8Array> = (key, bytes) => {

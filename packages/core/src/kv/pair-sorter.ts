@@ -40,8 +40,8 @@ export class PairSorter {
    * Does a bounded part of the merging. Returns true if no merge is pending. `isInputDone` means that no more pairs will be
    * added.
    */
-  step(isLast: boolean): boolean {
-    this.#merge ??= this.#nextMerge(isLast);
+  step(isInputDone: boolean): boolean {
+    this.#merge ??= this.#nextMerge(isInputDone);
     if (this.#merge === null) return true;
     const merge = this.#merge;
     const { left, right, pairs } = merge;
@@ -66,7 +66,7 @@ export class PairSorter {
   }
 
   /** All pairs in order, once the last step is done. */
-  get sorted(): readonly KeyValue[] {
+  get sortedPairs(): readonly KeyValue[] {
     return this.#runs[0]?.pairs ?? [];
   }
 
@@ -75,9 +75,9 @@ export class PairSorter {
   }
 
   /** Merges runs of equal length, so that each pair is moved only a few times. */
-  #nextMerge(isLast: boolean): Merge | null {
+  #nextMerge(isInputDone: boolean): Merge | null {
     const [left, right] = this.#runs.slice(-2);
-    if (left === undefined || right === undefined || (!isLast && left.level > right.level)) return null;
+    if (left === undefined || right === undefined || (!isInputDone && left.level > right.level)) return null;
     this.#runs.length -= 2;
     return { left, right, pairs: [], leftIndex: 0, rightIndex: 0 };
   }

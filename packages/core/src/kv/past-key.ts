@@ -10,10 +10,10 @@ import { allocateSmall } from './small-bytes.ts';
 
 const REVISION_BYTES = 12;
 const GENERATION_BYTES = 5;
-const GENERATION_REVISIONS = 16_384;
+const REVISIONS_PER_GENERATION = 16_384;
 
 export function revisionToGeneration(revision: number): number {
-  return Math.floor(revision / GENERATION_REVISIONS);
+  return Math.floor(revision / REVISIONS_PER_GENERATION);
 }
 
 /**
@@ -22,12 +22,12 @@ export function revisionToGeneration(revision: number): number {
  * the revision cannot be mistaken for a part of the key.
  */
 export function pastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
-  return endWithRevision(escapeKey(generation, key, REVISION_BYTES), main, sub);
+  return writeRevisionSuffix(escapeKey(generation, key, REVISION_BYTES), main, sub);
 }
 
 /** Returns the revision {main, sub} alone, as a key. */
 export function revisionKey(main: number, sub: number): Uint8Array {
-  return endWithRevision(allocateSmall(REVISION_BYTES), main, sub);
+  return writeRevisionSuffix(allocateSmall(REVISION_BYTES), main, sub);
 }
 
 /** Returns the `revisionKey` of a past key. */
@@ -35,7 +35,7 @@ export function extractRevisionKey(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(bytes.length - REVISION_BYTES);
 }
 
-function endWithRevision(bytes: Uint8Array, main: number, sub: number): Uint8Array {
+function writeRevisionSuffix(bytes: Uint8Array, main: number, sub: number): Uint8Array {
   const start = bytes.length - REVISION_BYTES;
   writeU32(bytes, start, Math.floor(main / 0x100000000));
   writeU32(bytes, start + 4, main % 0x100000000);

@@ -4,7 +4,7 @@ import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { DurableKvStateMachine, encodeKvRequest, type KvRequest } from './index.ts';
 import { MemoryStorage } from './memory-storage.test-support.ts';
 
-const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
+const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
 function apply(machine: DurableKvStateMachine, ...requests: readonly KvRequest[]): void {
   for (const request of requests) {
@@ -35,9 +35,9 @@ test('a state machine restored mid-checkpoint keeps its durable, in-flight and u
   const image = encodeToBytes((writer) => original.saveProcess(writer));
   const loaded = new DurableKvStateMachine({ storage });
   loaded.loadProcess(new ByteReader(image));
-  expect(loaded.query(ALL)).toMatchObject({ response: { count: 3 } });
+  expect(loaded.query(READ_ALL)).toMatchObject({ response: { count: 3 } });
   for (const revision of [3, 4, 7]) {
-    expect(loaded.query({ ...ALL, revision })).toEqual(original.query({ ...ALL, revision }));
+    expect(loaded.query({ ...READ_ALL, revision })).toEqual(original.query({ ...READ_ALL, revision }));
   }
   expect([loaded.durable, loaded.appliedIndex()]).toEqual([{ index: 2, term: 1 }, 6]);
   expect(encodeToBytes((writer) => loaded.saveProcess(writer))).toEqual(image);

@@ -15,7 +15,7 @@ import { CountCache } from './key-count.ts';
 import type { PairStream } from './query.ts';
 
 const KEY_COUNT = 6_000;
-const ALL: RangeRequest = { type: 'range', key: utf8('k'), rangeEnd: utf8('l') };
+const READ_ALL: RangeRequest = { type: 'range', key: utf8('k'), rangeEnd: utf8('l') };
 const machine = new KvStateMachine();
 
 function apply(request: KvRequest): KvResult | null {
@@ -55,7 +55,7 @@ test.each<[string, KvRequest, string]>([
 });
 
 test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice, despite later writes', (steps) => {
-  const range = machine.read(ALL);
+  const range = machine.read(READ_ALL);
   assert(range.type === 'long', 'the range is too long for one step');
   const head = Array.from({ length: steps }, () => range.next()).flat();
   const secondStream = defined(range.again() ?? undefined, 'an unsorted range can be read again');
@@ -67,7 +67,7 @@ test.each([0, 1, 2])('after %i steps, the rest of a long range can be read twice
 });
 
 test('a sorted long range cannot be read twice', () => {
-  const range = machine.read({ ...ALL, sortTarget: 'mod', sortOrder: 'descend' });
+  const range = machine.read({ ...READ_ALL, sortTarget: 'mod', sortOrder: 'descend' });
   assert(range.type === 'long', 'the range is too long for one step');
   expect([range.isSorted, range.again()]).toEqual([true, null]);
   range.close();

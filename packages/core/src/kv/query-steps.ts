@@ -54,11 +54,11 @@ export function* runQueryInSteps(state: QueryState, request: QueryRequest, calle
       return yield* leaseList(state, caller);
     case 'txn': {
       const { operations } = state;
-      const steps = new TxnSteps(state);
-      const response = yield* steps.txn(request);
+      const runner = new ReadOnlyTxnRunner(state);
+      const response = yield* runner.runTxn(request);
       if (typeof response === 'string') return { type: 'error', code: response };
-      operations.range += steps.rangeCount;
-      if (steps.rangeCount > 1) operations.txn++;
+      operations.range += runner.rangeCount;
+      if (runner.rangeCount > 1) operations.txn++;
       return { type: 'ok', response: { ...response, header: { revision: state.store.revision } } };
     }
   }
@@ -70,13 +70,13 @@ function* leaseGet(state: QueryState, { id, keys: wantsKeys }: LeaseGetRequest):
   const keys: Uint8Array[] = [];
   for (let isLast = wantsKeys !== true; !isLast; ) {
     const last = keys.at(-1);
-    const next = state.leases.keysOf(
+    const batch = state.leases.keysOf(
       id,
       last === undefined ? undefined : successor(last),
       DEFAULT_STEP_SIZE.maxVersions,
     );
-    for (const key of next) keys.push(key);
-    isLast = next.length < DEFAULT_STEP_SIZE.maxVersions;
+    for (const key of batch) keys.push(key);
+    isLast = batch.length < DEFAULT_STEP_SIZE.maxVersions;
     if (!isLast) yield;
   }
   return { type: 'ok', response: { type: 'leaseGet', header: { revision: state.store.revision }, lease, keys } };
@@ -86,24 +86,24 @@ function* leaseGet(state: QueryState, { id, keys: wantsKeys }: LeaseGetRequest):
 function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   const leases: Lease[] = [];
   for (let isLast = false; !isLast; ) {
-    const next = state.leases.allAfter(leases.at(-1)?.id ?? null, DEFAULT_STEP_SIZE.maxVersions);
-    for (const lease of next) {
+    const batch = state.leases.allAfter(leases.at(-1)?.id ?? null, DEFAULT_STEP_SIZE.maxVersions);
+    for (const lease of batch) {
       const rejection =
         caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
       if (rejection !== null) return { type: 'error', code: rejection };
       leases.push(lease);
     }
-    isLast = next.length < DEFAULT_STEP_SIZE.maxVersions;
+    isLast = batch.length < DEFAULT_STEP_SIZE.maxVersions;
     if (!isLast) yield;
   }
   return { type: 'ok', response: { type: 'leaseList', header: { revision: state.store.revision }, leases } };
 }
 
 /** Executes a read-only transaction in steps, against one consistent state. */
-class TxnSteps {
+class ReadOnlyTxnRunner {
   readonly #state: QueryState;
   #resultBytes = 0;
-  #operations = 0;
+  #operationCount = 0;
   rangeCount = 0;
 
   constructor(state: QueryState) {
@@ -111,7 +111,7 @@ class TxnSteps {
   }
 
   /** Leaves the header's revision at 0, as etcd does for nested transactions. */
-  *txn({ compare, success, failure }: TxnRequest): Steps<(ResponseOp & { readonly type: 'txn' }) | KvErrorCode> {
+  *runTxn({ compare, success, failure }: TxnRequest): Steps<(ResponseOp & { readonly type: 'txn' }) | KvErrorCode> {
     let succeeded = true;
     for (const comparison of compare) {
       yield* this.#maybeYield();
@@ -129,13 +129,13 @@ class TxnSteps {
 
   /** Yields after every `OPERATIONS_PER_STEP` operations. Most operations read a single key, so many fit into one step. */
   *#maybeYield(): Steps<void> {
-    this.#operations++;
-    if (this.#operations % OPERATIONS_PER_STEP === 0) yield;
+    this.#operationCount++;
+    if (this.#operationCount % OPERATIONS_PER_STEP === 0) yield;
   }
 
   *#runOperation(operation: RequestOp): Steps<ResponseOp | KvErrorCode> {
-    if (operation.type === 'txn') return yield* this.txn(operation);
-    if (operation.type === 'range') return yield* this.#range(operation);
+    if (operation.type === 'txn') return yield* this.runTxn(operation);
+    if (operation.type === 'range') return yield* this.#readRange(operation);
     throw new AssertionError('a query changes nothing');
   }
 
@@ -153,7 +153,7 @@ class TxnSteps {
     return !isEmpty || compareHoldsForMissingKey(compare);
   }
 
-  *#range(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {
+  *#readRange(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {
     const problem = checkRevision(this.#state.store, request);
     if (problem !== null) return problem;
     this.rangeCount++;

@@ -91,9 +91,9 @@ describe('a long query', () => {
   });
 
   test('takes more steps for more keys, while a short query takes none', () => {
-    const steps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
-    expect(steps('k00100')).toBe(0);
-    expect(steps('k05900')).toBeGreaterThan(steps('k04000'));
+    const countSteps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
+    expect(countSteps('k00100')).toBe(0);
+    expect(countSteps('k05900')).toBeGreaterThan(countSteps('k04000'));
     const gets: RangeRequest[] = Array.from({ length: 100 }, (_, index) => ({
       type: 'range',
       key: utf8(`k000${index}`),

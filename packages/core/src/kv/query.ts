@@ -17,7 +17,7 @@ import type { VersionsView } from './versioned-store.ts';
 /** The placeholder log position of a query. */
 const NO_ENTRY = { index: 0, term: 0 };
 /** Number of steps that run synchronously. A query that finishes within that many steps is answered immediately. */
-const INLINE_STEPS = 3;
+const MAX_SYNC_STEPS = 3;
 
 /** Key-value pairs in response order. Each `next` takes about a millisecond, and may return none. */
 export interface PairStream {
@@ -153,7 +153,7 @@ function runAuthorizedQuery(
   const { store, leases, auth, rules } = state;
   const queryState: QueryState = { store, leases, auth, rules, known: countCache, operations: store.operations };
   const steps = runQueryInSteps(queryState, request, caller);
-  for (let step = 0; step < INLINE_STEPS; step++) {
+  for (let step = 0; step < MAX_SYNC_STEPS; step++) {
     const { done, value } = steps.next();
     if (done === true) return value;
   }
@@ -175,7 +175,7 @@ function readRange({ store }: KvState, request: RangeRequest, countCache: CountC
   }
   const reader = new RangeReader(request, store, countCache);
   const pairs: KeyValue[] = [];
-  for (let step = 0; step < INLINE_STEPS && !reader.isDone; step++) pairs.push(...reader.next(store));
+  for (let step = 0; step < MAX_SYNC_STEPS && !reader.isDone; step++) pairs.push(...reader.next(store));
   if (!reader.isDone) return new LongRange(reader, store.view(), pairs);
   if (reader.problem !== null) return { type: 'error', code: reader.problem };
   return rangeResult(store.revision, pairs, reader);

@@ -2,7 +2,7 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type KeyRange, successor } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { createComparator, hasFilter, MAX_FOUND_KEYS, passesFilters, toKeyValue } from './execute-range.ts';
+import { createComparator, hasFilter, MAX_RESULT_KEYS, passesFilters, toKeyValue } from './execute-range.ts';
 import { PairSorter } from './pair-sorter.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import type { StepSize } from './step-size.ts';
@@ -34,13 +34,13 @@ export interface PairSource {
 /** The limit that applies to requests without a limit. */
 const NO_LIMIT = Number.MAX_SAFE_INTEGER;
 
-export interface PairsOptions {
+export interface PairSourceOptions {
   readonly range: KeyRange;
   readonly revision: number;
   readonly stepSize: StepSize;
 }
 
-export function createPairSource(request: RangeRequest, options: PairsOptions, view: VersionsView): PairSource {
+export function createPairSource(request: RangeRequest, options: PairSourceOptions, view: VersionsView): PairSource {
   const { sortTarget = 'key', sortOrder = 'none' } = request;
   const isDescending = sortTarget === 'key' && sortOrder === 'descend';
   // Past versions can be scanned only in ascending order.
@@ -53,7 +53,7 @@ class PairsByKey implements PairSource {
   readonly isSorted = false;
   readonly #request: RangeRequest;
   readonly #limit: number;
-  readonly #options: PairsOptions;
+  readonly #options: PairSourceOptions;
   readonly #walk: VersionWalk;
   readonly problem = null;
   #foundCount = 0;
@@ -61,7 +61,7 @@ class PairsByKey implements PairSource {
   more = false;
   #lastPair: { readonly key: Uint8Array; readonly position: number } | null = null;
 
-  constructor(request: RangeRequest, options: PairsOptions, isDescending = false) {
+  constructor(request: RangeRequest, options: PairSourceOptions, isDescending = false) {
     this.#request = request;
     this.#limit = effectiveLimit(request);
     this.#options = options;
@@ -73,7 +73,7 @@ class PairsByKey implements PairSource {
   }
 
   get rest(): KeyRange {
-    return this.#walk.rest;
+    return this.#walk.remainingRange;
   }
 
   get nextPage(): PairSource['nextPage'] {
@@ -122,19 +122,19 @@ class SortedPairs implements PairSource {
   #position = 0;
   problem: KvErrorCode | null = null;
 
-  constructor(request: RangeRequest, options: PairsOptions) {
+  constructor(request: RangeRequest, options: PairSourceOptions) {
     this.#request = request;
     this.#limit = effectiveLimit(request);
     this.#stepSize = options.stepSize;
     const { sortTarget, sortOrder = 'none', keysOnly = false } = request;
     // With sort order `none`, etcd sorts only the first `limit + 1` keys of the range.
     const sortsPrefixOnly = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
-    const source = {
+    const sourceRequest = {
       ...request,
       limit: sortsPrefixOnly ? this.#limit + 1 : 0,
       keysOnly: keysOnly && sortTarget !== 'value',
     };
-    this.#source = new PairsByKey(source, options);
+    this.#source = new PairsByKey(sourceRequest, options);
     this.#sorter = new PairSorter(createComparator(request), this.#limit + 1, options.stepSize.maxSortedPairs);
   }
 
@@ -159,9 +159,9 @@ class SortedPairs implements PairSource {
   next(view: VersionsView): readonly KeyValue[] {
     if (this.#sorted !== null) return this.#nextBatch(this.#sorted);
     if (!this.#sorter.step(this.#source.isDone)) return [];
-    if (this.#source.isDone) this.#sorted = this.#sorter.sorted;
+    if (this.#source.isDone) this.#sorted = this.#sorter.sortedPairs;
     else this.#sorter.add([...this.#source.next(view)]);
-    if (this.#sorter.size > MAX_FOUND_KEYS) this.problem = 'requestTooLarge';
+    if (this.#sorter.size > MAX_RESULT_KEYS) this.problem = 'requestTooLarge';
     return [];
   }
 

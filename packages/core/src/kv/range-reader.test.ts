@@ -48,7 +48,7 @@ function readInSteps(
 }
 
 const keys = fc.constantFrom('a', 'a\0', 'a\0b', 'ab', 'b', 'ba', 'c', 'd', 'e', 'é');
-const bound = fc.integer({ min: 0, max: 12 });
+const revisionBounds = fc.integer({ min: 0, max: 12 });
 const requests = fc.record({
   key: keys,
   end: fc.oneof(keys, fc.constantFrom('', '\0', '\0')),
@@ -58,15 +58,15 @@ const requests = fc.record({
   sortTarget: fc.constantFrom('key', 'key', 'version', 'create', 'mod', 'value'),
   keysOnly: fc.boolean(),
   countOnly: fc.integer({ min: 0, max: 5 }).map((each) => each === 0),
-  minMod: bound,
-  maxCreate: bound,
+  minMod: revisionBounds,
+  maxCreate: revisionBounds,
 });
 const writes = fc.record({
   key: keys,
   value: fc.option(fc.string({ maxLength: 3 })),
   times: fc.integer({ min: 1, max: 12 }),
 });
-const sizes = fc.record({
+const stepSizes = fc.record({
   maxVersions: fc.integer({ min: 1, max: 4 }),
   maxBytes: fc.constantFrom(1, 1_000),
   maxPastVersions: fc.integer({ min: 1, max: 8 }),
@@ -82,7 +82,7 @@ describe('a range that is read in steps', () => {
         fc.constantFrom(1, END_OF_GENERATION),
         fc.array(writes, { minLength: 1, maxLength: 30, size: 'max' }),
         fc.array(requests, { minLength: 1, maxLength: 20, size: 'max' }),
-        sizes,
+        stepSizes,
         (firstRevision, writeList, requestList, size) => {
           const machine = createMachineAt(firstRevision);
           const countCache = new CountCache();

@@ -4,7 +4,7 @@
  */
 import { isEmpty, type KeyRange, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { type CountCache, KeyCount } from './key-count.ts';
+import { type CountCache, KeyCounter } from './key-count.ts';
 import { createPairSource, type PairSource } from './range-pairs.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
@@ -19,7 +19,7 @@ export class RangeReader {
   readonly #stepSize: StepSize;
   /** The source of the key-value pairs, or null for a count-only request. */
   readonly #pairs: PairSource | null;
-  #counter: KeyCount | null = null;
+  #counter: KeyCounter | null = null;
   #count: number | null = null;
 
   constructor(request: RangeRequest, view: VersionsView, countCache: CountCache, stepSize = DEFAULT_STEP_SIZE) {
@@ -73,11 +73,11 @@ export class RangeReader {
     if (this.#counter === null) {
       const cached = this.#countCache.get(this.#revision, this.#range);
       if (cached !== undefined) return this.#cacheCount(cached);
-      this.#counter = new KeyCount(rest, this.#revision, this.#stepSize);
+      this.#counter = new KeyCounter(rest, this.#revision, this.#stepSize);
     }
     if (!this.#counter.step(view)) return;
-    this.#count = walked + this.#counter.value;
-    if (this.#counter.steps > 1) this.#cacheCount(this.#count);
+    this.#count = walked + this.#counter.count;
+    if (this.#counter.stepCount > 1) this.#cacheCount(this.#count);
   }
 
   /** Caches an expensive count, and the count for the client's next page. */

@@ -101,21 +101,21 @@ describe('the rules version', () => {
   it('from version 2 on, the state includes the registers’ membership (K23)', () => {
     const configuration = encodeConfiguration(initialConfiguration([2, 3]));
     const epochChange = encodeEpochChange({ epoch: 0, first: [1, 2, 3], voting: [1, 2, 3] });
-    const fill = <M extends Machine>(machine: M): M => {
+    const applyMembershipChanges = <M extends Machine>(machine: M): M => {
       apply(machine, epochChange);
       apply(machine, encodeVersionUpgrade(2));
       machine.apply({ term: 1, index: machine.appliedIndex() + 1, origin: null, command: configuration });
       apply(machine, epochChange);
       return machine;
     };
-    const machine = fill(new KvStateMachine());
+    const machine = applyMembershipChanges(new KvStateMachine());
     expect(machine.registers).toMatchObject({ epoch: 1, voters: [2, 3], before: [1, 2, 3] });
     const copy = new KvStateMachine();
     copy.load(new ByteReader(serialize(machine)));
     expect(copy.registers).toEqual(machine.registers);
 
     const storage = new MemoryStorage();
-    const durable = fill(open(storage, 2));
+    const durable = applyMembershipChanges(open(storage, 2));
     checkpoint(durable, storage);
     expect(open(storage, 2).registers).toEqual(machine.registers);
   });

@@ -30,7 +30,7 @@ function put(name: string, value = 'v', overrides: Partial<PutRequest> = {}) {
   return apply(putOp(name, value, overrides));
 }
 
-function del(name: string, end = ''): KvRequest & RequestOp {
+function deleteOp(name: string, end = ''): KvRequest & RequestOp {
   return { type: 'deleteRange', key: key(name), rangeEnd: utf8(end), prevKv: true };
 }
 
@@ -66,7 +66,7 @@ describe('revisions', () => {
   });
 
   test('a delete that matches nothing, a read-only transaction and a rejected request keep the revision (K2)', () => {
-    apply(del('a'));
+    apply(deleteOp('a'));
     txn([{ type: 'range', key: key('a') }]);
     put('a', '', { ignoreValue: true });
     expect(machine.revision()).toBe(1);
@@ -76,7 +76,7 @@ describe('revisions', () => {
     put('a');
     put('a');
     expect(range('a').kvs).toMatchObject([{ createRevision: 2, modRevision: 3, version: 2, lease: 0n }]);
-    apply(del('a'));
+    apply(deleteOp('a'));
     put('a');
     expect(range('a').kvs).toMatchObject([{ createRevision: 5, modRevision: 5, version: 1 }]);
   });
@@ -90,7 +90,7 @@ describe('ranges', () => {
   test('an empty key is rejected: "key is not provided"', () => {
     expect(range('')).toEqual({ error: 'emptyKey' });
     expect(put('')).toEqual(error('emptyKey'));
-    expect(apply(del(''))).toEqual(error('emptyKey'));
+    expect(apply(deleteOp(''))).toEqual(error('emptyKey'));
     expect(txn([putOp('')])).toEqual(error('emptyKey'));
   });
 
@@ -135,14 +135,14 @@ describe('ranges', () => {
   });
 
   test('keysOnly omits values, even when sorting by them; countOnly omits keys', () => {
-    const answer = range('a', 'z', { keysOnly: true, sortTarget: 'value', sortOrder: 'descend' });
-    expect(answer.keys).toEqual(['c', 'b', 'a']);
-    expect(answer.kvs?.every((kv) => kv.value.length === 0)).toBe(true);
+    const response = range('a', 'z', { keysOnly: true, sortTarget: 'value', sortOrder: 'descend' });
+    expect(response.keys).toEqual(['c', 'b', 'a']);
+    expect(response.kvs?.every((kv) => kv.value.length === 0)).toBe(true);
     expect(range('a', 'z', { countOnly: true, limit: 1 })).toMatchObject({ keys: [], count: 3, more: false });
   });
 
   test('a read at an old revision returns exactly the data of that time, and the current revision in the header (K4)', () => {
-    apply(del('a', 'z'));
+    apply(deleteOp('a', 'z'));
     put('a', 'new');
     expect(range('a', 'z', { revision: 3 })).toMatchObject({ keys: ['a', 'b'], count: 2, revision: 6 });
     expect(range('a', 'z', { revision: 5 })).toMatchObject({ keys: [], count: 0 });
@@ -173,7 +173,7 @@ describe('compaction', () => {
   test('compaction frees the space of versions that can no longer be read (K6)', () => {
     put('a', '12345');
     put('a', '12345');
-    apply(del('a'));
+    apply(deleteOp('a'));
     put('b', '1');
     expect(machine.sizeBytes()).toBe(6 + 6 + 1 + 2);
     apply({ type: 'compact', revision: 5 });
@@ -189,7 +189,9 @@ describe('put and delete', () => {
       response: { prevKv: { value: utf8('1'), modRevision: 2 } },
     });
     expect(put('a', '3')).toMatchObject({ response: { prevKv: null } });
-    expect(apply(del('a'))).toMatchObject({ response: { deleted: 1, prevKvs: [{ value: utf8('3'), version: 3 }] } });
+    expect(apply(deleteOp('a'))).toMatchObject({
+      response: { deleted: 1, prevKvs: [{ value: utf8('3'), version: 3 }] },
+    });
     put('a', '4');
     expect(apply({ type: 'deleteRange', key: key('a'), rangeEnd: UNBOUNDED_END })).toMatchObject({
       response: { deleted: 1, prevKvs: [] },
@@ -332,25 +334,25 @@ describe('transactions', () => {
     };
     const duplicate = error('duplicateKey');
     expect(txn([putOp('a'), putOp('a')])).toEqual(duplicate);
-    expect(txn([putOp('b'), del('a', 'c')])).toEqual(duplicate);
-    expect(txn([del('b'), putOp('b')])).toEqual(duplicate);
+    expect(txn([putOp('b'), deleteOp('a', 'c')])).toEqual(duplicate);
+    expect(txn([deleteOp('b'), putOp('b')])).toEqual(duplicate);
     expect(txn([], [], [putOp('a'), putOp('a')])).toEqual(duplicate);
     expect(txn([putOp('a'), nest([putOp('a')])])).toEqual(duplicate);
-    expect(txn([del('a', 'c'), nest([], [putOp('b')])])).toEqual(duplicate);
+    expect(txn([deleteOp('a', 'c'), nest([], [putOp('b')])])).toEqual(duplicate);
     expect(txn([nest([putOp('a')]), nest([putOp('a')])])).toEqual(duplicate);
-    expect(txn([nest([del('a')]), putOp('a')])).toEqual(duplicate);
+    expect(txn([nest([deleteOp('a')]), putOp('a')])).toEqual(duplicate);
     expect(txn([nest([putOp('a')], [putOp('a')])])).toMatchObject({ type: 'ok' });
-    expect(txn([del('a', 'c'), del('b'), putOp('c')])).toMatchObject({ type: 'ok' });
+    expect(txn([deleteOp('a', 'c'), deleteOp('b'), putOp('c')])).toMatchObject({ type: 'ok' });
   });
 
   test('a put may follow an open-ended delete, and may precede a delete in a sibling transaction', () => {
     put('a', 'old');
     put('b', 'old');
-    txn([del('a', '\0'), putOp('b', 'new')]);
+    txn([deleteOp('a', '\0'), putOp('b', 'new')]);
     expect(range('\0', '\0').kvs).toMatchObject([{ key: key('b'), createRevision: 4, modRevision: 4, version: 1 }]);
     txn([
       { type: 'txn', compare: [], success: [putOp('c')], failure: [] },
-      { type: 'txn', compare: [], success: [del('c')], failure: [] },
+      { type: 'txn', compare: [], success: [deleteOp('c')], failure: [] },
     ]);
     put('b', 'newer');
     expect(range('\0', '\0', { revision: 5 }).keys).toEqual(['b']);
@@ -365,11 +367,11 @@ describe('transactions', () => {
     put('a');
     const putsNeedingKey = [putOp('a', '', { ignoreValue: true }), putOp('a', 'v', { ignoreLease: true })];
     for (const putNeedingKey of putsNeedingKey) {
-      expect(txn([del('a', '\0'), putNeedingKey])).toEqual(error('keyNotFound'));
-      expect(txn([{ type: 'txn', compare: [], success: [del('a', '\0')], failure: [] }, putNeedingKey])).toEqual(
+      expect(txn([deleteOp('a', '\0'), putNeedingKey])).toEqual(error('keyNotFound'));
+      expect(txn([{ type: 'txn', compare: [], success: [deleteOp('a', '\0')], failure: [] }, putNeedingKey])).toEqual(
         error('keyNotFound'),
       );
-      expect(txn([del('b', '\0'), putNeedingKey])).toMatchObject({ type: 'ok' });
+      expect(txn([deleteOp('b', '\0'), putNeedingKey])).toMatchObject({ type: 'ok' });
     }
     expect(range('a')).toMatchObject({ kvs: [{ version: 3 }] });
   });

@@ -73,9 +73,9 @@ describe('a snapshot for a new cluster', () => {
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const rewriter = new KvSnapshotRestorer(stage, { skippedRevisions: 1_000 });
-    writeInChunks(serialize(machine), rewriter);
-    expect(rewriter.whole).toBe(true);
+    const restorer = new KvSnapshotRestorer(stage, { skippedRevisions: 1_000 });
+    writeInChunks(serialize(machine), restorer);
+    expect(restorer.whole).toBe(true);
     stage.install();
     const revision = machine.revision() + 1_000;
     expect([restored.revision(), restored.compactRevision()]).toEqual([revision, revision]);
@@ -95,9 +95,9 @@ describe('a snapshot for a new cluster', () => {
     const machine = createPopulatedMachine();
     const restored = new KvStateMachine();
     const stage = restored.stageSnapshot();
-    const rewriter = new KvSnapshotRestorer(stage);
-    writeInChunks(serialize(machine), rewriter);
-    expect(rewriter.whole).toBe(true);
+    const restorer = new KvSnapshotRestorer(stage);
+    writeInChunks(serialize(machine), restorer);
+    expect(restorer.whole).toBe(true);
     stage.install();
     expect(restored.appliedIndex()).toBe(1);
     expect(restored.configuration().length).toBe(0);

@@ -3,7 +3,7 @@ import { AssertionError, assert } from '../base/assert.ts';
 import { ByteReader, EMPTY_BYTES } from '../base/bytes.ts';
 import { SessionTable } from '../consensus/sessions.ts';
 import type { SnapshotStage } from '../consensus/state-machine.ts';
-import { LEASE, type Lease } from './lease/lease.ts';
+import { type Lease, leaseCodec } from './lease/lease.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { decodeHead, encodeHead, readVersion } from './snapshot.ts';
 import { BlockReader, encodeBlock } from './snapshot-blocks.ts';
@@ -117,14 +117,14 @@ export class KvSnapshotRestorer implements Sink {
   }
 
   #rewriteHead(head: Uint8Array): Uint8Array {
-    const old = decodeHead(head);
+    const oldHead = decodeHead(head);
     const sessions = new SessionTable();
-    const scalars = { ...old.scalars, appliedIndex: 1, configuration: EMPTY_BYTES, registers: null, sessions };
-    this.#leasesLeft = old.leaseCount;
-    this.#keysLeft = old.currentCount;
-    if (this.#skippedRevisions === 0) return encodeHead({ ...old, scalars });
-    const revision = old.revision + this.#skippedRevisions;
-    return encodeHead({ ...old, scalars, revision, compacted: revision, pastCount: 0 });
+    const scalars = { ...oldHead.scalars, appliedIndex: 1, configuration: EMPTY_BYTES, registers: null, sessions };
+    this.#leasesLeft = oldHead.leaseCount;
+    this.#keysLeft = oldHead.currentCount;
+    if (this.#skippedRevisions === 0) return encodeHead({ ...oldHead, scalars });
+    const revision = oldHead.revision + this.#skippedRevisions;
+    return encodeHead({ ...oldHead, scalars, revision, compacted: revision, pastCount: 0 });
   }
 
   /** Whether a block has leases or current versions. No block mixes them with past versions. */
@@ -132,7 +132,7 @@ export class KvSnapshotRestorer implements Sink {
     if (this.#leasesLeft + this.#keysLeft === 0) return false;
     for (const reader = new ByteReader(content); reader.remaining > 0; ) {
       if (this.#leasesLeft > 0) {
-        LEASE.decode(reader);
+        leaseCodec.decode(reader);
         this.#leasesLeft--;
       } else {
         readVersion(reader);

@@ -17,7 +17,7 @@ import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.t
 import { AuthTable } from './auth/auth-table.ts';
 import { successor } from './bounds.ts';
 import { corruptStore } from './integrity/damage.ts';
-import { LEASE, type Lease, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
+import { type Lease, leaseCodec, NO_LEASE, readLeaseId, writeLeaseId } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { BlockReader, encodeBlock, malformedSnapshot } from './snapshot-blocks.ts';
@@ -28,8 +28,8 @@ const FORMAT = 6;
 /** A block ends with the first item that brings it to at least this size. */
 const BLOCK_BYTES = 32 * 1024;
 /** Maximum initial buffer size for one `read`. A small state reserves only `ESTIMATED_ITEM_BYTES` per item. */
-const PIECE_BYTES = 512 * 1024;
-const ITEM_BYTES = 256;
+const MAX_RESERVED_BYTES = 512 * 1024;
+const ESTIMATED_ITEM_BYTES = 256;
 const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
 
 /** Everything in the state except the versions and leases. */
@@ -62,30 +62,33 @@ interface Position {
   itemCount: number;
   crc: number;
   /** The unread remainder of the current block. */
-  block: Uint8Array;
+  unreadBytes: Uint8Array;
 }
 
 /** Streams a snapshot. Keeps at most one block in memory besides the bytes being returned. */
 export class KvSnapshotSource implements SnapshotSource {
   readonly index: number;
   readonly #view: KvView;
-  readonly #onDamage: (error: PolderError) => void;
+  readonly #onCorruption: (error: PolderError) => void;
   readonly #head: Uint8Array;
   readonly #reservedBytes: number;
   /** Reused for every block. Most blocks are only a little larger than `BLOCK_BYTES`. */
-  readonly #content: ByteWriter;
+  readonly #contentWriter: ByteWriter;
   #position: Position;
 
-  constructor(scalars: KvScalars, view: KvView, onDamage: (error: PolderError) => void) {
-    this.#onDamage = onDamage;
+  constructor(scalars: KvScalars, view: KvView, onCorruption: (error: PolderError) => void) {
+    this.#onCorruption = onCorruption;
     this.index = scalars.appliedIndex;
     this.#view = view;
     const { revision, compacted, leases, current, past } = view;
     const counts = { leaseCount: leases.size, currentCount: current.size, pastCount: past.size };
     this.#head = encodeHead({ scalars, revision, compacted, ...counts });
-    this.#reservedBytes = Math.min(PIECE_BYTES, (1 + leases.size + current.size + past.size) * ITEM_BYTES);
-    this.#content = new ByteWriter(Math.min(2 * BLOCK_BYTES, this.#reservedBytes));
-    this.#position = { section: 'head', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, block: EMPTY_BYTES };
+    this.#reservedBytes = Math.min(
+      MAX_RESERVED_BYTES,
+      (1 + leases.size + current.size + past.size) * ESTIMATED_ITEM_BYTES,
+    );
+    this.#contentWriter = new ByteWriter(Math.min(2 * BLOCK_BYTES, this.#reservedBytes));
+    this.#position = { section: 'head', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, unreadBytes: EMPTY_BYTES };
   }
 
   read(maxBytes: number): Uint8Array {
@@ -97,22 +100,22 @@ export class KvSnapshotSource implements SnapshotSource {
   }
 
   close(): void {
-    this.#position = { section: 'end', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, block: EMPTY_BYTES };
+    this.#position = { section: 'end', lastKey: EMPTY_BYTES, itemCount: 0, crc: 0, unreadBytes: EMPTY_BYTES };
     this.#view.leases.close();
     this.#view.current.close();
     this.#view.past.close();
   }
 
   #read(position: Position, maxBytes: number): Uint8Array {
-    const piece = new ByteWriter(Math.min(maxBytes, this.#reservedBytes));
-    while (piece.length < maxBytes) {
-      if (position.block.length === 0) this.#nextBlock(position);
-      if (position.block.length === 0) break;
-      const chunk = position.block.subarray(0, maxBytes - piece.length);
-      piece.raw(chunk);
-      position.block = position.block.subarray(chunk.length);
+    const output = new ByteWriter(Math.min(maxBytes, this.#reservedBytes));
+    while (output.length < maxBytes) {
+      if (position.unreadBytes.length === 0) this.#nextBlock(position);
+      if (position.unreadBytes.length === 0) break;
+      const chunk = position.unreadBytes.subarray(0, maxBytes - output.length);
+      output.raw(chunk);
+      position.unreadBytes = position.unreadBytes.subarray(chunk.length);
     }
-    return piece.take();
+    return output.take();
   }
 
   #nextBlock(position: Position): void {
@@ -126,7 +129,7 @@ export class KvSnapshotSource implements SnapshotSource {
     }
     if (content.length === 0) return;
     const { block, crc } = encodeBlock(content, position.crc);
-    position.block = block;
+    position.unreadBytes = block;
     position.crc = crc;
   }
 
@@ -135,7 +138,9 @@ export class KvSnapshotSource implements SnapshotSource {
       case 'head':
         return this.#head;
       case 'leases':
-        return this.#encodeItems(position, this.#view.leases, (itemWriter, lease) => LEASE.encode(itemWriter, lease));
+        return this.#encodeItems(position, this.#view.leases, (itemWriter, lease) =>
+          leaseCodec.encode(itemWriter, lease),
+        );
       case 'current':
       case 'past':
         return this.#encodeItems(position, this.#view[position.section], writeVersion);
@@ -149,7 +154,7 @@ export class KvSnapshotSource implements SnapshotSource {
     store: OrderedStore<Item>,
     write: (writer: ByteWriter, item: Item) => void,
   ): Uint8Array {
-    const writer = this.#content;
+    const writer = this.#contentWriter;
     writer.clear();
     store.scan(position.lastKey.length === 0 ? EMPTY_BYTES : successor(position.lastKey), null, (key, item) => {
       write(writer, item);
@@ -164,7 +169,7 @@ export class KvSnapshotSource implements SnapshotSource {
         'The store',
         `the tree "${position.section}" has ${position.itemCount} keys instead of ${store.size}`,
       );
-      this.#onDamage(error);
+      this.#onCorruption(error);
       throw error;
     }
     return writer.finish();
@@ -204,15 +209,15 @@ export class KvSnapshotStage implements SnapshotStage {
     const reader = new ByteReader(content);
     while (reader.remaining > 0) {
       if (this.#remainingLeases === 0) {
-        this.#add(this.#staged, readVersion(reader));
+        this.#addVersion(this.#staged, readVersion(reader));
       } else {
-        this.#staged.leases.add(LEASE.decode(reader));
+        this.#staged.leases.add(leaseCodec.decode(reader));
         this.#remainingLeases--;
       }
     }
   }
 
-  #add({ versions, leases }: StagedState, version: Version): void {
+  #addVersion({ versions, leases }: StagedState, version: Version): void {
     const isPast = this.#remainingCurrent === 0;
     if (isPast && this.#remainingPast === 0)
       throw malformedSnapshot('it has more versions than its first block announces');
@@ -249,9 +254,9 @@ export class KvSnapshotStage implements SnapshotStage {
     this.saveScalars(writer);
     if (this.#staged === null) return;
     const { versions, leases } = this.#staged;
-    const all = leases.all();
-    writer.varint(all.length);
-    for (const lease of all) LEASE.encode(writer, lease);
+    const allLeases = leases.all();
+    writer.varint(allLeases.length);
+    for (const lease of allLeases) leaseCodec.encode(writer, lease);
     const { current, past } = versions.stores;
     for (const store of [current, past]) {
       writer.varint(store.size);
@@ -267,7 +272,7 @@ export class KvSnapshotStage implements SnapshotStage {
     this.loadScalars(reader);
     if (this.#staged === null) return;
     const { versions, leases } = this.#staged;
-    for (let remaining = reader.varint(); remaining > 0; remaining--) leases.add(LEASE.decode(reader));
+    for (let remaining = reader.varint(); remaining > 0; remaining--) leases.add(leaseCodec.decode(reader));
     const { current, past } = versions.stores;
     for (const store of [current, past]) {
       for (let remaining = reader.varint(); remaining > 0; remaining--) {

@@ -12,7 +12,7 @@ import type { Caller } from './auth/auth.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { checkPermission } from './auth/rights.ts';
 import { checkKvRequest, DEFAULT_LIMITS, HIGHEST_LIMITS, type RequestLimits } from './check.ts';
-import { decodeKvRequest, isDeletion } from './codec.ts';
+import { decodeKvRequest, mayDeleteManyKeys } from './codec.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { CountCache } from './key-count.ts';
@@ -39,7 +39,7 @@ function createMemoryStores(): KvStores {
 export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResult> {
   readonly #memoryMode: 'copied' | 'shared';
   readonly #createStores: () => KvStores;
-  readonly #onDamage: (error: PolderError) => void;
+  readonly #onCorruption: (error: PolderError) => void;
   readonly #store: VersionedStore;
   readonly #leases: LeaseTable;
   readonly #auth = new AuthTable();
@@ -51,7 +51,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   #sessions = new SessionTable();
   #appliedIndex = 0;
   #configuration = new Uint8Array(0);
-  #registers: Membership | null = null;
+  #registerMembership: Membership | null = null;
   #stagedRules = 0;
 
   /**
@@ -62,14 +62,14 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
    */
   constructor(
     createStores: () => KvStores = createMemoryStores,
-    memory: 'copied' | 'shared' = 'copied',
+    memoryMode: 'copied' | 'shared' = 'copied',
     supportedRules: number = KV_RULES,
-    onDamage: (error: PolderError) => void = () => {},
+    onCorruption: (error: PolderError) => void = () => {},
   ) {
-    this.#onDamage = onDamage;
+    this.#onCorruption = onCorruption;
     const rules = new RulesVersion(supportedRules);
     this.#rules = rules;
-    this.#memoryMode = memory;
+    this.#memoryMode = memoryMode;
     this.#createStores = createStores;
     this.#store = new VersionedStore(createStores);
     this.#leases = new LeaseTable(createStores());
@@ -142,7 +142,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     const { origin, index, command } = entry;
     if (this.#pendingDeletion?.index !== index) {
       this.dropPrepared();
-      if (origin === null || !isDeletion(command)) return true;
+      if (origin === null || !mayDeleteManyKeys(command)) return true;
       const request = decodeKvRequest(command, this.#memoryMode);
       const isValid = checkKvRequest(request, this.#limits) === null;
       const deletion = isValid ? LongDeletion.begin(this.#state, request, entry) : null;
@@ -183,7 +183,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       this.#appliedIndex = entry.index;
       const isNew = this.#sessions.admit(entry.origin);
       if (isNew && this.#supportsEpochs)
-        this.#registers = applyEpochChange(this.#registers, entry.command, this.#configuration);
+        this.#registerMembership = applyEpochChange(this.#registerMembership, entry.command, this.#configuration);
       return null;
     }
     const request = decodeKvRequest(entry.command, this.#memoryMode);
@@ -227,7 +227,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
 
   /** The membership of the leaderless registers, or null while it consists of the cluster's initial members. */
   get registers(): Membership | null {
-    return this.#registers;
+    return this.#registerMembership;
   }
 
   get #supportsEpochs(): boolean {
@@ -249,7 +249,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return new KvSnapshotSource(
       this.#scalars(),
       { ...this.#store.view(), leases: this.#leases.view() },
-      this.#onDamage,
+      this.#onCorruption,
     );
   }
 
@@ -264,7 +264,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       this.#rules.adopt(scalars.rules);
       this.#appliedIndex = scalars.appliedIndex;
       this.#configuration = new Uint8Array(scalars.configuration);
-      this.#registers = scalars.registers;
+      this.#registerMembership = scalars.registers;
       this.#sessions = scalars.sessions;
       this.#auth.adopt(scalars.auth);
       this.#store.adopt(versions);
@@ -291,7 +291,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
       rules: this.#rules.agreed,
       appliedIndex: this.#appliedIndex,
       configuration: this.#configuration,
-      registers: this.#registers,
+      registers: this.#registerMembership,
       sessions: this.#sessions,
       auth: this.#auth,
     };
@@ -307,7 +307,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#auth.save(writer);
     writer.bytes(this.#configuration);
     this.#store.saveScalars(writer);
-    if (this.#supportsEpochs) orNull(membershipCodec).encode(writer, this.#registers);
+    if (this.#supportsEpochs) orNull(membershipCodec).encode(writer, this.#registerMembership);
   }
 
   /**
@@ -321,6 +321,6 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#auth.load(reader);
     this.#configuration = new Uint8Array(reader.bytes());
     this.#store.loadScalars(reader);
-    this.#registers = this.#supportsEpochs ? orNull(membershipCodec).decode(reader) : null;
+    this.#registerMembership = this.#supportsEpochs ? orNull(membershipCodec).decode(reader) : null;
   }
 }

@@ -26,7 +26,7 @@ export class VersionReader {
     if (revision < view.revision) return this.#pastRange(view, from, to, revision, limit);
     const versions: Version[] = [];
     view.current.scan(from, to, (_, version) => {
-      this.#charge(version);
+      this.#addScanCost(version);
       versions.push(version);
       return versions.length !== limit;
     });
@@ -44,7 +44,7 @@ export class VersionReader {
     return count;
   }
 
-  #charge(version: Version): void {
+  #addScanCost(version: Version): void {
     this.scannedBytes += VERSION_COST_BYTES + versionSize(version);
   }
 
@@ -58,26 +58,26 @@ export class VersionReader {
     const superseded = this.#findSupersededAfter(view, revision, from, to);
     const versions: Version[] = [];
     let count = 0;
-    let next = 0;
+    let supersededIndex = 0;
     const add = (version: Version): void => {
       count++;
       if (limit === 0 || versions.length < limit) versions.push(version);
     };
     view.current.scan(from, to, (key, version) => {
-      this.#charge(version);
+      this.#addScanCost(version);
       if (version.modRevision > revision) return true;
       for (
-        let other = superseded[next];
+        let other = superseded[supersededIndex];
         other !== undefined && compareBytes(other.key, key) < 0;
-        other = superseded[next]
+        other = superseded[supersededIndex]
       ) {
         add(other);
-        next++;
+        supersededIndex++;
       }
       add(version);
       return true;
     });
-    for (const other of superseded.slice(next)) add(other);
+    for (const other of superseded.slice(supersededIndex)) add(other);
     return { versions, count };
   }
 
@@ -94,7 +94,7 @@ export class VersionReader {
         // Compacted versions add no cost, so that a read costs the same on all members, however far their compaction
         // has progressed.
         if (isCompacted(version, view.compacted)) return true;
-        this.#charge(version);
+        this.#addScanCost(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);
         return true;
       });

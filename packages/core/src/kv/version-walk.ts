@@ -21,13 +21,13 @@ export class VersionWalk {
   #isDone = false;
 
   /** Descending order is supported only at the view's own revision. */
-  constructor({ from, to }: KeyRange, revision: number, size: StepSize, isDescending = false) {
-    this.#stepSize = size;
+  constructor({ from, to }: KeyRange, revision: number, stepSize: StepSize, isDescending = false) {
+    this.#stepSize = stepSize;
     this.#from = from;
     this.#to = to;
     this.#revision = revision;
     this.isDescending = isDescending;
-    this.#moveTo(from, to);
+    this.#setRemainingRange(from, to);
   }
 
   /** Whether `next` has returned all versions. */
@@ -36,7 +36,7 @@ export class VersionWalk {
   }
 
   /** The part of the range that `next` has not reached yet. */
-  get rest(): KeyRange {
+  get remainingRange(): KeyRange {
     return { from: this.#from, to: this.#isDone ? this.#from : this.#to };
   }
 
@@ -48,10 +48,10 @@ export class VersionWalk {
   }
 
   #nextCurrent(view: VersionsView, maxCount: number): Version[] {
-    const { versions, last } = this.#readCurrent(view, maxCount);
-    if (last === null) this.#isDone = true;
-    else if (this.isDescending) this.#moveTo(this.#from, last);
-    else this.#moveTo(successor(last), this.#to);
+    const { versions, lastKey } = this.#readCurrent(view, maxCount);
+    if (lastKey === null) this.#isDone = true;
+    else if (this.isDescending) this.#setRemainingRange(this.#from, lastKey);
+    else this.#setRemainingRange(successor(lastKey), this.#to);
     return versions;
   }
 
@@ -59,20 +59,20 @@ export class VersionWalk {
   #readCurrent(
     view: VersionsView,
     maxCount: number,
-  ): { readonly versions: Version[]; readonly last: Uint8Array | null } {
+  ): { readonly versions: Version[]; readonly lastKey: Uint8Array | null } {
     const versions: Version[] = [];
     let bytes = 0;
-    let last: Uint8Array | null = null;
+    let lastKey: Uint8Array | null = null;
     const visit = (key: Uint8Array, version: Version): boolean => {
       versions.push(version);
       bytes += versionSize(version);
       if (versions.length < maxCount && bytes < this.#stepSize.maxBytes) return true;
-      last = key;
+      lastKey = key;
       return false;
     };
     if (this.isDescending) view.current.scanBackward(this.#from, this.#to, visit);
     else view.current.scan(this.#from, this.#to, visit);
-    return { versions, last };
+    return { versions, lastKey };
   }
 
   /**
@@ -80,7 +80,7 @@ export class VersionWalk {
    * versions, the step ends at an earlier key.
    */
   #nextPast(view: VersionsView, maxCount: number): Version[] {
-    const { versions, last } = this.#readCurrent(view, maxCount);
+    const { versions, lastKey } = this.#readCurrent(view, maxCount);
     const found = versions.filter(({ modRevision }) => modRevision <= this.#revision);
     const [firstGeneration, lastGeneration] = [
       revisionToGeneration(this.#revision + 1),
@@ -90,8 +90,8 @@ export class VersionWalk {
       this.#stepSize.minPastPerGeneration,
       Math.floor(this.#stepSize.maxPastVersions / (lastGeneration - firstGeneration + 1)),
     );
-    let end = last === null ? this.#to : successor(last);
-    let stoppedEarly = last !== null;
+    let end = lastKey === null ? this.#to : successor(lastKey);
+    let stoppedEarly = lastKey !== null;
     for (let generation = firstGeneration; generation <= lastGeneration; generation++) {
       const stopKey = this.#readPast(view, generation, end, maxPerGeneration, found);
       if (stopKey === null) continue;
@@ -100,7 +100,7 @@ export class VersionWalk {
     }
     const endKey = end;
     if (!stoppedEarly || endKey === null) this.#isDone = true;
-    else this.#moveTo(endKey, this.#to);
+    else this.#setRemainingRange(endKey, this.#to);
     const inRange = endKey === null ? found : found.filter(({ key }) => compareBytes(key, endKey) < 0);
     return inRange.sort((a, b) => compareBytes(a.key, b.key));
   }
@@ -114,7 +114,7 @@ export class VersionWalk {
     view: VersionsView,
     generation: number,
     end: Uint8Array | null,
-    maxCount: number,
+    maxCost: number,
     found: Version[],
   ): Uint8Array | null {
     const to = end === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, end);
@@ -128,7 +128,7 @@ export class VersionWalk {
       let skippedCost = 0;
       view.past.scan(start, to, (_, version) => {
         if (key === null || compareBytes(version.key, key) !== 0) {
-          if (readCost >= maxCount) stopKey = version.key;
+          if (readCost >= maxCost) stopKey = version.key;
           if (stopKey !== null) return false;
           key = version.key;
           skippedCost = 0;
@@ -155,7 +155,7 @@ export class VersionWalk {
     });
   }
 
-  #moveTo(from: Uint8Array, to: Uint8Array | null): void {
+  #setRemainingRange(from: Uint8Array, to: Uint8Array | null): void {
     this.#from = from;
     this.#to = to;
     this.#isDone = isEmpty({ from, to });

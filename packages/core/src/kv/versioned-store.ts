@@ -296,7 +296,7 @@ export class StagedVersions {
   readonly compacted: number;
   sizeBytes = 0;
   #lastKey: Uint8Array = NO_KEY;
-  #isPast = false;
+  #isInPastSection = false;
 
   constructor(stores: VersionStores, revision: number, compacted: number) {
     this.stores = stores;
@@ -306,8 +306,8 @@ export class StagedVersions {
 
   /** Validates and adds a version. Throws `MalformedBytes`. */
   add(version: Version, isPast: boolean): void {
-    if (isPast && !this.#isPast) this.#lastKey = NO_KEY;
-    this.#isPast = isPast;
+    if (isPast && !this.#isInPastSection) this.#lastKey = NO_KEY;
+    this.#isInPastSection = isPast;
     const { modRevision, sub, endRevision } = version;
     const key = isPast ? pastKey(revisionToGeneration(endRevision), version.key, modRevision, sub) : version.key;
     if (compareBytes(this.#lastKey, key) >= 0) throw malformedError('its keys are out of order');
@@ -324,13 +324,13 @@ export class StagedVersions {
   saveScalars(writer: ByteWriter): void {
     writer.varint(this.sizeBytes);
     writer.bytes(this.#lastKey);
-    writer.bool(this.#isPast);
+    writer.bool(this.#isInPastSection);
   }
 
   loadScalars(reader: ByteReader): void {
     this.sizeBytes = reader.varint();
     this.#lastKey = reader.bytes();
-    this.#isPast = reader.bool();
+    this.#isInPastSection = reader.bool();
   }
 
   discard(): void {

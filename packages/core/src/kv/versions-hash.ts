@@ -14,7 +14,7 @@ import type { VersionsView } from './versioned-store.ts';
 
 const SECTIONS = ['current', 'past'] as const;
 /** Overhead counted for each version, so that one step cannot read too many small versions. */
-const VERSION_BYTES = 64;
+const VERSION_OVERHEAD_BYTES = 64;
 /** Reused for every version. */
 const writer = new ByteWriter(4 * 1024);
 
@@ -54,7 +54,7 @@ export class VersionsHash {
         if (isIncluded) this.value = (this.value + hashVersion(version)) >>> 0;
         this.#lastKey = key;
         this.#versionCount++;
-        remainingBytes -= VERSION_BYTES + key.length + (version.value?.length ?? 0);
+        remainingBytes -= VERSION_OVERHEAD_BYTES + key.length + (version.value?.length ?? 0);
         return remainingBytes > 0;
       },
     );

@@ -4,15 +4,15 @@
  * may combine the two.
  */
 import { assert, defined } from '../base/assert.ts';
-import { type Archive, Archived, bytes, list, type OfType, record, string, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, bytes, list, type OfType, record, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 import type { DiskOperation } from '../world/world.ts';
 
-export class DiskQueue extends Archived {
+export class DiskQueue extends Archivable {
   readonly #submit: (operation: DiskOperation) => number;
   /** Pending operations. The first `#inFlightTokens.length` of them have been submitted. */
   #operations: DiskOperation[] = [];
-  #tokens: number[] = [];
+  #inFlightTokens: number[] = [];
 
   constructor(submit: (operation: DiskOperation) => number) {
     super();
@@ -35,33 +35,33 @@ export class DiskQueue extends Archived {
   }
 
   owns(token: number): boolean {
-    return this.#tokens.includes(token);
+    return this.#inFlightTokens.includes(token);
   }
 
   /** Must be called when the current operation has completed. Returns true after the last one. */
   advance(): boolean {
     this.#operations.shift();
-    this.#tokens.shift();
+    this.#inFlightTokens.shift();
     if (!this.isBusy) return true;
-    if (this.#tokens.length === 0) this.#submitNext();
+    if (this.#inFlightTokens.length === 0) this.#submitNext();
     return false;
   }
 
   /** Drops the operations that have not been submitted. The others still complete. */
-  stop(): void {
-    this.#operations = this.#operations.slice(0, this.#tokens.length);
+  cancelUnsubmitted(): void {
+    this.#operations = this.#operations.slice(0, this.#inFlightTokens.length);
   }
 
   #submitNext(): void {
     const [first, second] = this.#operations;
     assert(first !== undefined, 'there is an operation to submit');
-    this.#tokens.push(this.#submit(first));
+    this.#inFlightTokens.push(this.#submit(first));
     if (first.type !== 'append' || second?.type !== 'sync' || second.file !== first.file) return;
-    this.#tokens.push(this.#submit(second));
+    this.#inFlightTokens.push(this.#submit(second));
   }
 
   archive(field: Archive): void {
-    this.#tokens = field(list(varint), this.#tokens);
+    this.#inFlightTokens = field(list(varint), this.#inFlightTokens);
     this.#operations = field(list(OPERATION), this.#operations);
   }
 }

@@ -28,7 +28,7 @@ export interface BatchHeader {
   /** Batch sequence number, counted from 1 across restarts. A gap means that a batch is missing. */
   readonly ordinal: number;
   /** The highest write sequence number in the batch. For debugging only. */
-  readonly mark: number;
+  readonly writeSequence: number;
   /** Everything before this position was durable when the batch was written. */
   readonly synced: Position;
 }
@@ -87,7 +87,7 @@ export function encodeBatch(
   view.setUint32(12, header.segment, true);
   view.setUint32(16, header.offset, true);
   setUint64(view, 20, header.ordinal);
-  setUint64(view, 28, header.mark);
+  setUint64(view, 28, header.writeSequence);
   view.setUint32(36, header.synced.segment, true);
   view.setUint32(40, header.synced.offset, true);
   view.setUint32(4, crc32c(bytes, 8), true);
@@ -121,7 +121,7 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
   if (!rules.checksumHolds(view.getUint32(4, true), crc32c(bytes, offset + 8, end))) return null;
   const synced = { segment: view.getUint32(36, true), offset: view.getUint32(40, true) };
   const payload = bytes.subarray(offset + BATCH_HEADER_BYTES, end);
-  return { segment, offset, ordinal: getUint64(view, 20), mark: getUint64(view, 28), synced, payload, end };
+  return { segment, offset, ordinal: getUint64(view, 20), writeSequence: getUint64(view, 28), synced, payload, end };
 }
 
 /**

@@ -8,7 +8,7 @@
  */
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, list, oneOf } from '../consensus/codecs.ts';
+import { Archivable, type Archive, list, oneOf } from '../consensus/codecs.ts';
 import type { Codec, Mark, Recovered } from '../consensus/replica.ts';
 import type { DiskResult, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
@@ -40,7 +40,7 @@ type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; rea
  * may be saved only between iterations. A subclass passes `outbox` to the replica's constructor, and forwards events to
  * the replica in `step`.
  */
-export abstract class JournalHost<Event, Effect, Request = never> extends Archived {
+export abstract class JournalHost<Event, Effect, Request = never> extends Archivable {
   protected readonly world: World;
   protected readonly journal: Journal;
   protected phase: HostPhase = 'opening';
@@ -88,8 +88,8 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
   turn(): void {
     const inputs = this.inbox;
     this.inbox = [];
-    for (const input of inputs) this.#guard(() => this.#onInput(input));
-    if (this.phase === 'running') this.#guard(() => this.endTurn());
+    for (const input of inputs) this.#runOrFail(() => this.#onInput(input));
+    if (this.phase === 'running') this.#runOrFail(() => this.endTurn());
   }
 
   /** Called once the log has been read. Starts the replica from the recovered records. */
@@ -144,7 +144,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     }
   }
 
-  #guard(work: () => void): void {
+  #runOrFail(work: () => void): void {
     try {
       work();
     } catch (error) {

@@ -3,7 +3,7 @@
  * records that it depends on are durable.
  */
 import { assert } from '../base/assert.ts';
-import { type Archive, Archived, archivePart, bool, bytes, list, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, bool, bytes, list, record, varint } from '../consensus/codecs.ts';
 import type { LogRecord, Mark, Recovered } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
@@ -33,16 +33,16 @@ interface HeldFrame {
   readonly to: number;
   readonly frame: Uint8Array;
   /** The write sequence number that must be durable before the frame is sent. */
-  readonly after: Mark;
+  readonly requiredMark: Mark;
 }
 
-const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, after: varint });
+const HELD_FRAME = record<HeldFrame>({ to: varint, frame: bytes, requiredMark: varint });
 
 /**
  * Holds each outgoing message until the records that it depends on are durable. Its owner calls `release` after each
  * sync.
  */
-export class FramesAwaitingSync extends Archived {
+export class FramesAwaitingSync extends Archivable {
   readonly #network: Network;
   #heldFrames: HeldFrame[] = [];
 
@@ -51,16 +51,16 @@ export class FramesAwaitingSync extends Archived {
     this.#network = network;
   }
 
-  send(to: number, frame: Uint8Array, after: Mark, persisted: Mark): void {
-    if (after > persisted) this.#heldFrames.push({ to, frame, after });
+  send(to: number, frame: Uint8Array, requiredMark: Mark, persistedMark: Mark): void {
+    if (requiredMark > persistedMark) this.#heldFrames.push({ to, frame, requiredMark });
     else this.#network.send(to, frame);
   }
 
-  release(persisted: Mark): void {
+  release(persistedMark: Mark): void {
     const held = this.#heldFrames;
     if (held.length === 0) return;
-    this.#heldFrames = held.filter(({ after }) => after > persisted);
-    for (const { to, frame, after } of held) if (after <= persisted) this.#network.send(to, frame);
+    this.#heldFrames = held.filter(({ requiredMark }) => requiredMark > persistedMark);
+    for (const { to, frame, requiredMark } of held) if (requiredMark <= persistedMark) this.#network.send(to, frame);
   }
 
   drop(): void {
@@ -76,14 +76,14 @@ export class FramesAwaitingSync extends Archived {
  * The owner calls `open` first, appends nothing before `onOpen`, and calls `write` at the end of each iteration. While
  * a batch of records is being synced, `write` does nothing and the next batch keeps growing.
  */
-export class Journal extends Archived {
+export class Journal extends Archivable {
   readonly #options: JournalOptions;
   readonly #log: Log;
   #nextToken = 1;
-  #index = 0;
+  #lastIndex = 0;
   #persistedMark: Mark = 0;
-  #group: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
-  #isWritingGroup = false;
+  #nextBatch: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
+  #hasBatchInFlight = false;
   /** The index to compact through once the batch in flight is durable. */
   #compactThrough = 0;
   readonly #frames: FramesAwaitingSync;
@@ -113,42 +113,45 @@ export class Journal extends Archived {
 
   /** Whether a batch is in flight, from `write` until just before `onDurable`. New records go into the next batch. */
   get busy(): boolean {
-    return this.#log.busy || this.#isWritingGroup;
+    return this.#log.busy || this.#hasBatchInFlight;
   }
 
   /** Index of the last entry that has been handed to the log. */
   get written(): number {
-    return this.#index - this.#group.records.filter(({ type }) => type === 'entry').length;
+    return this.#lastIndex - this.#nextBatch.records.filter(({ type }) => type === 'entry').length;
   }
 
   /** Size of the records queued for the next batch. */
   get waitingBytes(): number {
-    return this.#group.records.reduce((bytes, record) => bytes + sizeOf(record), 0);
+    return this.#nextBatch.records.reduce((bytes, record) => bytes + sizeOf(record), 0);
   }
 
-  append(command: Uint8Array, mark: Mark = this.#group.mark): void {
-    this.#group.records.push({ type: 'entry', entry: { term: TERM, index: ++this.#index, origin: null, command } });
-    this.#group.mark = mark;
+  append(command: Uint8Array, mark: Mark = this.#nextBatch.mark): void {
+    this.#nextBatch.records.push({
+      type: 'entry',
+      entry: { term: TERM, index: ++this.#lastIndex, origin: null, command },
+    });
+    this.#nextBatch.mark = mark;
   }
 
   /** Permanently binds a member ID to a directory ID. The binding becomes durable with the next entry. */
   bind(member: number, directory: number): void {
-    this.#group.records.push({ type: 'directory', member, directory });
+    this.#nextBatch.records.push({ type: 'directory', member, directory });
   }
 
   /** Compacts the log through `index`. The most recent records must contain the whole state up to that index. */
   beginAfter(index: number): void {
-    this.#group.records.push({ type: 'snapshot', index, term: TERM, file: '' });
+    this.#nextBatch.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }
 
   /** Compacts everything before the last record, which must contain the whole state. */
   beginWithLast(): void {
-    if (this.#index > 1) this.beginAfter(this.#index - 1);
+    if (this.#lastIndex > 1) this.beginAfter(this.#lastIndex - 1);
   }
 
   /** Sends a frame as soon as the write sequence number `requiredMark` is durable. */
-  send(to: number, frame: Uint8Array, after: Mark): void {
-    this.#frames.send(to, frame, after, this.#persistedMark);
+  send(to: number, frame: Uint8Array, requiredMark: Mark): void {
+    this.#frames.send(to, frame, requiredMark, this.#persistedMark);
   }
 
   /** Drops all held frames. */
@@ -157,10 +160,10 @@ export class Journal extends Archived {
   }
 
   write(): void {
-    if (this.busy || this.#group.records.length === 0) return;
-    this.#isWritingGroup = true;
-    const { records, mark } = this.#group;
-    this.#group = { records: [], mark };
+    if (this.busy || this.#nextBatch.records.length === 0) return;
+    this.#hasBatchInFlight = true;
+    const { records, mark } = this.#nextBatch;
+    this.#nextBatch = { records: [], mark };
     for (const record of records) if (record.type === 'snapshot') this.#compactThrough = record.index;
     this.#log.write(records, mark);
   }
@@ -171,8 +174,8 @@ export class Journal extends Archived {
     if (!this.#log.onDisk(token, result)) return;
     if (this.#log.failure !== null) throw this.#log.failure;
     if (!wasOpen) return this.#onRecoveryProgress();
-    if (!this.#isWritingGroup || this.#log.busy) return;
-    this.#isWritingGroup = false;
+    if (!this.#hasBatchInFlight || this.#log.busy) return;
+    this.#hasBatchInFlight = false;
     this.#persistedMark = this.#log.persisted;
     this.#frames.release(this.#persistedMark);
     if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
@@ -184,7 +187,7 @@ export class Journal extends Archived {
     if (state !== 'open') return;
     assert(recovered !== null, 'an open log has recovered its contents');
     const { snapshotIndex, entries } = recovered;
-    this.#index = snapshotIndex + entries.length;
+    this.#lastIndex = snapshotIndex + entries.length;
     this.#log.releaseRecovered();
     // A crash may have happened before all obsolete segments were removed.
     if (snapshotIndex > 0) this.#log.compact(snapshotIndex);
@@ -203,15 +206,15 @@ export class Journal extends Archived {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#log);
+    archiveObject(field, this.#log);
     this.#nextToken = field(varint, this.#nextToken);
-    this.#index = field(varint, this.#index);
+    this.#lastIndex = field(varint, this.#lastIndex);
     this.#persistedMark = field(varint, this.#persistedMark);
-    this.#group.mark = field(varint, this.#group.mark);
+    this.#nextBatch.mark = field(varint, this.#nextBatch.mark);
     this.#compactThrough = field(varint, this.#compactThrough);
-    this.#group.records = field(list(logRecordCodec), this.#group.records);
-    this.#isWritingGroup = field(bool, this.#isWritingGroup);
-    archivePart(field, this.#frames);
+    this.#nextBatch.records = field(list(logRecordCodec), this.#nextBatch.records);
+    this.#hasBatchInFlight = field(bool, this.#hasBatchInFlight);
+    archiveObject(field, this.#frames);
   }
 }
 

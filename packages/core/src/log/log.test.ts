@@ -8,12 +8,12 @@ import type { DiskOperation } from '../world/world.ts';
 import { Log } from './index.ts';
 
 /** A log with a disk that completes one operation per `step`. */
-class Machine {
+class LogHarness {
   readonly disk: SimulatedDisk;
   readonly log: Log;
   readonly completedOperations: DiskOperation[] = [];
   readonly #queue: { token: number; operation: DiskOperation }[] = [];
-  #token = 0;
+  #lastToken = 0;
 
   constructor(disk: SimulatedDisk, segmentBytes = 400, reusesMemory = false) {
     this.disk = disk;
@@ -21,9 +21,9 @@ class Machine {
       reusesMemory,
       segmentBytes,
       submit: (operation) => {
-        this.#token += 1;
-        this.#queue.push({ token: this.#token, operation });
-        return this.#token;
+        this.#lastToken += 1;
+        this.#queue.push({ token: this.#lastToken, operation });
+        return this.#lastToken;
       },
     });
   }
@@ -38,13 +38,13 @@ class Machine {
     expect(this.log.onDisk(token, this.disk.execute(operation))).toBe(true);
   }
 
-  run(): void {
+  runUntilIdle(): void {
     while (!this.isIdle) this.step();
   }
 
   open(): Recovered {
     this.log.open();
-    this.run();
+    this.runUntilIdle();
     if (this.log.failure !== null) throw this.log.failure;
     expect(this.log.state).toBe('open');
     return defined(this.log.recovered ?? undefined, 'an open log has recovered');
@@ -52,7 +52,7 @@ class Machine {
 
   write(mark: number, ...records: LogRecord[]): void {
     this.log.write(records, mark);
-    this.run();
+    this.runUntilIdle();
     expect(this.log.persisted).toBe(mark);
   }
 }
@@ -73,15 +73,15 @@ function clone(disk: SimulatedDisk): SimulatedDisk {
   return copy;
 }
 
-function files(disk: SimulatedDisk): string[] {
+function listFiles(disk: SimulatedDisk): string[] {
   const result = disk.execute({ type: 'list' });
   return result.type === 'names' ? [...result.names] : [];
 }
 
 function reopen(disk: SimulatedDisk): { recovered: Recovered | null; code: string; message: string } {
-  const machine = new Machine(disk);
+  const machine = new LogHarness(disk);
   machine.log.open();
-  machine.run();
+  machine.runUntilIdle();
   const failure = machine.log.failure;
   return { recovered: machine.log.recovered, code: failure?.code ?? '', message: failure?.message ?? '' };
 }
@@ -95,22 +95,22 @@ const loseUnsynced = (): number => 0;
 
 describe('a log', () => {
   it('returns everything that was written, and counts its boots (L1)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     expect(machine.open()).toMatchObject({ boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, entries: [] });
     machine.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
     machine.write(9, { type: 'registered' }, entry(1, 7), entry(2, 7));
     machine.disk.crash(loseUnsynced);
-    const reopened = new Machine(machine.disk).open();
+    const reopened = new LogHarness(machine.disk).open();
     expect(reopened).toMatchObject({ boot: 2, term: 7, votedFor: 2, registered: true });
     expect(reopened.directories).toEqual(new Map([[2, 99]]));
     expect(reopened.entries).toEqual([entry(1, 7), entry(2, 7)].map((each) => each.type === 'entry' && each.entry));
     machine.disk.crash(loseUnsynced);
-    expect(new Machine(machine.disk).open().boot).toBe(3);
+    expect(new LogHarness(machine.disk).open().boot).toBe(3);
   });
 
   it('writes the same file when it reuses its batch buffer, even after an oversized batch', () => {
     const [withOwnBuffer, withReusedBuffer] = [false, true].map((reusesMemory) => {
-      const machine = new Machine(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
+      const machine = new LogHarness(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
       machine.open();
       [300, 20, 5_000_000, 70_000, 20].forEach((size, i) => {
         machine.write(i + 1, entry(i + 1, 1, size));
@@ -122,7 +122,7 @@ describe('a log', () => {
   });
 
   it('writes a batch with one append and one sync, and reports it as persisted only after the sync (L2)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.completedOperations.length = 0;
     machine.log.write([entry(1), entry(2), entry(3)], 5);
@@ -135,11 +135,11 @@ describe('a log', () => {
   });
 
   it('lets a later entry replace all earlier entries at its index and above (L5)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2), entry(3), entry(4));
     machine.write(2, entry(2, 5));
-    const recovered = new Machine(machine.disk).open();
+    const recovered = new LogHarness(machine.disk).open();
     expect(recovered.entries.map((each) => [each.index, each.term])).toEqual([
       [1, 1],
       [2, 5],
@@ -151,13 +151,13 @@ describe('a log', () => {
       const entry = { index, term: ballot, origin: null, command: new Uint8Array(0) };
       return { type: 'accepted', accepted: { ballot, entry } };
     };
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, accepted(5, 1), accepted(2, 1), accepted(3, 1));
     machine.write(2, accepted(3, 4), { type: 'chosen', index: 2 });
     const ballots = ({ accepted: proposals = [] }: Recovered) =>
       proposals.map(({ entry, ballot }) => [entry.index, ballot]);
-    const recovered = new Machine(clone(machine.disk)).open();
+    const recovered = new LogHarness(clone(machine.disk)).open();
     expect(recovered.chosenIndex).toBe(2);
     expect(ballots(recovered)).toEqual([
       [2, 1],
@@ -165,72 +165,74 @@ describe('a log', () => {
       [5, 1],
     ]);
     machine.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
-    expect(ballots(new Machine(machine.disk).open())).toEqual([[5, 1]]);
+    expect(ballots(new LogHarness(machine.disk).open())).toEqual([[5, 1]]);
   });
 
   it('drops the entries that a snapshot covers, or all entries if they conflict with it (L6)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2), entry(3), entry(4));
     machine.write(2, { type: 'snapshot', index: 2, term: 1, file: 'a' });
-    expect(indexes(new Machine(clone(machine.disk)).open())).toEqual([3, 4]);
+    expect(indexes(new LogHarness(clone(machine.disk)).open())).toEqual([3, 4]);
     machine.write(3, { type: 'snapshot', index: 3, term: 9, file: 'b' });
-    const recovered = new Machine(machine.disk).open();
+    const recovered = new LogHarness(machine.disk).open();
     expect(recovered).toMatchObject({ snapshotIndex: 3, snapshotTerm: 9, snapshotFile: 'b', entries: [] });
   });
 
   it('ignores disk tokens that it does not own', () => {
-    expect(new Machine(new SimulatedDisk()).log.onDisk(77, { type: 'done' })).toBe(false);
+    expect(new LogHarness(new SimulatedDisk()).log.onDisk(77, { type: 'done' })).toBe(false);
   });
 });
 
 describe('a torn tail (R20)', () => {
   it('is truncated wherever the last batch ends, and nothing before it is lost (R20, L3)', () => {
-    const machine = new Machine(new SimulatedDisk(), 10_000);
+    const machine = new LogHarness(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1), entry(2));
-    const before = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    const sizeBefore = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
     machine.write(2, entry(3));
-    const after = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
-    for (let length = before; length < after; length++) {
+    const sizeAfter = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    for (let length = sizeBefore; length < sizeAfter; length++) {
       const disk = clone(machine.disk);
       disk.execute({ type: 'truncate', file: 'log-1.wal', length });
       // A torn sector leaves zeros and garbage after the last valid byte.
       if (length % 3 > 0)
         disk.execute({ type: 'append', file: 'log-1.wal', bytes: new Uint8Array(9).fill(length % 3) });
-      expect(indexes(new Machine(disk).open()), `cut at ${length}`).toEqual([1, 2]);
-      expect(indexes(new Machine(disk).open()), `cut at ${length}, next boot`).toEqual([1, 2]);
+      expect(indexes(new LogHarness(disk).open()), `cut at ${length}`).toEqual([1, 2]);
+      expect(indexes(new LogHarness(disk).open()), `cut at ${length}, next boot`).toEqual([1, 2]);
     }
   });
 
   it('does not prevent later writes from being read back (R20)', () => {
-    const machine = new Machine(new SimulatedDisk(), 10_000);
+    const machine = new LogHarness(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
     machine.disk.execute({ type: 'append', file: 'log-1.wal', bytes: new Uint8Array(100).fill(7) });
-    const second = new Machine(machine.disk, 10_000);
+    const second = new LogHarness(machine.disk, 10_000);
     second.open();
     second.write(1, entry(2));
-    expect(indexes(new Machine(machine.disk).open())).toEqual([1, 2]);
+    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1, 2]);
   });
 });
 
 describe('corruption before the last batch (R20)', () => {
   for (const segmentBytes of [300, 10_000]) {
     it(`any damaged byte before the last batch is rejected (segments of ${segmentBytes} bytes) (R20, L3)`, () => {
-      const machine = new Machine(new SimulatedDisk(), segmentBytes);
+      const machine = new LogHarness(new SimulatedDisk(), segmentBytes);
       machine.open();
       for (let i = 1; i <= 7; i++) machine.write(i, entry(i));
-      const before = new Map(files(machine.disk).map((name) => [name, machine.disk.contents(name)?.length ?? 0]));
+      const sizesBefore = new Map(
+        listFiles(machine.disk).map((name) => [name, machine.disk.contents(name)?.length ?? 0]),
+      );
       machine.write(8, entry(8));
       let rejections = 0;
-      for (const name of files(machine.disk)) {
+      for (const name of listFiles(machine.disk)) {
         const length = machine.disk.contents(name)?.length ?? 0;
         for (let offset = 0; offset < length; offset++) {
           const disk = clone(machine.disk);
           disk.corrupt(name, offset, offset % 8);
           const { recovered, code, message } = reopen(disk);
-          if (offset < (before.get(name) ?? 0)) {
+          if (offset < (sizesBefore.get(name) ?? 0)) {
             expect(code, `${name} ${offset}`).toBe('CorruptLog');
             expect(message).toMatch(/log-\d+\.wal at byte \d+ .*--replace/);
             rejections++;
@@ -245,12 +247,12 @@ describe('corruption before the last batch (R20)', () => {
   }
 
   it('a damaged tail is rejected if another segment follows, even a torn segment (R20, L4)', () => {
-    const machine = new Machine(new SimulatedDisk(), 10_000);
+    const machine = new LogHarness(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
     const length = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
     machine.disk.execute({ type: 'append', file: 'log-2.wal', bytes: new Uint8Array(5) });
-    expect(indexes(new Machine(clone(machine.disk)).open())).toEqual([1]);
+    expect(indexes(new LogHarness(clone(machine.disk)).open())).toEqual([1]);
     machine.disk.corrupt('log-1.wal', length - 1);
     expect(reopen(machine.disk).code).toBe('CorruptLog');
   });
@@ -262,7 +264,7 @@ describe('corruption before the last batch (R20)', () => {
   });
 
   it('the error names the file and the position (R20)', () => {
-    const machine = new Machine(new SimulatedDisk(), 10_000);
+    const machine = new LogHarness(new SimulatedDisk(), 10_000);
     machine.open();
     const offset = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
     machine.write(1, entry(1));
@@ -272,10 +274,10 @@ describe('corruption before the last batch (R20)', () => {
   });
 
   it('a missing segment is rejected (R20, L4)', () => {
-    const machine = new Machine(new SimulatedDisk(), 300);
+    const machine = new LogHarness(new SimulatedDisk(), 300);
     machine.open();
     for (let i = 1; i <= 12; i++) machine.write(i, entry(i));
-    const names = files(machine.disk);
+    const names = listFiles(machine.disk);
     for (const name of names.slice(0, -1)) {
       const disk = clone(machine.disk);
       disk.execute({ type: 'remove', file: name });
@@ -289,7 +291,7 @@ describe('a crash (R20)', () => {
     let removedSegments = 0;
     for (let steps = 0; steps < 60; steps++) {
       for (let seed = 0; seed < 12; seed++) {
-        const machine = new Machine(new SimulatedDisk(), 250);
+        const machine = new LogHarness(new SimulatedDisk(), 250);
         machine.open();
         let index = 0;
         for (let remaining = steps; remaining > 0; remaining--) {
@@ -309,7 +311,7 @@ describe('a crash (R20)', () => {
         const acknowledged = machine.log.persisted;
         removedSegments += machine.completedOperations.filter((each) => each.type === 'remove').length;
         machine.disk.crash(seededRandom(seed * 1000 + steps));
-        const recovered = new Machine(machine.disk, 250).open();
+        const recovered = new LogHarness(machine.disk, 250).open();
         const last = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
         expect(last, `steps ${steps} seed ${seed}`).toBeGreaterThanOrEqual(acknowledged);
         expect(indexes(recovered)[0] ?? recovered.snapshotIndex + 1).toBe(recovered.snapshotIndex + 1);
@@ -321,19 +323,19 @@ describe('a crash (R20)', () => {
   it('loses nothing if it interrupts recovery, however often that happens (R20, L7)', () => {
     for (let seed = 0; seed < 150; seed++) {
       const random = seededRandom(seed);
-      let machine = new Machine(new SimulatedDisk(), 250);
+      let machine = new LogHarness(new SimulatedDisk(), 250);
       machine.open();
       for (let i = 1; i <= 6; i++) machine.write(i, entry(i));
       machine.log.write([entry(7)], 7);
       machine.step();
       for (let crashes = 0; crashes < 4; crashes++) {
         machine.disk.crash(random);
-        machine = new Machine(machine.disk, 250);
+        machine = new LogHarness(machine.disk, 250);
         machine.log.open();
         for (let steps = random(14); steps > 0 && !machine.isIdle; steps--) machine.step();
       }
       machine.disk.crash(random);
-      const recovered = new Machine(machine.disk, 250).open();
+      const recovered = new LogHarness(machine.disk, 250).open();
       expect(indexes(recovered).slice(0, 6), `seed ${seed}`).toEqual(upTo(6));
     }
   });
@@ -344,11 +346,11 @@ describe('an I/O error (R24)', () => {
     const kinds = ['append', 'sync', 'syncDirectory', 'read', 'size', 'list'] as const;
     for (const kind of kinds) {
       const disk = new SimulatedDisk();
-      new Machine(disk).open();
-      const machine = new Machine(disk, 40);
+      new LogHarness(disk).open();
+      const machine = new LogHarness(disk, 40);
       disk.failNext(kind, 'EIO');
       machine.log.open();
-      machine.run();
+      machine.runUntilIdle();
       expect(machine.log.state, kind).toBe('failed');
       expect(machine.log.failure?.code, kind).toBe('DiskError');
       expect(machine.log.failure?.message).toContain(`${kind}`);
@@ -359,29 +361,29 @@ describe('an I/O error (R24)', () => {
   });
 
   it('a failed sync is never reported as persisted (R24)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1));
     machine.disk.failNext('sync', 'EIO');
     machine.log.write([entry(2)], 2);
-    machine.run();
+    machine.runUntilIdle();
     expect([machine.log.state, machine.log.persisted]).toEqual(['failed', 1]);
     expect(machine.log.failure?.message).toContain('sync of log-1.wal failed with EIO');
     machine.disk.crash(seededRandom(1));
-    expect(indexes(new Machine(machine.disk).open())).toEqual([1]);
+    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1]);
   });
 
   it('data dropped by a failed sync are never lost silently (R24, L8)', () => {
     let rejections = 0;
     for (let seed = 0; seed < 40; seed++) {
-      const machine = new Machine(new SimulatedDisk());
+      const machine = new LogHarness(new SimulatedDisk());
       machine.open();
       machine.write(1, entry(1));
       machine.disk.failNext('sync', 'EIO');
       machine.log.write([entry(2)], 2);
-      machine.run();
+      machine.runUntilIdle();
       // The process restarts without a power failure, so the page cache still has the bytes and the next sync succeeds.
-      const second = new Machine(machine.disk);
+      const second = new LogHarness(machine.disk);
       second.open();
       second.write(1, entry(3));
       second.disk.crash(seededRandom(seed));
@@ -393,38 +395,38 @@ describe('an I/O error (R24)', () => {
   });
 
   it('a full disk stops the log, which later reopens with every acknowledged write (R24)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1));
     machine.disk.failNext('append', 'ENOSPC');
     machine.log.write([entry(2)], 2);
-    machine.run();
+    machine.runUntilIdle();
     expect(machine.log.failure).toMatchObject({ code: 'DiskFull', message: expect.stringContaining('ENOSPC') });
-    expect(indexes(new Machine(machine.disk).open())).toEqual([1]);
+    expect(indexes(new LogHarness(machine.disk).open())).toEqual([1]);
   });
 });
 
 describe('compaction', () => {
   it('removes whole old segments and keeps votes, directories, the boot count and later entries (L9)', () => {
-    const machine = new Machine(new SimulatedDisk(), 250);
+    const machine = new LogHarness(new SimulatedDisk(), 250);
     machine.open();
     machine.write(1, { type: 'vote', term: 4, votedFor: 3 }, { type: 'directory', member: 5, directory: 55 });
     for (let i = 1; i <= 20; i++) machine.write(i + 1, entry(i, 4));
     machine.write(30, { type: 'snapshot', index: 15, term: 4, file: 'snapshot-15' });
-    const before = files(machine.disk).length;
+    const before = listFiles(machine.disk).length;
     machine.log.compact(15);
-    machine.run();
-    expect(files(machine.disk).length).toBeLessThan(before);
-    expect(files(machine.disk)).not.toContain('log-1.wal');
+    machine.runUntilIdle();
+    expect(listFiles(machine.disk).length).toBeLessThan(before);
+    expect(listFiles(machine.disk)).not.toContain('log-1.wal');
     machine.disk.crash(loseUnsynced);
-    const recovered = new Machine(machine.disk).open();
+    const recovered = new LogHarness(machine.disk).open();
     expect(recovered).toMatchObject({ boot: 2, term: 4, votedFor: 3, snapshotIndex: 15, snapshotFile: 'snapshot-15' });
     expect(recovered.directories.get(5)).toBe(55);
     expect(indexes(recovered)).toEqual([16, 17, 18, 19, 20]);
   });
 
   it('refuses to remove entries that no durable snapshot record covers (L9)', () => {
-    const machine = new Machine(new SimulatedDisk());
+    const machine = new LogHarness(new SimulatedDisk());
     machine.open();
     machine.write(1, entry(1), entry(2));
     expect(() => machine.log.compact(1)).toThrow('durable snapshot');
@@ -447,17 +449,17 @@ function runRandom(seed: number): void {
   const disk = new SimulatedDisk();
   let model = { term: 0, entries: [] as string[] };
   for (let boot = 1; boot <= 4; boot++) {
-    const machine = new Machine(disk, 200 + random(400));
+    const machine = new LogHarness(disk, 200 + random(400));
     const recovered = machine.open();
     expect(recovered.boot, replayHint).toBe(boot);
     expect(formatState(recovered.term, recovered.entries), replayHint).toBe(JSON.stringify(model));
     const states = [model];
-    let pending = 0;
+    let pendingMark = 0;
     for (let mark = 1; mark <= 8; mark++) {
       const { records, next } = randomBatch(defined(states.at(-1), 'a state'), random);
       machine.log.write(records, mark);
       states.push(next);
-      pending = mark;
+      pendingMark = mark;
       const steps = mark === 8 || random(10) === 0 ? random(6) : 100;
       for (let i = 0; i < steps && !machine.isIdle; i++) machine.step();
       if (machine.log.busy) break;
@@ -465,9 +467,9 @@ function runRandom(seed: number): void {
     const persisted = machine.log.persisted;
     disk.crash(random);
     // Recovery must yield the state after the last persisted batch, or after the batch that was in flight.
-    const after = new Machine(clone(disk)).open();
+    const after = new LogHarness(clone(disk)).open();
     const recoveredState = formatState(after.term, after.entries);
-    const allowed = states.slice(persisted, pending + 1).map((state) => JSON.stringify(state));
+    const allowed = states.slice(persisted, pendingMark + 1).map((state) => JSON.stringify(state));
     expect(allowed, replayHint).toContain(recoveredState);
     model = JSON.parse(recoveredState) as typeof model;
   }
@@ -483,9 +485,9 @@ function randomBatch(
 ): { records: LogRecord[]; next: typeof state } {
   const term = state.term + (random(3) === 0 ? 1 : 0);
   const records: LogRecord[] = [{ type: 'vote', term, votedFor: 1 }];
-  const keep = random(4) === 0 ? random(state.entries.length + 1) : state.entries.length;
-  const entries = state.entries.slice(0, keep);
-  const count = keep < state.entries.length ? 1 + random(3) : random(4);
+  const keepCount = random(4) === 0 ? random(state.entries.length + 1) : state.entries.length;
+  const entries = state.entries.slice(0, keepCount);
+  const count = keepCount < state.entries.length ? 1 + random(3) : random(4);
   for (let i = 0; i < count; i++) {
     const size = random(8) === 0 ? 1500 : random(80);
     records.push(entry(entries.length + 1, term, size));
@@ -504,7 +506,7 @@ describe('a saved log', () => {
         return token;
       };
       const disk = new SimulatedDisk();
-      new Machine(disk, 250).open();
+      new LogHarness(disk, 250).open();
       let log = new Log({ submit, segmentBytes: 250 });
       log.open();
       let mark = 0;
@@ -524,7 +526,7 @@ describe('a saved log', () => {
         expect(log.onDisk(next.token, disk.execute(next.operation))).toBe(true);
       }
       expect(log.recovered?.boot).toBe(2);
-      expect(indexes(new Machine(disk).open()).slice(0, log.persisted)).toEqual(upTo(log.persisted));
+      expect(indexes(new LogHarness(disk).open()).slice(0, log.persisted)).toEqual(upTo(log.persisted));
     }
   });
 });

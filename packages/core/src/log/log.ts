@@ -9,11 +9,11 @@ import { assert, defined, unreachable } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
-  archivePart,
+  archiveObject,
   bytes,
-  converted,
+  convertingCodec,
   list,
   oneOf,
   orNull,
@@ -48,8 +48,8 @@ export const REPLACE_MEMBER_ADVICE =
   'A member of a single-member or PBFT cluster ' +
   'cannot be replaced: create a new cluster from a backup with "polder snapshot restore".';
 
-const SEGMENT_BYTES = 16 * 1024 * 1024;
-const READ_BYTES = 4 * 1024 * 1024;
+const DEFAULT_SEGMENT_BYTES = 16 * 1024 * 1024;
+const READ_CHUNK_BYTES = 4 * 1024 * 1024;
 /**
  * Size of the reusable batch buffer. Most batches need less, and the operating system commits only the pages that are
  * written.
@@ -57,7 +57,7 @@ const READ_BYTES = 4 * 1024 * 1024;
 const BATCH_BUFFER_BYTES = 4 * 1024 * 1024;
 const STATES = ['closed', 'opening', 'open', 'failed'] as const;
 /** What the main queue is currently doing. */
-const PURPOSES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
+const ACTIVITIES = ['idle', 'list', 'size', 'read', 'repair', 'boot', 'write'] as const;
 
 export interface LogOptions {
   /**
@@ -79,20 +79,20 @@ export interface LogOptions {
 }
 
 /** Encodes a failure as its code and message. Both are empty if there is no failure. */
-const FAILURE = converted<PolderError | null, [string, string]>(
+const FAILURE = convertingCodec<PolderError | null, [string, string]>(
   pair(string, string),
   (failure) => [failure?.code ?? '', failure?.message ?? ''],
   ([code, message]) => (code === '' ? null : new PolderError(code, message)),
 );
 
 /** The owner passes each disk result to `onDisk`, and writes the next batch only when the log is not `busy`. */
-export class Log extends Archived {
+export class Log extends Archivable {
   readonly #segmentBytes: number;
-  readonly #advice: string;
+  readonly #recoveryAdvice: string;
   readonly #mainQueue: DiskQueue;
   readonly #removalQueue: DiskQueue;
   #state: (typeof STATES)[number] = 'closed';
-  #purpose: (typeof PURPOSES)[number] = 'idle';
+  #activity: (typeof ACTIVITIES)[number] = 'idle';
   #failure: PolderError | null = null;
   #recovered: Recovered | null = null;
   readonly #hardState = new HardState();
@@ -100,7 +100,7 @@ export class Log extends Archived {
   #segments: Segment[] = [];
   /** The new segment that the current batch starts, or null if it appends to the last one. */
   #pendingSegment: Segment | null = null;
-  #ordinal = 0;
+  #lastBatchOrdinal = 0;
   #persistedMark: Mark = 0;
   #pendingMark: Mark = 0;
   #durableSnapshotIndex = 0;
@@ -110,14 +110,14 @@ export class Log extends Archived {
   readonly #rules: LogRules;
   #recovery: Recovery;
   #unreadSegments: number[] = [];
-  #buffer: Uint8Array = new Uint8Array(0);
+  #readBuffer: Uint8Array = new Uint8Array(0);
   #bytesRead = 0;
 
   constructor(options: LogOptions) {
     super();
-    this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
+    this.#segmentBytes = options.segmentBytes ?? DEFAULT_SEGMENT_BYTES;
     assert(this.#segmentBytes > 0 && this.#segmentBytes <= MAX_SEGMENT_BYTES / 2, 'segmentBytes out of range');
-    this.#advice = options.advice ?? REPLACE_MEMBER_ADVICE;
+    this.#recoveryAdvice = options.advice ?? REPLACE_MEMBER_ADVICE;
     this.#batchBuffer = options.reusesMemory === true ? new ByteWriter(BATCH_BUFFER_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
     this.#recovery = new Recovery(this.#rules);
@@ -208,35 +208,35 @@ export class Log extends Archived {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#mainQueue);
-    archivePart(field, this.#removalQueue);
+    archiveObject(field, this.#mainQueue);
+    archiveObject(field, this.#removalQueue);
     this.#state = field(oneOf(STATES), this.#state);
-    this.#purpose = field(oneOf(PURPOSES), this.#purpose);
+    this.#activity = field(oneOf(ACTIVITIES), this.#activity);
     this.#failure = field(FAILURE, this.#failure);
-    archivePart(field, this.#hardState);
+    archiveObject(field, this.#hardState);
     this.#segments = field(list(SEGMENT), this.#segments);
     this.#pendingSegment = field(orNull(SEGMENT), this.#pendingSegment);
-    this.#ordinal = field(varint, this.#ordinal);
+    this.#lastBatchOrdinal = field(varint, this.#lastBatchOrdinal);
     this.#persistedMark = field(varint, this.#persistedMark);
     this.#pendingMark = field(varint, this.#pendingMark);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
-    archivePart(field, this.#recovery);
+    archiveObject(field, this.#recovery);
     this.#unreadSegments = field(list(varint), this.#unreadSegments);
-    this.#buffer = field(bytes, this.#buffer);
+    this.#readBuffer = field(bytes, this.#readBuffer);
     this.#bytesRead = field(varint, this.#bytesRead);
     const boot = field(varint, this.#recovered?.boot ?? 0);
     if (boot > 0) this.#recovered ??= this.#recovery.finish(boot);
   }
 
-  #begin(purpose: (typeof PURPOSES)[number], operations: readonly DiskOperation[]): void {
-    this.#purpose = purpose;
+  #begin(activity: (typeof ACTIVITIES)[number], operations: readonly DiskOperation[]): void {
+    this.#activity = activity;
     this.#mainQueue.start(operations);
   }
 
   #onMainQueueDone(result: DiskResult): void {
-    const purpose = this.#purpose;
-    switch (purpose) {
+    const activity = this.#activity;
+    switch (activity) {
       case 'list':
         assert(result.type === 'names', 'a list operation returns names');
         return this.#onListed(result.names);
@@ -255,7 +255,7 @@ export class Log extends Archived {
       case 'idle':
         throw new PolderError('DiskError', 'The disk reported a result although the log had no operation in progress.');
       default:
-        return unreachable(purpose);
+        return unreachable(activity);
     }
   }
 
@@ -283,31 +283,31 @@ export class Log extends Archived {
     const number = defined(this.#unreadSegments[0], 'a segment is being read');
     if (sizeBytes > MAX_SEGMENT_BYTES)
       return this.#fail(corruptLogError(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
-    this.#buffer = new Uint8Array(sizeBytes);
+    this.#readBuffer = new Uint8Array(sizeBytes);
     this.#bytesRead = 0;
     this.#readMore(number);
   }
 
   #readMore(number: number): void {
-    const length = Math.min(READ_BYTES, this.#buffer.length - this.#bytesRead);
+    const length = Math.min(READ_CHUNK_BYTES, this.#readBuffer.length - this.#bytesRead);
     if (length === 0) return this.#recoverSegment(number);
     this.#begin('read', [{ type: 'read', file: segmentName(number), offset: this.#bytesRead, length }]);
   }
 
   #onRead(bytes: Uint8Array): void {
     const number = defined(this.#unreadSegments[0], 'a segment is being read');
-    if (bytes.length === 0 || bytes.length > this.#buffer.length - this.#bytesRead) {
+    if (bytes.length === 0 || bytes.length > this.#readBuffer.length - this.#bytesRead) {
       const operation: DiskOperation = { type: 'read', file: segmentName(number), offset: this.#bytesRead, length: 0 };
       return this.#fail(diskError(operation, 'EIO', 'the file changed its length while it was read'));
     }
-    this.#buffer.set(bytes, this.#bytesRead);
+    this.#readBuffer.set(bytes, this.#bytesRead);
     this.#bytesRead += bytes.length;
     this.#readMore(number);
   }
 
   #recoverSegment(number: number): void {
-    const bytes = this.#buffer;
-    this.#buffer = new Uint8Array(0);
+    const bytes = this.#readBuffer;
+    this.#readBuffer = new Uint8Array(0);
     this.#unreadSegments.shift();
     if (this.#tryOrFail(() => this.#recovery.addSegment(number, bytes, this.#unreadSegments.length === 0)))
       this.#readNext();
@@ -320,7 +320,7 @@ export class Log extends Archived {
     // Copy the hard state, so that later writes do not alter the recovered state.
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
-    this.#ordinal = recovery.ordinal;
+    this.#lastBatchOrdinal = recovery.lastOrdinal;
     const operations: DiskOperation[] = [];
     const repair = recovery.repair;
     if (repair.type === 'drop') {
@@ -358,7 +358,7 @@ export class Log extends Archived {
   }
 
   #finishBatch(): void {
-    this.#purpose = 'idle';
+    this.#activity = 'idle';
     // Older segments may be removed from now on, because the new one has the hard state and is durable.
     if (this.#pendingSegment !== null) this.#segments.push(this.#pendingSegment);
     this.#pendingSegment = null;
@@ -383,8 +383,8 @@ export class Log extends Archived {
       segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
     }
     const position = { segment: segment.number, offset: segment.sizeBytes };
-    this.#ordinal += 1;
-    const header = { ...position, ordinal: this.#ordinal, mark, synced: position };
+    this.#lastBatchOrdinal += 1;
+    const header = { ...position, ordinal: this.#lastBatchOrdinal, writeSequence: mark, synced: position };
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };
@@ -409,8 +409,14 @@ export class Log extends Archived {
   #newSegment(number: number, synced: Position): { segment: Segment; bytes: Uint8Array } {
     const writer = new ByteWriter();
     writer.raw(encodeSegmentHeader(number));
-    this.#ordinal += 1;
-    const header = { segment: number, offset: SEGMENT_HEADER_BYTES, ordinal: this.#ordinal, mark: 0, synced };
+    this.#lastBatchOrdinal += 1;
+    const header = {
+      segment: number,
+      offset: SEGMENT_HEADER_BYTES,
+      ordinal: this.#lastBatchOrdinal,
+      writeSequence: 0,
+      synced,
+    };
     writer.raw(encodeBatch(header, (payloadWriter) => this.#hardState.save(payloadWriter)));
     return { segment: { number, sizeBytes: writer.length, lastIndex: 0 }, bytes: writer.finish() };
   }
@@ -447,9 +453,9 @@ export class Log extends Archived {
     assert(this.#state !== 'failed' && this.#failure === null, 'a log fails once');
     this.#state = 'failed';
     const isDamaged = error.code === 'CorruptLog';
-    this.#failure = isDamaged ? new PolderError(error.code, `${error.message} ${this.#advice}`) : error;
-    this.#mainQueue.stop();
-    this.#removalQueue.stop();
+    this.#failure = isDamaged ? new PolderError(error.code, `${error.message} ${this.#recoveryAdvice}`) : error;
+    this.#mainQueue.cancelUnsubmitted();
+    this.#removalQueue.cancelUnsubmitted();
   }
 }
 

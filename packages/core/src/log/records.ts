@@ -2,7 +2,7 @@
 import { unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, bool, messages, sortedMap, string, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, bool, messages, sortedMap, string, varint } from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec, readEntry, writeEntry } from '../consensus/entry-codec.ts';
 import type { Codec, LogRecord } from '../consensus/replica.ts';
 
@@ -11,9 +11,9 @@ export type StoredRecord = LogRecord | { readonly type: 'boot'; readonly boot: n
 
 /** A record's type tag is its position in this list, counted from 1. */
 const TYPES = ['vote', 'entry', 'snapshot', 'directory', 'registered', 'boot', 'accepted', 'chosen'] as const;
-const ENTRY = 1 + TYPES.indexOf('entry');
+const ENTRY_TAG = 1 + TYPES.indexOf('entry');
 
-const RECORDS = messages<StoredRecord>(
+const RECORD_CODEC = messages<StoredRecord>(
   TYPES,
   {
     vote: { term: varint, votedFor: varint },
@@ -32,15 +32,15 @@ const RECORDS = messages<StoredRecord>(
 // longer.
 
 export function writeRecord(writer: ByteWriter, record: StoredRecord): void {
-  if (record.type !== 'entry') return RECORDS.encode(writer, record);
-  writer.u8(ENTRY);
+  if (record.type !== 'entry') return RECORD_CODEC.encode(writer, record);
+  writer.u8(ENTRY_TAG);
   writeEntry(writer, record.entry);
 }
 
 /** Reads a record. Throws `MalformedBytes`. */
 export function readRecord(reader: ByteReader): StoredRecord {
   const tag = reader.u8();
-  return tag === ENTRY ? { type: 'entry', entry: readEntry(reader) } : RECORDS.decodeRest(tag, reader);
+  return tag === ENTRY_TAG ? { type: 'entry', entry: readEntry(reader) } : RECORD_CODEC.decodeRest(tag, reader);
 }
 
 /** Encodes a replica's records, and rejects boot records. */
@@ -63,7 +63,7 @@ export function entryIndex(record: StoredRecord): number {
  * The hard state: everything in the log except entries. Each segment starts with a copy, so that older segments can be
  * removed.
  */
-export class HardState extends Archived {
+export class HardState extends Archivable {
   boot = 0;
   term = 0;
   votedFor = 0;
@@ -71,7 +71,7 @@ export class HardState extends Archived {
   snapshotTerm = 0;
   snapshotFile = '';
   /** Whether the member may vote, because enough peers have recorded the ID of its data directory. */
-  registered = false;
+  isRegistered = false;
   /** The ID of each member's data directory, by member ID. */
   directories = new Map<number, number>();
 
@@ -90,7 +90,7 @@ export class HardState extends Archived {
         this.directories.set(record.member, record.directory);
         return;
       case 'registered':
-        this.registered = true;
+        this.isRegistered = true;
         return;
       case 'boot':
         this.boot = record.boot;
@@ -117,7 +117,7 @@ export class HardState extends Archived {
     this.snapshotIndex = field(varint, this.snapshotIndex);
     this.snapshotTerm = field(varint, this.snapshotTerm);
     this.snapshotFile = field(string, this.snapshotFile);
-    this.registered = field(bool, this.registered);
+    this.isRegistered = field(bool, this.isRegistered);
     this.directories = field(sortedMap(varint), this.directories);
   }
 }

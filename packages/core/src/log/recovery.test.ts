@@ -38,7 +38,7 @@ class SegmentBuilder {
   }
 
   #append(writePayload: Parameters<typeof encodeBatch>[1], synced: Position): void {
-    const batch = encodeBatch({ ...this.#end, ordinal: ++this.ordinal, mark: 0, synced }, writePayload);
+    const batch = encodeBatch({ ...this.#end, ordinal: ++this.ordinal, writeSequence: 0, synced }, writePayload);
     this.bytes = Uint8Array.from([...this.bytes, ...batch]);
   }
 }

@@ -3,7 +3,7 @@
 import { assert, defined } from '../base/assert.ts';
 import { ByteReader, equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, list, oneOf, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, list, oneOf, record, varint } from '../consensus/codecs.ts';
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
 import type { Accepted, Entry, Recovered } from '../consensus/replica.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
@@ -39,15 +39,15 @@ interface Repair {
 
 const REPAIR = record<Repair>({ type: oneOf(['none', 'cut', 'drop']), segment: varint, offset: varint });
 
-export class Recovery extends Archived {
+export class Recovery extends Archivable {
   readonly hardState = new HardState();
   segments: Segment[] = [];
-  ordinal = 0;
+  lastOrdinal = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0 };
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
-  #accepted = new Map<number, Accepted>();
+  #acceptedByIndex = new Map<number, Accepted>();
   #chosenIndex = 0;
 
   constructor(rules: LogRules) {
@@ -57,14 +57,14 @@ export class Recovery extends Archived {
 
   /** Adds the next segment. Throws `CorruptLog` or `UnknownFormat`. */
   addSegment(number: number, bytes: Uint8Array, isLast: boolean): void {
-    const header = checkSegmentHeader(bytes, number);
-    if (header === 'version') {
+    const headerStatus = checkSegmentHeader(bytes, number);
+    if (headerStatus === 'version') {
       const message = `${segmentName(number)} was written by another version of Polder. Run that version.`;
       throw new PolderError('UnknownFormat', message);
     }
-    const first = header === 'good' ? readBatch(bytes, number, SEGMENT_HEADER_BYTES, this.#rules) : null;
+    const first = headerStatus === 'good' ? readBatch(bytes, number, SEGMENT_HEADER_BYTES, this.#rules) : null;
     if (first === null) {
-      this.#handleInvalidBytes(number, bytes, header === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
+      this.#handleInvalidBytes(number, bytes, headerStatus === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
       return;
     }
     this.#addFirstBatch(first);
@@ -105,13 +105,13 @@ export class Recovery extends Archived {
       accepted: this.#acceptedInOrder().filter(({ entry }) => entry.index > state.snapshotIndex),
       chosenIndex: this.#chosenIndex,
       directories: new Map(state.directories),
-      registered: state.registered,
+      registered: state.isRegistered,
     };
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.hardState);
-    this.ordinal = field(varint, this.ordinal);
+    archiveObject(field, this.hardState);
+    this.lastOrdinal = field(varint, this.lastOrdinal);
     this.repair = field(REPAIR, this.repair);
     this.segments = field(list(SEGMENT), this.segments);
     this.#entries = field(list(entryCodec), this.#entries);
@@ -120,11 +120,11 @@ export class Recovery extends Archived {
   }
 
   #addAccepted(accepted: Accepted): void {
-    this.#accepted.set(accepted.entry.index, accepted);
+    this.#acceptedByIndex.set(accepted.entry.index, accepted);
   }
 
   #acceptedInOrder(): Accepted[] {
-    return [...this.#accepted.values()].sort((a, b) => a.entry.index - b.entry.index);
+    return [...this.#acceptedByIndex.values()].sort((a, b) => a.entry.index - b.entry.index);
   }
 
   /**
@@ -157,7 +157,7 @@ export class Recovery extends Archived {
   #addFirstBatch(batch: Batch): void {
     const previous = this.segments.at(-1);
     if (previous === undefined) {
-      this.ordinal = batch.ordinal - 1;
+      this.lastOrdinal = batch.ordinal - 1;
       this.#decode(batch, () => this.hardState.load(new ByteReader(batch.payload)));
     } else {
       if (batch.synced.segment !== previous.number || batch.synced.offset !== previous.sizeBytes) {
@@ -175,11 +175,11 @@ export class Recovery extends Archived {
         );
       }
     }
-    this.#advance(batch);
+    this.#advanceOrdinal(batch);
   }
 
   #addBatch(batch: Batch, segment: Segment): void {
-    this.#advance(batch);
+    this.#advanceOrdinal(batch);
     this.#decode(batch, () => {
       const reader = new ByteReader(batch.payload);
       while (reader.remaining > 0) {
@@ -199,15 +199,15 @@ export class Recovery extends Archived {
     });
   }
 
-  #advance(batch: Batch): void {
-    if (batch.ordinal !== this.ordinal + 1) {
+  #advanceOrdinal(batch: Batch): void {
+    if (batch.ordinal !== this.lastOrdinal + 1) {
       throw corruptLogError(
         batch.segment,
         batch.offset,
-        `holds batch ${batch.ordinal} where ${this.ordinal + 1} was expected`,
+        `holds batch ${batch.ordinal} where ${this.lastOrdinal + 1} was expected`,
       );
     }
-    this.ordinal = batch.ordinal;
+    this.lastOrdinal = batch.ordinal;
   }
 
   #addEntry(entry: Entry, batch: Batch): void {

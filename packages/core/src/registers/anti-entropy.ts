@@ -6,11 +6,11 @@
 import { defined } from '../base/assert.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
-  archivePart,
+  archiveObject,
   bool,
-  converted,
+  convertingCodec,
   json,
   list,
   map,
@@ -21,7 +21,7 @@ import {
   varint,
   varintOr,
 } from '../consensus/codecs.ts';
-import { blockingCount } from '../consensus/epochs.ts';
+import { minBlockingSetSize } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import type { Cursor, Participation, RegisterMessage } from './message.ts';
 import { COLLECTED_TOMBSTONE, type CollectedTombstone, formatDot } from './record.ts';
@@ -66,7 +66,7 @@ interface Peer {
   candidate: { readonly directory: number; readonly proof: number };
 }
 
-const PEER = converted<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
+const PEER = convertingCodec<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
   pair(json(), orNull(VECTOR_CLOCK)),
   ({ seen, ...peer }) => [peer, seen],
   ([peer, seen]) => ({ ...peer, seen }),
@@ -77,14 +77,17 @@ const PEER = converted<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
  * garbage-collected.
  */
 interface PendingCollection {
-  readonly target: VectorClock;
+  readonly targetVector: VectorClock;
   readonly tombstones: readonly CollectedTombstone[];
 }
 
-const PENDING_COLLECTION = record<PendingCollection>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED_TOMBSTONE) });
+const PENDING_COLLECTION = record<PendingCollection>({
+  targetVector: VECTOR_CLOCK,
+  tombstones: list(COLLECTED_TOMBSTONE),
+});
 
 /** Call `onMembershipChanged` after every membership change, and after starting in an epoch above 0. */
-export class AntiEntropy extends Archived {
+export class AntiEntropy extends Archivable {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #peers: Map<number, Peer>;
@@ -211,8 +214,8 @@ export class AntiEntropy extends Archived {
     if (dot !== null) this.#context.send(to, { type: 'pushed', ...dot });
   }
 
-  onPushed(from: number, origin: string, sequence: number): void {
-    this.#hints.onPushed(from, { origin, sequence });
+  onPushAck(from: number, origin: string, sequence: number): void {
+    this.#hints.onPushAck(from, { origin, sequence });
   }
 
   // ── pulling missed writes ─────────────────────────────────────────────────────────────────────────────────
@@ -234,7 +237,7 @@ export class AntiEntropy extends Archived {
   onPull(from: number, { seen, bindings, cursor, wallMs, joined }: Extract<RegisterMessage, { type: 'pull' }>): void {
     const { store, limits, now } = this.#context;
     this.#context.checkOwnWrites(seen);
-    const peer = this.#recordResponse(from);
+    const peer = this.#recordContact(from);
     peer.seen = this.#hasSameBindings(bindings) ? seen : null;
     peer.joined = joined;
     this.#hints.onPeerVector(from, seen);
@@ -243,7 +246,7 @@ export class AntiEntropy extends Archived {
     this.#context.send(from, {
       type: 'delta',
       from: cursor,
-      next: { life: feedId, at: page.next },
+      next: { life: feedId, at: page.nextPosition },
       versions: page.versions,
       vector: page.isLast ? store.vector : null,
       collected: store.collectedThrough,
@@ -255,7 +258,7 @@ export class AntiEntropy extends Archived {
 
   onDelta(from: number, delta: Extract<RegisterMessage, { type: 'delta' }>): void {
     const { store, now } = this.#context;
-    const peer = this.#recordResponse(from);
+    const peer = this.#recordContact(from);
     peer.joined = delta.joined;
     this.#context.clockSkew.onResponse(from, delta.askedMs, delta.wallMs, now);
     if (peer.cursor.life !== delta.from.life || peer.cursor.at !== delta.from.at) return;
@@ -277,7 +280,7 @@ export class AntiEntropy extends Archived {
     this.#maybeJoin();
   }
 
-  #recordResponse(id: number): Peer {
+  #recordContact(id: number): Peer {
     const peer = this.#peer(id);
     peer.heardUs = this.#context.now.monotonicUs;
     return peer;
@@ -356,7 +359,7 @@ export class AntiEntropy extends Archived {
   }
 
   onJoinAcknowledged(from: number, participation: Participation): void {
-    const peer = this.#recordResponse(from);
+    const peer = this.#recordContact(from);
     peer.joined = participation;
     if (peer.bound) return;
     peer.bound = true;
@@ -389,16 +392,16 @@ export class AntiEntropy extends Archived {
     };
     const count = (ids: readonly number[], participations: readonly Participation[]): number =>
       ids.filter((id) => participations.includes(getParticipation(id))).length;
-    if (count(voters, ['now']) >= blockingCount(voters)) return true;
+    if (count(voters, ['now']) >= minBlockingSetSize(voters)) return true;
     const completeSources = count(before, ['now', 'before']);
     // This member may have had an earlier directory, now lost, that counted in quorums in this epoch.
     const isReplaced = !store.hasEverJoined && voters.includes(member);
     const hasFetchedFromCurrentVoters =
-      !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
+      !isReplaced || count(voters, ['now', 'before', 'earlier']) >= minBlockingSetSize(voters);
     if (
       hasFetchedFromCurrentVoters &&
       completeSources > 0 &&
-      completeSources + count(before, ['earlier']) >= blockingCount(before)
+      completeSources + count(before, ['earlier']) >= minBlockingSetSize(before)
     )
       return true;
     // Too few members have joined, and they may have lost versions too, so fetch from all peers.
@@ -442,8 +445,8 @@ export class AntiEntropy extends Archived {
     if (bounds === null) return;
     if (this.#pendingCollection === null) {
       const tombstones = store.collectableTombstones(bounds.seenByAll);
-      if (tombstones.length > 0) this.#pendingCollection = { tombstones, target: bounds.seenByAny };
-    } else if (dominatesOrEquals(bounds.seenByAll, this.#pendingCollection.target)) {
+      if (tombstones.length > 0) this.#pendingCollection = { tombstones, targetVector: bounds.seenByAny };
+    } else if (dominatesOrEquals(bounds.seenByAll, this.#pendingCollection.targetVector)) {
       const { tombstones } = this.#pendingCollection;
       this.#pendingCollection = null;
       this.#removeTombstones(tombstones);
@@ -457,7 +460,7 @@ export class AntiEntropy extends Archived {
 
   archive(field: Archive): void {
     this.#peers = field(map(varint, PEER), this.#peers);
-    archivePart(field, this.#hints);
+    archiveObject(field, this.#hints);
     this.#lastNonce = field(varint, this.#lastNonce);
     this.#isJoining = field(bool, this.#isJoining);
     this.#pendingCollection = field(orNull(PENDING_COLLECTION), this.#pendingCollection);
@@ -469,9 +472,9 @@ export class AntiEntropy extends Archived {
  * its tail yields the same boot number again. A peer would then resume at its old position, and treat versions that it
  * never received as seen.
  */
-function computeFeedId({ boot, startedMs, store }: RegistersContext): number {
+function computeFeedId({ boot, startWallMs, store }: RegistersContext): number {
   return (
-    ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startedMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS +
+    ((boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startWallMs % START_TIME_MODULUS_MS)) * MAX_FEED_EPOCHS +
     store.feedEpoch
   );
 }
@@ -492,7 +495,7 @@ function newPeer(): Peer {
 }
 
 /** Maximum number of versions retransmitted to one peer at a time. */
-const BATCH_VERSIONS = 16;
+const MAX_RETRANSMIT_BATCH = 16;
 
 interface Hint {
   readonly version: Version;
@@ -503,7 +506,7 @@ interface Hint {
 const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
 
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
-class Hints extends Archived {
+class Hints extends Archivable {
   readonly #context: RegistersContext;
   /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
   #hints = new Map<number, Map<string, Hint>>();
@@ -553,7 +556,7 @@ class Hints extends Archived {
     if (this.deadlineUs() > now.monotonicUs) return;
     this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     for (const [peer, hints] of this.#hints) {
-      let remaining = BATCH_VERSIONS;
+      let remaining = MAX_RETRANSMIT_BATCH;
       for (const hint of hints.values()) {
         if (remaining-- === 0) break;
         this.#retransmit(peer, hint);
@@ -569,7 +572,7 @@ class Hints extends Archived {
     this.#context.send(peer, { type: 'push', version: hint.version });
   }
 
-  onPushed(peer: number, dot: Dot): void {
+  onPushAck(peer: number, dot: Dot): void {
     const hints = this.#hints.get(peer);
     const hint = hints?.get(formatDot({ dot }));
     if (hint !== undefined) this.#onDelivered(hints, hint);

@@ -9,7 +9,7 @@ import { encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
-import { type Archive, Archived, json, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, json, varint } from '../consensus/codecs.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
 import type { RangeSum, RegisterMessage, TimeRange } from './message.ts';
 import { COLLECTED_TOMBSTONE } from './record.ts';
@@ -21,7 +21,7 @@ const MAX_LEAF_VERSIONS = 16;
 /** Number of parts into which a range is divided. */
 const FANOUT = 8;
 
-export class Audit extends Archived {
+export class Audit extends Archivable {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #nextAuditUs = 0;
@@ -45,19 +45,19 @@ export class Audit extends Archived {
     this.#nextAuditUs = now.monotonicUs + timing.auditUs;
     if (!rules.exchanges) return;
     const peer = defined(peers[this.#peerIndex++ % peers.length], 'peer index in bounds');
-    const ranges = [checksumRange(this.#currentByTag(), { from: HYBRID_TIME_ZERO, to: null })];
+    const ranges = [checksumRange(this.#sortedVersions(), { from: HYBRID_TIME_ZERO, to: null })];
     this.#context.send(peer, { type: 'audit', collected: this.#context.store.collectedThrough, ranges });
   }
 
   onAudit(from: number, { ranges, collected }: Extract<RegisterMessage, { type: 'audit' }>): void {
-    const current = this.#currentByTag();
+    const current = this.#sortedVersions();
     const subranges: RangeSum[] = [];
     for (const range of ranges.slice(0, FANOUT * FANOUT)) {
       const localSum = checksumRange(current, range);
       if (localSum.sum === range.sum && localSum.count === range.count) continue;
       const versionsInRange = current.filter(({ tag }) => isInRange(tag, range));
       if (versionsInRange.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
-        this.#sendAll(from, range, versionsInRange, true);
+        this.#sendRepairPages(from, range, versionsInRange, true);
       else subranges.push(...splitRange(versionsInRange, range).map((part) => checksumRange(versionsInRange, part)));
     }
     if (subranges.length === 0) return;
@@ -66,7 +66,7 @@ export class Audit extends Archived {
   }
 
   /** Sends `versions`, which must be sorted by tag, in pages. Each page states which part of the range it covers. */
-  #sendAll(to: number, range: TimeRange, versions: readonly Version[], wantsNewerVersions: boolean): void {
+  #sendRepairPages(to: number, range: TimeRange, versions: readonly Version[], wantsNewerVersions: boolean): void {
     const { store, limits } = this.#context;
     const send = (part: TimeRange, page: readonly Version[]): void =>
       this.#context.send(to, {
@@ -135,9 +135,9 @@ export class Audit extends Archived {
     const { store, peers } = this.#context;
     const localVersions = [store.durableVersion(key), ...store.siblings(key, false)];
     if (!localVersions.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
-    const name = JSON.stringify([key, tag]);
-    const reporters = [...new Set([...(this.#deletionReporters.get(name) ?? []), from])];
-    this.#deletionReporters.set(name, reporters);
+    const versionId = JSON.stringify([key, tag]);
+    const reporters = [...new Set([...(this.#deletionReporters.get(versionId) ?? []), from])];
+    this.#deletionReporters.set(versionId, reporters);
     if (!peers.every((peer) => reporters.includes(peer))) return;
     throw new PolderError(
       'LostEntries',
@@ -147,26 +147,26 @@ export class Audit extends Archived {
   }
 
   #sendNewerVersions(to: number, range: TimeRange, peerVersions: readonly Version[]): void {
-    const tags = new Map<string, Tag[]>();
-    for (const { key, tag } of peerVersions) tags.set(key, [...(tags.get(key) ?? []), tag]);
-    const newerVersions = this.#currentByTag().filter(({ key, tag, siblings }) => {
-      const orders = (tags.get(key) ?? []).map((other) => compareTags(tag, other));
-      return isInRange(tag, range) && orders.every((order) => (siblings === null ? order > 0 : order !== 0));
+    const peerTagsByKey = new Map<string, Tag[]>();
+    for (const { key, tag } of peerVersions) peerTagsByKey.set(key, [...(peerTagsByKey.get(key) ?? []), tag]);
+    const newerVersions = this.#sortedVersions().filter(({ key, tag, siblings }) => {
+      const comparisons = (peerTagsByKey.get(key) ?? []).map((other) => compareTags(tag, other));
+      return isInRange(tag, range) && comparisons.every((order) => (siblings === null ? order > 0 : order !== 0));
     });
-    if (newerVersions.length > 0) this.#sendAll(to, range, newerVersions, false);
+    if (newerVersions.length > 0) this.#sendRepairPages(to, range, newerVersions, false);
   }
 
   /**
    * Whether a weak version from a peer may be stored. An old one may have been deleted here, so it is accepted only if
    * the peer has collected tombstones at least as far as this member (zoo rule G13).
    */
-  #mayAccept(version: Version, collected: Tag | null): boolean {
+  #mayAccept(version: Version, peerCollectedThrough: Tag | null): boolean {
     const { store, rules } = this.#context;
     const isOld = compareTags(version.tag, store.collectedThrough) <= 0;
-    return !(isOld && rules.guardsResurrection) || compareTags(collected, store.collectedThrough) >= 0;
+    return !(isOld && rules.guardsResurrection) || compareTags(peerCollectedThrough, store.collectedThrough) >= 0;
   }
 
-  onWeak(version: Version): void {
+  onWeakWrite(version: Version): void {
     const { store, rules } = this.#context;
     if (version.dot !== null) return;
     this.#context.observeTag(version.tag);
@@ -174,7 +174,7 @@ export class Audit extends Archived {
     store.putWeak(version);
   }
 
-  #currentByTag(): Version[] {
+  #sortedVersions(): Version[] {
     const { store } = this.#context;
     return store.currentVersions().sort((a, b) => compareTags(a.tag, b.tag) || (a.key < b.key ? -1 : 1));
   }

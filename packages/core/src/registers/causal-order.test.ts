@@ -17,7 +17,7 @@ class Sessions {
 
   write(client: number, member: number, key: string, value: string, level: Level = 'causal'): Tag {
     const write = this.#cluster.write(member, key, value, level, { token: this.#getToken(client) });
-    const outcome = this.#finish(client, write);
+    const outcome = this.#awaitOutcome(client, write);
     if (outcome?.type !== 'written') throw new Error(`not written: ${this.#cluster.describeOutcome(write)}`);
     this.#record(client, 'write', key, value);
     return outcome.tag;
@@ -25,7 +25,7 @@ class Sessions {
 
   read(client: number, member: number, key: string): void {
     const read = this.#cluster.read(member, key, 'causal', { token: this.#getToken(client) });
-    expect(this.#finish(client, read)?.type).toBe('read');
+    expect(this.#awaitOutcome(client, read)?.type).toBe('read');
     this.#record(client, 'read', key, this.#cluster.describeOutcome(read));
   }
 
@@ -33,7 +33,7 @@ class Sessions {
     return this.#tokens.get(client) ?? new Uint8Array(0);
   }
 
-  #finish(client: number, request: number) {
+  #awaitOutcome(client: number, request: number) {
     this.#cluster.run(MS);
     const outcome = this.#cluster.outcomes.get(request);
     if (outcome !== undefined && 'token' in outcome && outcome.token !== null) this.#tokens.set(client, outcome.token);

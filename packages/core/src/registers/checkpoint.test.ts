@@ -14,7 +14,7 @@ const ORIGINS = [1, 2, 3].map((member) => formatOrigin(member, member * 10));
 
 interface Step {
   readonly action: 'install' | 'vector' | 'collect' | 'weak' | 'bind' | 'reload' | 'begin' | 'read';
-  readonly pick: number;
+  readonly choice: number;
   readonly sizeBytes: number;
 }
 
@@ -24,15 +24,15 @@ interface Step {
  */
 function generateVersions(randoms: readonly number[]): Version[] {
   const lastSequences = [0, 0, 0];
-  const sets = new Map<string, SiblingSet>();
+  const siblingSets = new Map<string, SiblingSet>();
   return randoms.map((random, i) => {
     const originIndex = random % 3;
-    const other = (originIndex + 1) % 3;
+    const otherIndex = (originIndex + 1) % 3;
     const origin = ORIGINS[originIndex] as string;
     lastSequences[originIndex] = (lastSequences[originIndex] ?? 0) + 1;
-    const hasDependency = random % 5 === 0 && (lastSequences[other] ?? 0) > 0;
+    const hasDependency = random % 5 === 0 && (lastSequences[otherIndex] ?? 0) > 0;
     const dependencies = hasDependency
-      ? VectorClock.from([[ORIGINS[other] as string, lastSequences[other] as number]])
+      ? VectorClock.from([[ORIGINS[otherIndex] as string, lastSequences[otherIndex] as number]])
       : VectorClock.empty;
     const tag = {
       time: { physicalMs: 1_000 + i, logical: 0 },
@@ -46,12 +46,12 @@ function generateVersions(randoms: readonly number[]): Version[] {
       return { ...version, key: `k${random % 2}`, value: random % 3 === 0 ? null : value, siblings: null };
     const key = `s${random % 2}`;
     const existing =
-      sets.get(`${key} ${random % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
+      siblingSets.get(`${key} ${random % 4 === 0 ? originIndex : 'all'}`) ?? DottedVersionVectorSet.empty<Sibling>();
     const seen = random % 3 === 0 ? existing.join() : VectorClock.empty;
     const siblings = random % 5 < 2 ? existing.discard(existing.join()) : existing.update(seen, origin, { tag, value });
     for (const scope of [originIndex, 'all']) {
-      const before = sets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
-      sets.set(`${key} ${scope}`, before.sync(siblings));
+      const before = siblingSets.get(`${key} ${scope}`) ?? DottedVersionVectorSet.empty<Sibling>();
+      siblingSets.set(`${key} ${scope}`, before.sync(siblings));
     }
     return { ...version, key, value: null, siblings };
   });
@@ -68,28 +68,28 @@ class Model {
   constructor(pendingVersions: Version[]) {
     this.#pendingVersions = pendingVersions;
     const initial = initialRecord(new Map([['k0', utf8('first')]]), () => false);
-    if (pendingVersions.length % 2 === 1 && initial !== null) this.#log(initial);
+    if (pendingVersions.length % 2 === 1 && initial !== null) this.#applyAndLog(initial);
   }
 
-  run({ action, pick, sizeBytes }: Step): void {
+  run({ action, choice, sizeBytes }: Step): void {
     switch (action) {
       case 'install': {
-        const [version] = this.#pendingVersions.splice(pick % Math.max(1, this.#pendingVersions.length), 1);
-        if (version !== undefined) this.#log({ type: 'install', versions: [version], vector: null });
+        const [version] = this.#pendingVersions.splice(choice % Math.max(1, this.#pendingVersions.length), 1);
+        if (version !== undefined) this.#applyAndLog({ type: 'install', versions: [version], vector: null });
         return;
       }
       case 'vector': {
         // A peer's vector covers all writes of an origin, so any that are missing here have been overwritten.
-        const seen = this.store.vector.tick(ORIGINS[pick % 3] as string);
-        return this.#log({ type: 'install', versions: [], vector: seen });
+        const seen = this.store.vector.tick(ORIGINS[choice % 3] as string);
+        return this.#applyAndLog({ type: 'install', versions: [], vector: seen });
       }
       case 'collect':
-        return this.#log({ type: 'collect', tombstones: this.store.collectableTombstones(this.store.vector) });
+        return this.#applyAndLog({ type: 'collect', tombstones: this.store.collectableTombstones(this.store.vector) });
       case 'bind':
-        return this.#log({ type: 'bind', member: (pick % 3) + 1, directory: pick + 1 });
+        return this.#applyAndLog({ type: 'bind', member: (choice % 3) + 1, directory: choice + 1 });
       case 'weak': {
-        const key = `k${pick % 2}`;
-        const time = { physicalMs: 1_000 + pick, logical: 1 };
+        const key = `k${choice % 2}`;
+        const time = { physicalMs: 1_000 + choice, logical: 1 };
         const tag = { time, member: 3, incarnation: 30, boot: 1 };
         this.store.putWeak({
           key,
@@ -108,31 +108,31 @@ class Model {
         return this.store.load(new ByteReader(writer.finish()));
       }
       case 'begin':
-        return this.#begin();
+        return this.#beginCheckpoint();
       case 'read':
-        if (this.store.isCheckpointing) this.#read(sizeBytes);
+        if (this.store.isCheckpointing) this.#readPiece(sizeBytes);
         return;
     }
   }
 
   finish(): void {
-    if (this.pieces.length === 0 && !this.store.isCheckpointing) this.#begin();
-    while (this.store.isCheckpointing) this.#read(1);
+    if (this.pieces.length === 0 && !this.store.isCheckpointing) this.#beginCheckpoint();
+    while (this.store.isCheckpointing) this.#readPiece(1);
   }
 
-  #begin(): void {
+  #beginCheckpoint(): void {
     this.laterRecords = [];
     this.pieces = [];
     this.stateAtStart = durableState(this.store);
     this.store.beginCheckpoint();
   }
 
-  #read(sizeBytes: number): void {
+  #readPiece(sizeBytes: number): void {
     const { isLast: _, ...piece } = this.store.readCheckpoint(sizeBytes);
     this.pieces.push(roundTrip({ type: 'checkpoint', at: 1, ...piece }));
   }
 
-  #log(record: RegisterRecord): void {
+  #applyAndLog(record: RegisterRecord): void {
     this.store.apply(record);
     this.laterRecords.push(roundTrip(record));
   }
@@ -181,7 +181,7 @@ describe('a checkpoint of the registers', () => {
       'read',
       'read',
     ),
-    pick: fc.nat(40),
+    choice: fc.nat(40),
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
@@ -223,10 +223,10 @@ describe('a checkpoint of the registers', () => {
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
     const before = durableState(model.store);
     const epoch = model.store.feedEpoch;
-    model.run({ action: 'begin', pick: 0, sizeBytes: 0 });
+    model.run({ action: 'begin', choice: 0, sizeBytes: 0 });
     for (let i = 500; model.store.isCheckpointing; i++) {
       for (let j = 0; j < 20; j++) write(i * 20 + j, `k${(i * 20 + j) % 500}`);
-      model.run({ action: 'read', pick: 0, sizeBytes: 2_000 });
+      model.run({ action: 'read', choice: 0, sizeBytes: 2_000 });
     }
     expect(model.store.feedEpoch).toBeGreaterThan(epoch);
     const sizes = model.pieces.map((piece) => encodeRegisterRecord(piece).length);
@@ -246,20 +246,20 @@ describe('the log of the registers', () => {
       const randomBelow = createSeededRandom(seed, 1);
       const disk = new SimulatedDisk();
       const acknowledged = new Map<string, number>();
-      let [written, nowMs] = [0, 1_000];
+      let [lastWriteId, nowMs] = [0, 1_000];
       for (let incarnation = 0; incarnation < 5; incarnation++) {
         const machine = new Machine(disk, () => nowMs++);
-        const first = written + 1;
+        const firstWriteId = lastWriteId + 1;
         for (let steps = 20 + randomBelow(150); steps > 0; steps--) {
           if (randomBelow(2) === 0 && machine.host.status().phase === 'running')
-            machine.write(++written, makeKey(written), String(written));
+            machine.write(++lastWriteId, makeKey(lastWriteId), String(lastWriteId));
           machine.step();
         }
         expect(machine.stopError).toBeNull();
         const status = machine.host.status();
         checkpoints += status.checkpoints;
-        removals += machine.completed.filter(({ type }) => type === 'remove').length;
-        for (let id = first; id <= written; id++)
+        removals += machine.completedOperations.filter(({ type }) => type === 'remove').length;
+        for (let id = firstWriteId; id <= lastWriteId; id++)
           if (machine.outcomes.get(id)?.type === 'written') acknowledged.set(makeKey(id), id);
         disk.crash(randomBelow);
         const restored = new Machine(new SimulatedDisk(), () => nowMs++);
@@ -281,15 +281,15 @@ describe('the log of the registers', () => {
     let nowMs = 1_000;
     const machine = new Machine(new SimulatedDisk(), () => nowMs++);
     machine.runUntilIdle();
-    let largest = 0;
+    let maxLogBytes = 0;
     for (let i = 1; i <= 3_000; i++) {
       machine.write(i, `k${i % 40}`, `value ${i}`);
       machine.runUntilIdle();
-      largest = Math.max(largest, machine.host.status().logBytes);
+      maxLogBytes = Math.max(maxLogBytes, machine.host.status().logBytes);
     }
     const stateBytes = 40 * 90;
-    expect(largest).toBeLessThan(3.5 * stateBytes);
-    const appended = machine.completed.reduce(
+    expect(maxLogBytes).toBeLessThan(3.5 * stateBytes);
+    const appended = machine.completedOperations.reduce(
       (bytes, each) => bytes + (each.type === 'append' ? each.bytes.length : 0),
       0,
     );

@@ -8,7 +8,7 @@
  * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed at
  * once.
  */
-import { type Archive, Archived, json, map, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, json, map, record, varint } from '../consensus/codecs.ts';
 import type { Moment } from './effects.ts';
 
 /** Whether this member's wall clock is trusted for tags, or else the direction of its skew. */
@@ -20,7 +20,7 @@ export interface ClockSkewOptions {
 }
 
 /** Bounds for the difference between a peer's wall clock and this member's monotonic clock. */
-interface Offsets {
+interface OffsetBounds {
   readonly minMs: number;
   readonly maxMs: number;
 }
@@ -31,12 +31,12 @@ const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
  * Measures clock skew. Call `onRequestSent` when a request is sent. The request carries the current `wallMs`, which
  * `onResponse` uses to match the response to it.
  */
-export class ClockSkewMonitor extends Archived {
+export class ClockSkewMonitor extends Archivable {
   #options: ClockSkewOptions;
   /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
   #probeSentAt = new Map<number, Moment>();
-  #offsets = new Map<number, Offsets>();
+  #offsets = new Map<number, OffsetBounds>();
 
   constructor(options: ClockSkewOptions) {
     super();
@@ -89,7 +89,7 @@ export class ClockSkewMonitor extends Archived {
 
   archive(field: Archive): void {
     this.#probeSentAt = field(map(varint, MOMENT), this.#probeSentAt);
-    this.#offsets = new Map(field(json<[number, Offsets][]>(), [...this.#offsets]));
+    this.#offsets = new Map(field(json<[number, OffsetBounds][]>(), [...this.#offsets]));
   }
 }
 

@@ -41,12 +41,12 @@ describe('a member whose wall clock differs too much from the others', () => {
 
   it('can still make strong writes, with tags derived from those of a majority (REG10, G14)', () => {
     const cluster = new RegistersCluster(3);
-    const before = cluster.write(2, 'x', 'a', 'strong');
-    cluster.runAndGetOutcome(before);
+    const firstWrite = cluster.write(2, 'x', 'a', 'strong');
+    cluster.runAndGetOutcome(firstWrite);
     cluster.member(1).wallMs += 60_000;
     const write = cluster.write(1, 'x', 'b', 'strong');
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
-    const [first, second] = [cluster.outcomes.get(before), cluster.outcomes.get(write)];
+    const [first, second] = [cluster.outcomes.get(firstWrite), cluster.outcomes.get(write)];
     if (first?.type !== 'written' || second?.type !== 'written') throw new Error('expected both writes to succeed');
     const { physicalMs, logical } = first.tag.time;
     expect(second.tag.time).toEqual({ physicalMs, logical: logical + 1 });

@@ -93,7 +93,7 @@ describe('after a deletion', () => {
     cluster.start(3);
     cluster.run(600 * MS);
     cluster.shouldHold = () => false;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(600 * MS);
     cluster.heal();
     cluster.run(30 * SECOND);
@@ -133,7 +133,7 @@ describe('after a deletion', () => {
     cluster.shouldDrop = (_, __, { type }) => type === 'delta';
     expect(cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'strong', { tag }))).toBe('written at strong');
     cluster.shouldHold = () => false;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.heal();
     cluster.run(30 * SECOND);
     expect(recordCounts(cluster)).toEqual([1, 1, 1]);

@@ -7,7 +7,7 @@
 import { assert, defined, unreachable } from '../base/assert.ts';
 import { PolderError } from '../base/error.ts';
 import { VectorClock } from '../clocks/index.ts';
-import { type Archive, Archived, archivePart, mapBy, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, mapBy, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import {
   type CausalContext,
@@ -41,7 +41,7 @@ import { dominatesOrEquals, laterTag, type Tag, type Version } from './version.t
 const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
 /** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
-export class Coordinator extends Archived {
+export class Coordinator extends Archivable {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
   readonly #onDurable: OnDurable;
@@ -180,7 +180,7 @@ export class Coordinator extends Archived {
       case 'read':
         return request.level === 'strong' ? this.#startQueryPhase(operation) : this.#readLocally(operation, request);
       case 'range':
-        return request.level === 'strong' ? this.#ranges.begin(operation) : this.#rangeLocally(operation, request);
+        return request.level === 'strong' ? this.#ranges.begin(operation) : this.#scanLocally(operation, request);
       case 'writeSibling':
         return this.#writeSibling(operation, request);
       case 'readSiblings':
@@ -228,9 +228,9 @@ export class Coordinator extends Archived {
     const versions = this.#context.store.siblings(key, level === 'causal');
     this.#operations.delete(operation.number);
     for (const version of versions) addToSession(operation, version);
-    const service = this.#serviceReport(operation, level, [this.#context.member]);
+    const report = this.#serviceReport(operation, level, [this.#context.member]);
     const context = encodeContext(this.#context.storeId, key, contextAfterRead(versions));
-    this.#context.respond(operation.id, { type: 'siblings', ...service, siblings: siblingValues(versions), context });
+    this.#context.respond(operation.id, { type: 'siblings', ...report, siblings: siblingValues(versions), context });
   }
 
   /** Logs a version. `send` gets the write sequence number, so that its messages wait for durability (zoo rule G7). */
@@ -259,10 +259,10 @@ export class Coordinator extends Archived {
     this.#respondToRead(operation, version, [this.#context.member]);
   }
 
-  #rangeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
-    const { entries, more, scannedVersions } = scanLocal(this.#context.store, request);
+  #scanLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
+    const { entries, hasMore, scannedVersions } = scanLocal(this.#context.store, request);
     for (const version of scannedVersions) addToSession(operation, version);
-    this.#respondToRange(operation, entries, more, [this.#context.member]);
+    this.#respondToRange(operation, entries, hasMore, [this.#context.member]);
   }
 
   // ── strong, first round: ask a majority for its newest versions ───────────────────────────────────────────
@@ -281,19 +281,19 @@ export class Coordinator extends Archived {
   }
 
   /** Sends the current round's request to every peer that has not replied. */
-  #sendRoundRequest(operation: Operation, after = 0): void {
+  #sendRoundRequest(operation: Operation, mark = 0): void {
     operation.retryAtUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     const message = this.#buildRequest(operation);
     for (const peer of this.#context.peers) {
       // A reply from a member that has not joined yet does not count, so that member gets the request again.
       const hasReplied = operation.replies.some(({ member, countsInQuorum }) => member === peer && countsInQuorum);
-      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, after);
+      if (!hasReplied && this.#context.voters.includes(peer)) this.#context.send(peer, message, mark);
     }
   }
 
   #buildRequest({ number, round, stage, request, version, rangeScan }: Operation): RegisterMessage {
     if (request.type === 'range') {
-      return { type: 'list', operation: number, round, prefix: request.prefix, after: rangeScan?.after ?? null };
+      return { type: 'list', operation: number, round, prefix: request.prefix, after: rangeScan?.afterKey ?? null };
     }
     if (stage === 'asking') return { type: 'query', operation: number, round, key: request.key };
     return {
@@ -304,7 +304,7 @@ export class Coordinator extends Archived {
     };
   }
 
-  onQueried(from: number, directory: number, message: Extract<RegisterMessage, { type: 'queried' }>): void {
+  onQueryReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'queried' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
@@ -312,7 +312,7 @@ export class Coordinator extends Archived {
     this.#countQueryReplies(operation);
   }
 
-  onListed(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
+  onListReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, page } = message;
@@ -415,7 +415,7 @@ export class Coordinator extends Archived {
     this.#countStoreReplies(operation);
   }
 
-  onStored(from: number, directory: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
+  onStoreReply(from: number, directory: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
     const operation = this.#operations.get(message.operation);
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
     const { votes: countsInQuorum, bindings, newer: version } = message;
@@ -466,11 +466,11 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) {
       if (operation.deadlineUs <= monotonicUs) this.#abandon(operation, null);
       else if (degradeTimeUs(operation) <= monotonicUs) this.#degradeLevel(operation, 'NoMajority');
-      else if (operation.stage !== 'waiting' && operation.retryAtUs <= monotonicUs) this.#retry(operation);
+      else if (operation.stage !== 'waiting' && operation.retryAtUs <= monotonicUs) this.#retransmit(operation);
     }
   }
 
-  #retry(operation: Operation): void {
+  #retransmit(operation: Operation): void {
     const { stage, isLogged } = operation;
     const isBlocked = stage === 'logging' || stage === 'gathering' || (stage === 'storing' && !isLogged);
     if (!this.#context.countsInQuorum || isBlocked) {
@@ -551,9 +551,9 @@ export class Coordinator extends Archived {
   #respondToWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
     this.#operations.delete(operation.number);
     addToSession(operation, version);
-    const service = this.#serviceReport(operation, level, reached);
+    const report = this.#serviceReport(operation, level, reached);
     const tag = getRetryTag(operation.request) ?? version.tag;
-    this.#context.respond(operation.id, { type: 'written', ...service, tag });
+    this.#context.respond(operation.id, { type: 'written', ...report, tag });
   }
 
   #respondToRead(operation: Operation, version: Version | null, reached: readonly number[]): void {
@@ -563,9 +563,9 @@ export class Coordinator extends Archived {
       return this.#ranges.onKeyRead(range, defined(version ?? undefined, 'a range reads keys that have a version'));
     }
     if (version !== null) addToSession(operation, version);
-    const service = this.#serviceReport(operation, operation.request.level, reached);
+    const report = this.#serviceReport(operation, operation.request.level, reached);
     const { tag, value } = version ?? { tag: null, value: null };
-    this.#context.respond(operation.id, { type: 'read', ...service, tag, value });
+    this.#context.respond(operation.id, { type: 'read', ...report, tag, value });
   }
 
   #respondToRange(
@@ -575,8 +575,8 @@ export class Coordinator extends Archived {
     reached: readonly number[],
   ): void {
     this.#operations.delete(operation.number);
-    const service = this.#serviceReport(operation, operation.request.level, reached);
-    this.#context.respond(operation.id, { type: 'range', ...service, entries, more });
+    const report = this.#serviceReport(operation, operation.request.level, reached);
+    this.#context.respond(operation.id, { type: 'range', ...report, entries, more });
   }
 
   #serviceReport({ seen }: Operation, level: Level, reached: readonly number[]): ServiceReport {
@@ -590,7 +590,7 @@ export class Coordinator extends Archived {
       this.#operations,
     );
     this.#lastOperationId = field(varint, this.#lastOperationId);
-    archivePart(field, this.#siblings);
+    archiveObject(field, this.#siblings);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
-import { type Archive, Archived, list, orNull, part, string, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, list, objectCodec, orNull, string, varint } from '../consensus/codecs.ts';
 import { KEY_STATE, type KeyState, type Slot, STORE_METADATA, type StoreMetadata } from './record.ts';
 import type { Siblings } from './siblings.ts';
 import { coversVersion, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from './version.ts';
@@ -13,7 +13,7 @@ import { coversVersion, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from 
 export interface FeedPage {
   readonly versions: readonly Version[];
   /** The position where the next page starts. */
-  readonly next: number;
+  readonly nextPosition: number;
   /** Whether this is the last page. A peer with all pages has everything that the store's version vector covers. */
   readonly isLast: boolean;
 }
@@ -21,7 +21,7 @@ export interface FeedPage {
 /** Number of stale positions, beyond one per key, that are tolerated before the feed is compacted. */
 const COMPACT_SLACK = 64;
 
-export class Feed extends Archived {
+export class Feed extends Archivable {
   readonly #slots: ReadonlyMap<string, Slot>;
   /** The keys in change order. A key appears once per change, but only the position recorded in its slot is current. */
   #keys: string[] = [];
@@ -77,7 +77,7 @@ export class Feed extends Archived {
         sizeBytes += sizeOfVersion(version);
       }
     }
-    return { versions, next: position, isLast: position >= this.#keys.length };
+    return { versions, nextPosition: position, isLast: position >= this.#keys.length };
   }
 
   archive(field: Archive): void {
@@ -110,7 +110,7 @@ export interface CheckpointPiece {
 }
 
 /** Nominal cost of reading a feed position, which bounds the work for a piece whose positions are mostly stale. */
-const POSITION_BYTES = 8;
+const POSITION_COST_BYTES = 8;
 
 /**
  * Reads the store as it was at one moment, piece by piece, while the store keeps changing. Before a key changes, the
@@ -118,7 +118,7 @@ const POSITION_BYTES = 8;
  *
  *   feed   ├── read ──┤◄── position ── unread, or saved as a preimage ──► end ├── changed since ──┤
  */
-export class Checkpoint extends Archived {
+export class Checkpoint extends Archivable {
   /** The store's metadata, or null once it has been read. */
   #metadata: StoreMetadata | null;
   #awaitingDependencies: readonly Version[];
@@ -145,7 +145,7 @@ export class Checkpoint extends Archived {
   }
 
   /** Translates the checkpoint's positions into the numbering that the feed will have after compaction. */
-  onFeedCompacted(feed: Feed): void {
+  beforeFeedCompaction(feed: Feed): void {
     let [readCount, unreadCount] = [0, 0];
     for (let position = 0; position < this.#end; position++) {
       if (feed.slotAt(position) === null) continue;
@@ -168,22 +168,22 @@ export class Checkpoint extends Archived {
   read(sizeBytes: number, feed: Feed): CheckpointPiece {
     const metadata = this.#metadata;
     this.#metadata = null;
-    const uncovered: Version[] = [];
+    const awaitingDependencies: Version[] = [];
     const keyStates: KeyState[] = [];
     let remainingBytes = sizeBytes;
     for (; remainingBytes > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
       const version = this.#awaitingDependencies[this.#awaitingIndex] as Version;
-      uncovered.push(version);
+      awaitingDependencies.push(version);
       remainingBytes -= sizeOfVersion(version);
     }
     while (remainingBytes > 0 && (this.#preimages.length > 0 || this.#position < this.#end)) {
       const next = this.#preimages.pop() ?? feed.slotAt(this.#position++);
-      remainingBytes -= POSITION_BYTES;
+      remainingBytes -= POSITION_COST_BYTES;
       if (next === null) continue;
       keyStates.push(copyKeyState(next));
       for (const version of collectVersions(next)) remainingBytes -= sizeOfVersion(version);
     }
-    return { standing: metadata, uncovered, held: keyStates };
+    return { standing: metadata, uncovered: awaitingDependencies, held: keyStates };
   }
 
   archive(field: Archive): void {
@@ -196,7 +196,7 @@ export class Checkpoint extends Archived {
   }
 }
 
-export const CHECKPOINT = part(() => new Checkpoint(null, [], 0));
+export const CHECKPOINT = objectCodec(() => new Checkpoint(null, [], 0));
 
 /** Copies the content of a slot, which the store changes in place. */
 function copyKeyState({ newest, visible, siblings, visibleSiblings }: KeyState): KeyState {

@@ -21,11 +21,11 @@ describe('a failing registers host', () => {
     expect(machine.outcomes.get(1)).toMatchObject({ type: 'written' });
     expect(machine.outcomes.get(2)).toMatchObject({ type: 'Unknown', code: 'Failed', tag: { member: 1 } });
     expect(machine.stopError).toMatchObject({ code: 'DiskError' });
-    const completedCount = machine.completed.length;
+    const completedCount = machine.completedOperations.length;
     machine.write(3, 'k', 'later');
     machine.step();
     expect(machine.outcomes.get(3)).toEqual({ type: 'NotApplied', code: 'Failed', reached: [] });
-    expect(machine.completed.length).toBe(completedCount);
+    expect(machine.completedOperations.length).toBe(completedCount);
     // Only the retry is rejected. The outcome of the original write stays unknown.
     const failedWrite = machine.outcomes.get(2);
     const tag = failedWrite?.type === 'Unknown' ? failedWrite.tag : null;
@@ -44,7 +44,7 @@ describe('a failing registers host', () => {
     machine.host.turn();
     machine.write(2, 'k', 'before');
     machine.disk.failNext('append', 'EIO');
-    machine.complete();
+    machine.completeDiskOperations();
     machine.write(3, 'k', 'after');
     machine.host.turn();
     expect([1, 2, 3].map((id) => machine.outcomes.get(id)?.type)).toEqual(['Unknown', 'Unknown', 'NotApplied']);

@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import { type Archive, Archived, archivePart, json, messages, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, json, messages, record, varint } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { Recovered } from '../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
@@ -219,7 +219,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     const { isLast, ...piece } = replica.readCheckpoint(this.#scheduler.pieceBytes);
     const command = encodeRegisterRecord({ type: 'checkpoint', at: coveredIndex, ...piece });
     this.journal.append(command);
-    this.#scheduler.onPiece(command.length);
+    this.#scheduler.onPieceLogged(command.length);
     const { finishesCheckpoints } = this.#options.rules ?? REGISTER_RULES;
     if (finishesCheckpoints ? !isLast : piece.standing === null) return;
     this.journal.beginAfter(coveredIndex);
@@ -228,9 +228,9 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#replica);
-    archivePart(field, this.journal);
-    archivePart(field, this.#scheduler);
+    archiveObject(field, this.#replica);
+    archiveObject(field, this.journal);
+    archiveObject(field, this.#scheduler);
     this.#checkpoint = field(CHECKPOINT, this.#checkpoint);
     this.phase = field(HOST_PHASE, this.phase);
     this.#failure = field(json(), this.#failure);
@@ -249,17 +249,17 @@ export interface CheckpointOptions {
   readonly pieceBytes?: number;
 }
 
-const GROWTH_BYTES_MIN = 16 * 1_024 * 1_024;
-const PIECE_BYTES = 256 * 1_024;
+const DEFAULT_MIN_GROWTH_BYTES = 16 * 1_024 * 1_024;
+const DEFAULT_PIECE_BYTES = 256 * 1_024;
 
 /**
  * Schedules a checkpoint when the log has grown by the size of the previous checkpoint, and by at least
  * `growthBytesMin`. So checkpoints at most double the bytes written, and recovery reads at most about twice the state,
  * or the state plus `growthBytesMin`.
  */
-class CheckpointScheduler extends Archived {
+class CheckpointScheduler extends Archivable {
   readonly pieceBytes: number;
-  readonly #growthBytesMin: number;
+  readonly #minGrowthBytes: number;
   /** Size of the last complete checkpoint. */
   #checkpointBytes = 0;
   /** Bytes logged since the position of the last complete checkpoint. */
@@ -269,10 +269,10 @@ class CheckpointScheduler extends Archived {
   /** Bytes logged after the position that the checkpoint in progress covers. */
   #bytesSinceCheckpointStart = 0;
 
-  constructor({ growthBytesMin = GROWTH_BYTES_MIN, pieceBytes = PIECE_BYTES }: CheckpointOptions) {
+  constructor({ growthBytesMin = DEFAULT_MIN_GROWTH_BYTES, pieceBytes = DEFAULT_PIECE_BYTES }: CheckpointOptions) {
     super();
     assert(growthBytesMin > 0 && pieceBytes > 0, 'sizes of checkpoints are positive');
-    this.#growthBytesMin = growthBytesMin;
+    this.#minGrowthBytes = growthBytesMin;
     this.pieceBytes = pieceBytes;
   }
 
@@ -282,7 +282,7 @@ class CheckpointScheduler extends Archived {
   }
 
   get isDue(): boolean {
-    return this.#growthBytes >= Math.max(this.#growthBytesMin, this.#checkpointBytes);
+    return this.#growthBytes >= Math.max(this.#minGrowthBytes, this.#checkpointBytes);
   }
 
   onLogged(bytes: number): void {
@@ -291,12 +291,12 @@ class CheckpointScheduler extends Archived {
   }
 
   /** Called when a checkpoint starts. The checkpoint does not cover the last `excludedBytes` of the log. */
-  onCheckpointStarted(laterBytes: number): void {
+  onCheckpointStarted(excludedBytes: number): void {
     this.#inProgressBytes = 0;
-    this.#bytesSinceCheckpointStart = laterBytes;
+    this.#bytesSinceCheckpointStart = excludedBytes;
   }
 
-  onPiece(bytes: number): void {
+  onPieceLogged(bytes: number): void {
     this.#inProgressBytes += bytes;
   }
 

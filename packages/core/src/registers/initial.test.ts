@@ -27,7 +27,7 @@ describe('initial values', () => {
         expect(cluster.describeOutcome(cluster.read(id, 'a', level))).toBe('one');
       }
       expect(cluster.runAndGetOutcome(cluster.read(id, 'b', 'strong'))).toBe('two');
-      expect(cluster.siblings(id, 'carts/x').values).toEqual(['empty']);
+      expect(cluster.readSiblings(id, 'carts/x').values).toEqual(['empty']);
       expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     }
     cluster.wipe(1);
@@ -52,20 +52,20 @@ describe('initial values', () => {
   it('stay deleted after restarts, even on a wiped member (REG17, G8, G13)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.write(1, 'a', null, 'eventual'));
-    const { context } = cluster.siblings(2, 'carts/x');
+    const { context } = cluster.readSiblings(2, 'carts/x');
     cluster.runAndGetOutcome(cluster.writeSibling(2, 'carts/x', null, { context }));
     cluster.run(30 * SECOND);
     for (const id of cluster.ids) {
       cluster.crash(id);
       cluster.start(id);
       expect(readValue(cluster, id, 'a')).toBe('absent');
-      expect(cluster.siblings(id, 'carts/x').values).toEqual([]);
+      expect(cluster.readSiblings(id, 'carts/x').values).toEqual([]);
     }
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(30 * SECOND);
     expect(cluster.ids.map((id) => readValue(cluster, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
-    expect(cluster.ids.map((id) => cluster.siblings(id, 'carts/x').values)).toEqual([[], [], []]);
+    expect(cluster.ids.map((id) => cluster.readSiblings(id, 'carts/x').values)).toEqual([[], [], []]);
     for (const id of cluster.ids) expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     expect(cluster.runAndGetOutcome(cluster.read(3, 'a', 'strong'))).toBe('absent');
   });

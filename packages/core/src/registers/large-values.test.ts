@@ -9,7 +9,7 @@ import { MAX_VALUE_BYTES, PAGE_BYTES } from './version.ts';
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
 const VALUE_BYTES = 270_000;
 /** Maximum size of a page, including the version that filled it. */
-const BOUND_BYTES = PAGE_BYTES + VALUE_BYTES;
+const MAX_MESSAGE_BYTES = PAGE_BYTES + VALUE_BYTES;
 
 /**
  * Drops all messages to member 3 except those of `allowedTypes`. Returns the size of the largest message that was sent.
@@ -32,12 +32,12 @@ function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly 
 
 describe('large values', () => {
   it('a member gets missed versions in pages, each of which fits into a frame (REG20)', () => {
-    expect(largestMessageBytes('eventual', ['delta'])).toBeLessThan(BOUND_BYTES);
+    expect(largestMessageBytes('eventual', ['delta'])).toBeLessThan(MAX_MESSAGE_BYTES);
     // Each key has two versions: the newest one, and the one that is causally visible.
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 
   it('versions that an audit finds also come in pages that fit into a frame (REG20)', () => {
-    expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(BOUND_BYTES);
+    expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });

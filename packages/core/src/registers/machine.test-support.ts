@@ -8,7 +8,7 @@ export class Machine {
   readonly disk: SimulatedDisk;
   readonly host: RegistersHost;
   readonly outcomes = new Map<number, RegisterOutcome>();
-  readonly completed: DiskOperation[] = [];
+  readonly completedOperations: DiskOperation[] = [];
   readonly #queue: { readonly token: number; readonly operation: DiskOperation }[] = [];
   stopError: Error | null = null;
 
@@ -39,7 +39,7 @@ export class Machine {
   step(): boolean {
     const next = this.#queue.shift();
     if (next !== undefined) {
-      this.completed.push(next.operation);
+      this.completedOperations.push(next.operation);
       this.host.onDisk(next.token, this.disk.execute(next.operation));
     }
     this.host.turn();
@@ -47,7 +47,7 @@ export class Machine {
   }
 
   /** Completes all pending disk operations without running an iteration of the host. */
-  complete(): void {
+  completeDiskOperations(): void {
     for (const { token, operation } of this.#queue.splice(0)) {
       this.host.onDisk(token, this.disk.execute(operation));
     }

@@ -137,9 +137,9 @@ describe('during membership changes, the registers', () => {
     cluster.changeMembership([1, 2, 4], { learners: [3] });
     cluster.run(5 * SECOND);
     expect(cluster.replica(2).status().joined).toBe(false);
-    const previousCut = cluster.shouldDrop;
+    const previousDropRule = cluster.shouldDrop;
     cluster.shouldDrop = (from, to, message) =>
-      previousCut(from, to, message) || ((to === 2 || to === 3) && carriesVersions(message.type));
+      previousDropRule(from, to, message) || ((to === 2 || to === 3) && carriesVersions(message.type));
     expect(cluster.runAndGetOutcome(cluster.write(4, 'x', 'a', 'strong'))).toBe('written at strong');
     cluster.wipe(1);
     cluster.shouldDrop = (from, to) => from === 4 || to === 4;

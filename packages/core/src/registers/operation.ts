@@ -36,9 +36,9 @@ export interface Reply {
 /** The state of a strong range in progress. */
 export interface RangeScan {
   /** The last key read so far, or null at the start. */
-  after: string | null;
+  afterKey: string | null;
   /** The last key of the current page, or null on the last page. */
-  through: string | null;
+  pageEndKey: string | null;
   entries: RegisterEntry[];
   /** Number of single-key strong reads that are still in flight. */
   pendingReads: number;
@@ -88,8 +88,8 @@ const REPLY = record<Reply>({
 });
 
 const RANGE_SCAN = record<RangeScan>({
-  after: orNull(string),
-  through: orNull(string),
+  afterKey: orNull(string),
+  pageEndKey: orNull(string),
   entries: list(record<RegisterEntry>({ key: string, tag: TAG, value: bytes })),
   pendingReads: varint,
   participants: list(varint),

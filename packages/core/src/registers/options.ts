@@ -101,9 +101,9 @@ export function majoritySize({ length }: readonly number[]): number {
  */
 export function configurationId(initialMembers: readonly number[], buckets: readonly Bucket[] = []): number {
   const siblingBuckets = buckets.filter(({ admits }) => admits === 'siblings');
-  const kinds = buckets
+  const bucketSignatures = buckets
     .filter(({ prefix }) => siblingBuckets.some((outer) => prefix.startsWith(outer.prefix)))
     .map(({ prefix, admits }) => JSON.stringify([prefix, admits === 'siblings']))
     .sort();
-  return crc32c(utf8([[...initialMembers].sort((a, b) => a - b).join(), ...kinds].join('\n')));
+  return crc32c(utf8([[...initialMembers].sort((a, b) => a - b).join(), ...bucketSignatures].join('\n')));
 }

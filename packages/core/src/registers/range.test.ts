@@ -165,7 +165,7 @@ describe('strong ranges', () => {
     for (let i = 0; i < 12; i++) {
       cluster.deliver();
       cluster.reload(2);
-      cluster.release();
+      cluster.releaseHeld();
     }
     expect(cluster.describeOutcome(range)).toBe('a/1=a/1 a/3=new');
   });

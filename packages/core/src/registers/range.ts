@@ -30,7 +30,7 @@ export function scanLocal(
   { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
 ): {
   readonly entries: readonly RegisterEntry[];
-  readonly more: boolean;
+  readonly hasMore: boolean;
   readonly scannedVersions: readonly Version[];
 } {
   const isCausal = level === 'causal';
@@ -42,14 +42,14 @@ export function scanLocal(
     scannedVersions.push(...siblings, ...(version === null ? [] : [version]));
     for (const { tag, value } of siblingValues(siblings)) entries.push({ key, tag, value });
     if (version !== null && version.value !== null) entries.push({ key, tag: version.tag, value: version.value });
-    if (entries.length > limit) return { entries: entries.slice(0, limit), more: true, scannedVersions };
+    if (entries.length > limit) return { entries: entries.slice(0, limit), hasMore: true, scannedVersions };
   }
-  return { entries, more: false, scannedVersions };
+  return { entries, hasMore: false, scannedVersions };
 }
 
 export interface MergedPage {
   /** The last key that all pages cover, or null if they cover the rest of the range. */
-  readonly through: string | null;
+  readonly lastCoveredKey: string | null;
   /** The newest versions of the keys on which a majority agrees. */
   readonly agreed: readonly Version[];
   /** The newest versions of the keys on which no majority agrees. */
@@ -67,11 +67,11 @@ export function mergePages(
   hasEnoughAgreement: (agreeingCount: number) => boolean,
 ): MergedPage {
   const ends = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
-  const through = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
+  const lastCoveredKey = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
   const byKey = new Map<string, (Version | null)[]>();
   for (const [i, { versions }] of pages.entries()) {
     for (const version of versions) {
-      if (through !== null && version.key > through) continue;
+      if (lastCoveredKey !== null && version.key > lastCoveredKey) continue;
       const versionByPage = byKey.get(version.key) ?? pages.map(() => null);
       versionByPage[i] = version;
       byKey.set(version.key, versionByPage);
@@ -85,7 +85,7 @@ export function mergePages(
       .filter((version) => isSameVersion(rules, version, newest)).length;
     if (newest !== null) (hasEnoughAgreement(agreeingCount) ? agreed : disputed).push(newest);
   }
-  return { through, agreed, disputed };
+  return { lastCoveredKey, agreed, disputed };
 }
 
 // ── strong ranges ─────────────────────────────────────────────────────────────────────────────────────────
@@ -93,7 +93,7 @@ export function mergePages(
 type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
 /** What a strong range read needs from the coordinator. */
-export interface RangeSteps {
+export interface CoordinatorCallbacks {
   /** Requests the next page from the voters. */
   readonly requestPage: (range: Operation) => void;
   /** Starts a strong read of one key, which ends with `onKeyRead`. */
@@ -102,8 +102,8 @@ export interface RangeSteps {
   readonly respond: (
     range: Operation,
     entries: readonly RegisterEntry[],
-    more: boolean,
-    reached: readonly number[],
+    hasMore: boolean,
+    participants: readonly number[],
   ) => void;
 }
 
@@ -113,23 +113,23 @@ export interface RangeSteps {
  */
 export class StrongRanges {
   readonly #context: RegistersContext;
-  readonly #steps: RangeSteps;
+  readonly #coordinator: CoordinatorCallbacks;
 
-  constructor(context: RegistersContext, steps: RangeSteps) {
+  constructor(context: RegistersContext, coordinator: CoordinatorCallbacks) {
     this.#context = context;
-    this.#steps = steps;
+    this.#coordinator = coordinator;
   }
 
   begin(range: Operation): void {
-    range.rangeScan = { after: null, through: null, entries: [], pendingReads: 0, participants: [] };
-    this.#steps.requestPage(range);
+    range.rangeScan = { afterKey: null, pageEndKey: null, entries: [], pendingReads: 0, participants: [] };
+    this.#coordinator.requestPage(range);
   }
 
   /** Called when a majority has sent its pages. */
   onPages(range: Operation, request: RangeRequest, replies: readonly Reply[]): void {
     const { store, rules, limits } = this.#context;
     const scan = requireScan(range);
-    const localPage = readPage(store, request.prefix, scan.after, limits.pageKeys);
+    const localPage = readPage(store, request.prefix, scan.afterKey, limits.pageKeys);
     const received = replies.flatMap(({ page }) => (page === null ? [] : [page]));
     const isPresent = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
@@ -137,41 +137,41 @@ export class StrongRanges {
       ...received.map(({ versions, through }) => ({ versions: versions.filter(isPresent), through })),
     ];
     const hasEnoughAgreement = (agreeingCount: number) =>
-      !rules.confirmsRanges || this.#steps.isMajority(range, agreeingCount);
-    const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
-    scan.through = through;
+      !rules.confirmsRanges || this.#coordinator.isMajority(range, agreeingCount);
+    const { lastCoveredKey, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, hasEnoughAgreement);
+    scan.pageEndKey = lastCoveredKey;
     scan.pendingReads = disputed.length;
     scan.participants = [...new Set([...scan.participants, ...participantIds(this.#context, replies)])].sort(
       (a, b) => a - b,
     );
     range.stage = 'gathering';
-    for (const version of agreed) this.#add(range, scan, version);
+    for (const version of agreed) this.#addToResult(range, scan, version);
     if (disputed.length === 0) return this.#finishPage(range, request, scan);
-    for (const version of disputed) this.#steps.readKey(range, version);
+    for (const version of disputed) this.#coordinator.readKey(range, version);
   }
 
   onKeyRead(range: Operation | undefined, version: Version): void {
     if (range?.stage !== 'gathering' || range.request.type !== 'range') return;
     const scan = requireScan(range);
-    this.#add(range, scan, version);
+    this.#addToResult(range, scan, version);
     scan.pendingReads--;
     if (scan.pendingReads === 0) this.#finishPage(range, range.request, scan);
   }
 
-  #add(range: Operation, { entries }: RangeScan, version: Version): void {
+  #addToResult(range: Operation, { entries }: RangeScan, version: Version): void {
     addToSession(range, version);
     const { key, tag, value } = version;
     if (value !== null) entries.push({ key, tag, value });
   }
 
   #finishPage(range: Operation, { limit }: RangeRequest, scan: RangeScan): void {
-    const { through, entries, participants } = scan;
-    if (through === null || entries.length > limit) {
+    const { pageEndKey, entries, participants } = scan;
+    if (pageEndKey === null || entries.length > limit) {
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
-      return this.#steps.respond(range, entries.slice(0, limit), entries.length > limit, participants);
+      return this.#coordinator.respond(range, entries.slice(0, limit), entries.length > limit, participants);
     }
-    scan.after = through;
-    this.#steps.requestPage(range);
+    scan.afterKey = pageEndKey;
+    this.#coordinator.requestPage(range);
   }
 }
 

@@ -3,7 +3,7 @@ import { assert, defined } from '../base/assert.ts';
 import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
-import { type Archive, Archived, archivePart, json, list, record, varint } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, json, list, record, varint } from '../consensus/codecs.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
@@ -82,7 +82,7 @@ interface PendingRecord {
 
 const PENDING = record<PendingRecord>({ mark: varint, record: REGISTER_RECORD, continuation: json() });
 
-export class RegistersContext extends Archived {
+export class RegistersContext extends Archivable {
   readonly member: number;
   readonly directory: number;
   /** This member and its data directory, as named in dots (write IDs). */
@@ -108,9 +108,9 @@ export class RegistersContext extends Archived {
   now: Moment = { monotonicUs: 0, wallMs: 0 };
   boot = 0;
   /** The wall-clock time at which this process started. */
-  startedMs = 0;
+  startWallMs = 0;
   #lastWriteSequence: Mark = 0;
-  #pending: PendingRecord[] = [];
+  #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
   /** For each key with a version that is not durable yet, the latest tag time issued. */
   #issuedTimes = new Map<string, HybridTime>();
@@ -128,7 +128,7 @@ export class RegistersContext extends Archived {
     this.rules = options.rules ?? REGISTER_RULES;
     this.waitsForJoin = options.waitsForJoin ?? false;
     this.#buckets = [...(options.buckets ?? [])].sort((a, b) => b.prefix.length - a.prefix.length);
-    this.#initialRecord = initialRecord(options.initial ?? new Map(), (key) => this.admits(key) === 'siblings');
+    this.#initialRecord = initialRecord(options.initial ?? new Map(), (key) => this.policyFor(key) === 'siblings');
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
     this.store = new Store(this.rules);
@@ -190,13 +190,13 @@ export class RegistersContext extends Archived {
   }
 
   /** Returns the policy of the key's bucket. */
-  admits(key: string): Bucket['admits'] {
+  policyFor(key: string): Bucket['admits'] {
     return this.#buckets.find(({ prefix }) => key.startsWith(prefix))?.admits ?? 'any';
   }
 
   /** Whether any key that starts with `prefix` keeps siblings. */
   hasSiblings(prefix: string): boolean {
-    if (this.admits(prefix) === 'siblings') return true;
+    if (this.policyFor(prefix) === 'siblings') return true;
     return this.#buckets.some((bucket) => bucket.admits === 'siblings' && bucket.prefix.startsWith(prefix));
   }
 
@@ -210,7 +210,7 @@ export class RegistersContext extends Archived {
    */
   start(boot: number, records: readonly RegisterRecord[], onDurable: OnDurable): void {
     this.boot = boot;
-    this.startedMs = this.now.wallMs;
+    this.startWallMs = this.now.wallMs;
     if (records.length === 0 && this.#initialRecord !== null) {
       this.store.apply(this.#initialRecord);
       this.persist(this.#initialRecord, { type: 'nothing' }, onDurable);
@@ -218,7 +218,7 @@ export class RegistersContext extends Archived {
     for (const record of records) this.store.apply(record);
     this.#applyMembership();
     this.store.resetCounters();
-    const key = this.store.findBucketMismatch((each) => this.admits(each) === 'siblings');
+    const key = this.store.findBucketMismatch((each) => this.policyFor(each) === 'siblings');
     if (key !== null) {
       throw new PolderError(
         'BucketMismatch',
@@ -233,7 +233,7 @@ export class RegistersContext extends Archived {
    * Sends a message once the write sequence number `requiredMark` is durable. The message is addressed to the peer's
    * current data directory, so that a later incarnation of the peer ignores it.
    */
-  send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.boundDirectory(to)): void {
+  send(to: number, message: RegisterMessage, requiredMark: Mark = 0, addressee = this.store.boundDirectory(to)): void {
     if (addressee === 0 && message.type !== 'join') return;
     this.#outbox.put({
       type: 'send',
@@ -241,7 +241,7 @@ export class RegistersContext extends Archived {
       epoch: this.membership.epoch,
       addressee,
       message,
-      after: this.rules.logsFirst ? after : 0,
+      after: this.rules.logsFirst ? requiredMark : 0,
     });
   }
 
@@ -253,7 +253,7 @@ export class RegistersContext extends Archived {
   persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): Mark {
     const mark = ++this.#lastWriteSequence;
     this.#outbox.put({ type: 'persist', mark, record });
-    if (this.rules.logsFirst) this.#pending.push({ mark, record, continuation });
+    if (this.rules.logsFirst) this.#pendingRecords.push({ mark, record, continuation });
     else {
       this.#apply(record);
       onDurable(record, continuation);
@@ -262,8 +262,8 @@ export class RegistersContext extends Archived {
   }
 
   onPersisted(mark: Mark, onDurable: OnDurable): void {
-    while ((this.#pending[0]?.mark ?? Number.POSITIVE_INFINITY) <= mark) {
-      const { record, continuation } = defined(this.#pending.shift(), 'a record is pending');
+    while ((this.#pendingRecords[0]?.mark ?? Number.POSITIVE_INFINITY) <= mark) {
+      const { record, continuation } = defined(this.#pendingRecords.shift(), 'a record is pending');
       this.#apply(record);
       onDurable(record, continuation);
     }
@@ -298,7 +298,7 @@ export class RegistersContext extends Archived {
     );
   }
 
-  get lastSequence(): number {
+  get lastDotSequence(): number {
     return this.#lastDotSequence;
   }
 
@@ -359,15 +359,15 @@ export class RegistersContext extends Archived {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.store);
-    archivePart(field, this.#clock);
-    archivePart(field, this.clockSkew);
+    archiveObject(field, this.store);
+    archiveObject(field, this.#clock);
+    archiveObject(field, this.clockSkew);
     for (const name of COUNTERS) this.counters[name] = field(varint, this.counters[name]);
     this.boot = field(varint, this.boot);
-    this.startedMs = field(varint, this.startedMs);
+    this.startWallMs = field(varint, this.startWallMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
-    this.#pending = field(list(PENDING), this.#pending);
+    this.#pendingRecords = field(list(PENDING), this.#pendingRecords);
     this.#lastDotSequence = field(varint, this.#lastDotSequence);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }

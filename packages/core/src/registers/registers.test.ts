@@ -161,7 +161,7 @@ describe('levels', () => {
     expect(cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS)).toBe('written at eventual');
     cluster.shouldHold = () => false;
     cluster.heldMessages = staleReplies;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(100 * MS);
     expect(cluster.describeOutcome(read)).toBe('strong');
   });
@@ -191,14 +191,14 @@ describe('levels', () => {
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
     cluster.heal();
     cluster.stalledDisks.add(1);
-    const slow = cluster.write(1, 'y', 'b', 'strong', { degradeTo: 'eventual' });
+    const stalledWrite = cluster.write(1, 'y', 'b', 'strong', { degradeTo: 'eventual' });
     cluster.run(160 * MS);
-    expect(cluster.describeOutcome(slow)).toBeNull();
+    expect(cluster.describeOutcome(stalledWrite)).toBeNull();
     expect(cluster.replica(1).deadlineUs()).toBeGreaterThan(cluster.nowUs);
     cluster.stalledDisks.clear();
     cluster.partition([1], [2, 3]);
     cluster.run(MS);
-    expect(cluster.describeOutcome(slow)).toBe('written at eventual');
+    expect(cluster.describeOutcome(stalledWrite)).toBe('written at eventual');
   });
 
   it('a bucket for strong writes rejects weaker ones (REG13)', () => {
@@ -377,7 +377,7 @@ describe('disks and directories', () => {
     cluster.start(2);
     cluster.run(10 * SECOND);
     cluster.heldMessages = oldReplies;
-    cluster.release();
+    cluster.releaseHeld();
     expect(cluster.describeOutcome(write)).toBeNull();
   });
 
@@ -410,7 +410,7 @@ describe('disks and directories', () => {
     cluster.wipe(3);
     cluster.start(3);
     cluster.run(SECOND);
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(2 * SECOND);
     cluster.shouldDrop = (from, to) => from === 2 || to === 2;
     expect(cluster.runAndGetOutcome(cluster.write(3, 'x', 'a', 'strong'))).toBe('written at strong');
@@ -503,7 +503,7 @@ describe('disks and directories', () => {
     cluster.deliver();
     for (const id of cluster.ids) cluster.reload(id);
     cluster.shouldHold = () => false;
-    cluster.release();
+    cluster.releaseHeld();
     expect(cluster.runAndGetOutcome(write)).toBe('written at strong');
     expect(cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'))).toBe('a');
   });
@@ -537,7 +537,7 @@ describe('tombstones', () => {
     cluster.run(30 * SECOND);
     expect(cluster.replica(3).status()).toMatchObject({ records: 0, collected: 2 });
     cluster.heldMessages = delayedMessages;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(30 * SECOND);
     for (const key of ['x', 'y']) expect(cluster.describeOutcome(cluster.read(3, key, 'eventual'))).toBe('absent');
   });

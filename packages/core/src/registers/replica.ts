@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
-import { type Archive, Archived, archivePart, bool } from '../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, bool } from '../consensus/codecs.ts';
 import type { Membership } from '../consensus/epochs.ts';
 import { AntiEntropy } from './anti-entropy.ts';
 import { Audit } from './audit.ts';
@@ -58,12 +58,12 @@ export interface RegistersStatus {
  * One member's replica. It rejects requests and ignores messages until the `start` event. The host must deliver a
  * `persisted` event after every sync.
  */
-export class Registers extends Archived {
+export class Registers extends Archivable {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
   readonly #coordinator: Coordinator;
   readonly #audit: Audit;
-  #started = false;
+  #isStarted = false;
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
     super();
@@ -84,27 +84,27 @@ export class Registers extends Archived {
     this.#context.now = now;
     switch (event.type) {
       case 'start':
-        this.#started = true;
+        this.#isStarted = true;
         this.#context.start(event.boot, event.records, (record, continuation) => this.#onDurable(record, continuation));
         if (this.#context.membership.epoch > 0) this.#antiEntropy.onMembershipChanged();
         return this.#tick();
       case 'move':
-        if (!this.#started) return;
+        if (!this.#isStarted) return;
         return this.#context.changeMembership(event.membership, (record, continuation) =>
           this.#onDurable(record, continuation),
         );
       case 'receive':
-        if (this.#started && this.#isAddressedToSelf(event)) this.#onReceive(event);
+        if (this.#isStarted && this.#isAddressedToSelf(event)) this.#onReceive(event);
         return;
       case 'request':
-        if (this.#started) return this.#coordinator.onRequest(event.id, event.request);
+        if (this.#isStarted) return this.#coordinator.onRequest(event.id, event.request);
         return this.#context.respond(event.id, rejectionOutcome(event.request, 'Starting'));
       case 'cancel':
         return this.#coordinator.cancel(event.id);
       case 'failed':
         return this.#coordinator.failAll();
       case 'tick':
-        if (this.#started) this.#tick();
+        if (this.#isStarted) this.#tick();
         return;
       case 'persisted':
         return this.#context.onPersisted(event.mark, (record, continuation) => this.#onDurable(record, continuation));
@@ -115,7 +115,7 @@ export class Registers extends Archived {
 
   /** Returns when the replica needs the next tick, by the monotonic clock. */
   deadlineUs(): number {
-    if (!this.#started) return Number.POSITIVE_INFINITY;
+    if (!this.#isStarted) return Number.POSITIVE_INFINITY;
     return Math.min(this.#antiEntropy.deadlineUs(), this.#coordinator.deadlineUs(), this.#audit.deadlineUs());
   }
 
@@ -126,7 +126,7 @@ export class Registers extends Archived {
   status(): RegistersStatus {
     const { store, counters } = this.#context;
     return {
-      started: this.#started,
+      started: this.#isStarted,
       membership: this.#context.membership,
       voting: this.#antiEntropy.activeVoters(),
       joined: store.countsInQuorum,
@@ -214,21 +214,21 @@ export class Registers extends Archived {
       case 'query':
         return this.#onQuery(from, message.operation, message.round, message.key);
       case 'queried':
-        return this.#coordinator.onQueried(from, directory, message);
+        return this.#coordinator.onQueryReply(from, directory, message);
       case 'list':
         return this.#onList(from, message);
       case 'listed':
-        return this.#coordinator.onListed(from, directory, message);
+        return this.#coordinator.onListReply(from, directory, message);
       case 'store':
         return this.#onStore(from, message.operation, message.round, message.version);
       case 'stored':
-        return this.#coordinator.onStored(from, directory, message);
+        return this.#coordinator.onStoreReply(from, directory, message);
       case 'push':
         return this.#antiEntropy.onPush(from, message.version);
       case 'pushed':
-        return this.#antiEntropy.onPushed(from, message.origin, message.sequence);
+        return this.#antiEntropy.onPushAck(from, message.origin, message.sequence);
       case 'weak':
-        return this.#audit.onWeak(message.version);
+        return this.#audit.onWeakWrite(message.version);
       case 'pull':
         return this.#antiEntropy.onPull(from, message);
       case 'delta':
@@ -308,7 +308,7 @@ export class Registers extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#started = field(bool, this.#started);
-    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) archivePart(field, part);
+    this.#isStarted = field(bool, this.#isStarted);
+    for (const part of [this.#context, this.#antiEntropy, this.#coordinator, this.#audit]) archiveObject(field, part);
   }
 }

@@ -205,28 +205,28 @@ const MAX_RANGE_ENTRIES = 10_000;
 
 /** The bucket rules that decide which requests a key allows. */
 export interface BucketPolicies {
-  readonly admits: (key: string) => Bucket['admits'];
+  readonly policyFor: (key: string) => Bucket['admits'];
   /** Whether any key that starts with the prefix keeps siblings. */
   readonly hasSiblings: (prefix: string) => boolean;
 }
 
 /** Returns why a request is rejected, or null if it may start. */
 export function checkRequest(request: RegisterRequest, buckets: BucketPolicies): FailureCode | null {
-  const name = request.type === 'range' ? request.prefix : request.key;
-  if (isNameTooLong(name) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
+  const keyOrPrefix = request.type === 'range' ? request.prefix : request.key;
+  if (isKeyTooLong(keyOrPrefix) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
   switch (request.type) {
     case 'writeSibling':
       if (isValueTooLong(request.value) || request.context.length > MAX_CONTEXT_BYTES) return 'InvalidRequest';
-      return buckets.admits(name) === 'siblings' ? null : 'NoSiblings';
+      return buckets.policyFor(keyOrPrefix) === 'siblings' ? null : 'NoSiblings';
     case 'readSiblings':
-      return buckets.admits(name) === 'siblings' ? null : 'NoSiblings';
+      return buckets.policyFor(keyOrPrefix) === 'siblings' ? null : 'NoSiblings';
     case 'range':
       if (request.limit < 1 || request.limit > MAX_RANGE_ENTRIES) return 'InvalidRequest';
-      return request.level === 'strong' && buckets.hasSiblings(name) ? 'SiblingsOnly' : null;
+      return request.level === 'strong' && buckets.hasSiblings(keyOrPrefix) ? 'SiblingsOnly' : null;
     case 'read':
-      return buckets.admits(name) === 'siblings' ? 'SiblingsOnly' : null;
+      return buckets.policyFor(keyOrPrefix) === 'siblings' ? 'SiblingsOnly' : null;
     case 'write':
-      return checkWrite(request, buckets.admits(name));
+      return checkWrite(request, buckets.policyFor(keyOrPrefix));
     default:
       return request satisfies never;
   }
@@ -234,14 +234,14 @@ export function checkRequest(request: RegisterRequest, buckets: BucketPolicies):
 
 function checkWrite(
   { value, tag, level, degradeTo }: Extract<RegisterRequest, { type: 'write' }>,
-  admits: Bucket['admits'],
+  policy: Bucket['admits'],
 ): FailureCode | null {
   if (isValueTooLong(value)) return 'InvalidRequest';
   // At a weaker level the retried write would get a new tag and undo later writes (zoo rule G5).
   if (tag !== null && (level !== 'strong' || degradeTo !== null || !isAcceptableTime(tag.time)))
     return 'InvalidRequest';
-  if (admits === 'siblings') return 'SiblingsOnly';
-  return admits === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;
+  if (policy === 'siblings') return 'SiblingsOnly';
+  return policy === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;
 }
 
 function isValueTooLong(value: Uint8Array | null): boolean {
@@ -249,6 +249,6 @@ function isValueTooLong(value: Uint8Array | null): boolean {
 }
 
 /** A UTF-16 unit takes at most three bytes in UTF-8, so most keys can be checked without encoding them. */
-function isNameTooLong(name: string): boolean {
-  return name.length * 3 > MAX_KEY_BYTES && utf8(name).length > MAX_KEY_BYTES;
+function isKeyTooLong(key: string): boolean {
+  return key.length * 3 > MAX_KEY_BYTES && utf8(key).length > MAX_KEY_BYTES;
 }

@@ -38,23 +38,23 @@ describe('siblings', () => {
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'b'), MS);
     cluster.heal();
     cluster.run(2 * SECOND);
-    const read = cluster.siblings(3, KEY);
+    const read = cluster.readSiblings(3, KEY);
     expect([...read.values].sort()).toEqual(['a', 'b']);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'unseen'));
     cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'a+b', { context: read.context }));
     cluster.run(2 * SECOND);
-    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a+b', 'unseen']);
+    for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a+b', 'unseen']);
   });
 
   it('a client can use a context at another member, even one that has not yet seen the siblings (REG15)', () => {
     const cluster = createCluster();
     cluster.partition([1], [2, 3]);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), MS);
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'b', { context }))).toBe('written at eventual');
     cluster.heal();
     cluster.run(2 * SECOND);
-    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
+    for (const id of cluster.ids) expect(cluster.readSiblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a write gets a later tag than the values it replaces, so that no tag is used twice (REG15)', () => {
@@ -63,7 +63,7 @@ describe('siblings', () => {
     cluster.partition([2], [1, 3]);
     const first = cluster.writeSibling(1, KEY, 'a');
     cluster.run(MS);
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     const second = cluster.writeSibling(2, KEY, 'b', { context });
     cluster.run(MS);
     expect(compareTags(writtenTag(cluster, second), writtenTag(cluster, first))).toBeGreaterThan(0);
@@ -73,7 +73,7 @@ describe('siblings', () => {
     const step = fc.record({
       member: fc.integer({ min: 1, max: 3 }),
       action: fc.constantFrom('write', 'delete', 'read', 'deliver', 'deliver'),
-      pick: fc.nat(1_000),
+      choice: fc.nat(1_000),
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
@@ -83,12 +83,12 @@ describe('siblings', () => {
         const written = new Set<string>();
         const seen = new Set<string>();
         let read: SiblingsRead = { values: [], context: new Uint8Array(0) };
-        for (const [i, { member, action, pick }] of steps.entries()) {
-          if (action === 'read') read = cluster.siblings(member, KEY);
-          else if (action === 'deliver') deliverOne(cluster, pick);
+        for (const [i, { member, action, choice }] of steps.entries()) {
+          if (action === 'read') read = cluster.readSiblings(member, KEY);
+          else if (action === 'deliver') deliverOne(cluster, choice);
           else {
             const value = action === 'write' ? `${i}` : null;
-            const context = pick % 3 === 0 ? new Uint8Array(0) : read.context;
+            const context = choice % 3 === 0 ? new Uint8Array(0) : read.context;
             expect(cluster.runAndGetOutcome(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe(
               'written at eventual',
             );
@@ -101,8 +101,8 @@ describe('siblings', () => {
         cluster.run(3 * SECOND);
         const survivors = [...written].filter((value) => !seen.has(value)).sort();
         for (const id of cluster.ids) {
-          expect([...cluster.siblings(id, KEY).values].sort()).toEqual(survivors);
-          expect([...cluster.siblings(id, KEY, 'causal').values].sort()).toEqual(survivors);
+          expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(survivors);
+          expect([...cluster.readSiblings(id, KEY, 'causal').values].sort()).toEqual(survivors);
           expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
         }
       }),
@@ -120,7 +120,7 @@ describe('siblings', () => {
     expect(writes.map((write) => cluster.describeOutcome(write))).toEqual(
       Array.from({ length: 3 }, () => 'written at eventual'),
     );
-    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
+    for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
   it('a write that times out before it is durable is unknown, and has no tag to retry with (REG6, REG15)', () => {
@@ -131,7 +131,7 @@ describe('siblings', () => {
     expect(cluster.outcomes.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
     cluster.stalledDisks.clear();
     cluster.run(SECOND);
-    expect(cluster.siblings(3, KEY).values).toEqual(['a']);
+    expect(cluster.readSiblings(3, KEY).values).toEqual(['a']);
   });
 
   it('a value whose request timed out before it was durable can be deleted like any other (REG15, G13)', () => {
@@ -140,24 +140,24 @@ describe('siblings', () => {
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
     cluster.stalledDisks.clear();
     cluster.run(SECOND);
-    const { values, context } = cluster.siblings(2, KEY);
+    const { values, context } = cluster.readSiblings(2, KEY);
     expect(values).toEqual(['a']);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }), 30 * SECOND);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), SECOND);
-    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
+    for (const id of cluster.ids) expect(cluster.readSiblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a deletion removes the values that its client saw and keeps the others (REG15)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'), 2 * SECOND);
-    const { context } = cluster.siblings(2, KEY);
+    const { context } = cluster.readSiblings(2, KEY);
     cluster.partition([1], [2, 3]);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b'), MS);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }), MS);
-    expect(cluster.siblings(3, KEY).values).toEqual([]);
+    expect(cluster.readSiblings(3, KEY).values).toEqual([]);
     cluster.heal();
     cluster.run(30 * SECOND);
-    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
+    for (const id of cluster.ids) expect(cluster.readSiblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a deleted value stays deleted after its tombstone is removed, even if late copies arrive (REG15, REG9, G8, G13)', () => {
@@ -167,29 +167,29 @@ describe('siblings', () => {
     const delayedMessages = cluster.heldMessages;
     expect(delayedMessages.length).toBe(1);
     cluster.shouldHold = () => false;
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, null, { context }));
     cluster.run(30 * SECOND);
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     cluster.heldMessages = delayedMessages;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(30 * SECOND);
-    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual([]);
+    for (const id of cluster.ids) expect(cluster.readSiblings(id, KEY).values).toEqual([]);
   });
 
   it('dots are not reused after a tombstone is collected, even with an old context (REG15, G9, G13)', () => {
     const cluster = createCluster();
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
-    const first = cluster.siblings(1, KEY);
+    const first = cluster.readSiblings(1, KEY);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'b', { context: first.context }));
-    const second = cluster.siblings(1, KEY);
+    const second = cluster.readSiblings(1, KEY);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, null, { context: second.context }));
     cluster.run(30 * SECOND);
     expect(cluster.replica(1).status().records).toBe(0);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'c', { context: first.context }), SECOND);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'd'), SECOND);
     cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'e', { context: second.context }), SECOND);
-    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
+    for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
   });
 
   it('a key at the sibling limit accepts only writes that replace some siblings (REG15, G9)', () => {
@@ -197,9 +197,9 @@ describe('siblings', () => {
     for (let i = 0; i < 4; i++)
       expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
     expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
-    expect(cluster.siblings(1, KEY).values).toEqual(['all']);
+    expect(cluster.readSiblings(1, KEY).values).toEqual(['all']);
   });
 
   it('the total size of a key’s siblings is limited to the maximum value size (REG15, G9)', () => {
@@ -207,7 +207,7 @@ describe('siblings', () => {
     const largeValue = 'x'.repeat(600 * 1_024);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue), MS);
     expect(cluster.describeOutcome(cluster.writeSibling(1, KEY, largeValue))).toBe('NotApplied: SiblingLimit');
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     expect(cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, largeValue, { context }))).toBe('written at eventual');
   });
 
@@ -224,14 +224,14 @@ describe('siblings', () => {
       expect(cluster.describeOutcome(cluster.read(1, KEY, level))).toBe('NotApplied: SiblingsOnly');
     }
     expect(cluster.describeOutcome(cluster.writeSibling(1, 'other', 'a'))).toBe('NotApplied: NoSiblings');
-    expect(() => cluster.siblings(1, 'other')).toThrow('NoSiblings');
+    expect(() => cluster.readSiblings(1, 'other')).toThrow('NoSiblings');
   });
 
   it('a context is rejected if it is damaged, from another key or store, or names unknown dots (REG16)', () => {
     const cluster = createCluster();
     const id = configurationId(cluster.ids, BUCKETS);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
-    const { context } = cluster.siblings(1, KEY);
+    const { context } = cluster.readSiblings(1, KEY);
     const seen = decodeContext(id, KEY, context) ?? EMPTY_CAUSAL_CONTEXT;
     for (const invalidContext of [
       context.subarray(0, context.length - 1),
@@ -256,13 +256,13 @@ describe('siblings', () => {
     const token = writeHiddenCause(cluster);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'effect', { level: 'causal', token }), MS);
     cluster.runAndGetOutcome(cluster.writeSibling(2, KEY, 'other'), MS);
-    expect([...cluster.siblings(3, KEY).values].sort()).toEqual(['effect', 'other']);
-    expect(cluster.siblings(3, KEY, 'causal').values).toEqual([]);
+    expect([...cluster.readSiblings(3, KEY).values].sort()).toEqual(['effect', 'other']);
+    expect(cluster.readSiblings(3, KEY, 'causal').values).toEqual([]);
     cluster.runAndGetOutcome(cluster.writeSibling(3, KEY, 'own'), MS);
-    expect(cluster.siblings(3, KEY, 'causal').values).toEqual(['own']);
+    expect(cluster.readSiblings(3, KEY, 'causal').values).toEqual(['own']);
     cluster.heal();
     cluster.run(2 * SECOND);
-    expect([...cluster.siblings(3, KEY, 'causal').values].sort()).toEqual(['effect', 'other', 'own']);
+    expect([...cluster.readSiblings(3, KEY, 'causal').values].sort()).toEqual(['effect', 'other', 'own']);
   });
 
   it('a wiped member reuses no dot, and gets all siblings back (REG8, REG15, G6)', () => {
@@ -272,7 +272,7 @@ describe('siblings', () => {
     cluster.start(1);
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'c'), MS);
     cluster.run(5 * SECOND);
-    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
+    for (const id of cluster.ids) expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
   it('siblings survive a restart, and saving and loading at any moment (REG15)', () => {
@@ -289,7 +289,8 @@ describe('siblings', () => {
     cluster.crash(1);
     cluster.start(1);
     cluster.run(SECOND);
-    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
+    for (const id of cluster.ids)
+      expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it('a member does not start if its keys were written with different buckets (REG16)', () => {
@@ -324,17 +325,17 @@ describe('siblings', () => {
 
 /** A compile-time test that invalid requests are type errors. It never runs. */
 export function invalidRequests(): RegisterRequest[] {
-  const rest = { key: KEY, degradeTo: null, timeoutUs: SECOND, token: null } as const;
-  const write = { type: 'writeSibling', value: null, context: new Uint8Array(0), ...rest } as const;
+  const commonFields = { key: KEY, degradeTo: null, timeoutUs: SECOND, token: null } as const;
+  const write = { type: 'writeSibling', value: null, context: new Uint8Array(0), ...commonFields } as const;
   return [
     // @ts-expect-error: a strong read promises the newest value, and siblings have none
-    { type: 'readSiblings', level: 'strong', ...rest },
+    { type: 'readSiblings', level: 'strong', ...commonFields },
     // @ts-expect-error: this is also true for a request that may degrade
     { ...write, level: 'causal', degradeTo: 'eventual' },
     // @ts-expect-error: a weak write would leave no trace of its dot on disk
     { ...write, level: 'weak' },
     // @ts-expect-error: a write needs a context, which may be empty
-    { type: 'writeSibling', value: null, level: 'causal', ...rest },
+    { type: 'writeSibling', value: null, level: 'causal', ...commonFields },
   ];
 }
 
@@ -345,7 +346,7 @@ function deliverOne(cluster: RegistersCluster, pick: number): void {
   if (message === undefined) return;
   const others = cluster.heldMessages;
   cluster.heldMessages = [message];
-  cluster.release();
+  cluster.releaseHeld();
   cluster.run(MS);
   cluster.heldMessages.push(...others);
 }

@@ -5,7 +5,7 @@
  */
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
-import { type Archive, Archived, mapBy } from '../consensus/codecs.ts';
+import { Archivable, type Archive, mapBy } from '../consensus/codecs.ts';
 import { type CausalContext, laterTime } from './causal-context.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
@@ -33,12 +33,12 @@ export function toSiblingSet(versions: Siblings): SiblingSet {
  * Adds a version and drops the versions that it subsumes. Returns the same list if the new version is itself subsumed.
  */
 export function addSiblingVersion(versions: Siblings, version: Version): Siblings {
-  if (versions.some((other) => isIncluded(version, other))) return versions;
-  return [...versions.filter((other) => !isIncluded(other, version)), version];
+  if (versions.some((other) => isSubsumedBy(version, other))) return versions;
+  return [...versions.filter((other) => !isSubsumedBy(other, version)), version];
 }
 
 /** If two versions have the same history, the later tag wins, so that every member keeps the same version. */
-function isIncluded({ siblings, tag }: Version, other: Version): boolean {
+function isSubsumedBy({ siblings, tag }: Version, other: Version): boolean {
   if (siblings === null || other.siblings?.includes(siblings) !== true) return false;
   return !siblings.includes(other.siblings) || compareTags(tag, other.tag) <= 0;
 }
@@ -77,10 +77,10 @@ export interface SiblingWrite {
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
-export class SiblingWriter extends Archived {
+export class SiblingWriter extends Archivable {
   readonly #context: RegistersContext;
   /** For each key, the latest version that is not yet durable. The key's next dot must follow that version's dots. */
-  #pending = new Map<string, Version>();
+  #pendingByKey = new Map<string, Version>();
 
   constructor(context: RegistersContext) {
     super();
@@ -89,7 +89,7 @@ export class SiblingWriter extends Archived {
 
   /** Whether the context can be genuine: it contains no local dot that has not been issued yet. */
   isPlausible({ dots }: CausalContext): boolean {
-    return dots.get(this.#id) <= this.#context.lastSequence;
+    return dots.get(this.#replicaId) <= this.#context.lastDotSequence;
   }
 
   /**
@@ -99,11 +99,11 @@ export class SiblingWriter extends Archived {
   knowsOrigins({ dots }: CausalContext): boolean {
     const { store, rules } = this.#context;
     if (!rules.dotsOfIncarnation) return true;
-    return dots.entries().every(([id]) => id === this.#id || store.knowsOrigin(id));
+    return dots.entries().every(([id]) => id === this.#replicaId || store.knowsOrigin(id));
   }
 
   /** This member's replica id in sibling sets. */
-  get #id(): string {
+  get #replicaId(): string {
     const { rules, origin, member } = this.#context;
     return rules.dotsOfIncarnation ? origin : `${member}`;
   }
@@ -123,12 +123,14 @@ export class SiblingWriter extends Archived {
     if (tag === null) return 'ClockDrift';
     try {
       const siblings =
-        value === null ? remaining : currentSet.update(this.#nextDots(remaining, replaced), this.#id, { tag, value });
+        value === null
+          ? remaining
+          : currentSet.update(this.#dotFloor(remaining, replaced), this.#replicaId, { tag, value });
       const version = {
         ...this.#context.createVersion(key, tag, null, collectDependencies(base, seen.dots)),
         siblings,
       };
-      if (rules.givesDotsOnce) this.#pending.set(key, version);
+      if (rules.givesDotsOnce) this.#pendingByKey.set(key, version);
       return version;
     } catch (error) {
       if (error instanceof PolderError) return 'SiblingLimit';
@@ -137,7 +139,8 @@ export class SiblingWriter extends Archived {
   }
 
   onDurable(version: Version): void {
-    if (this.#pending.get(version.key)?.dot?.sequence === version.dot?.sequence) this.#pending.delete(version.key);
+    if (this.#pendingByKey.get(version.key)?.dot?.sequence === version.dot?.sequence)
+      this.#pendingByKey.delete(version.key);
   }
 
   /**
@@ -147,7 +150,7 @@ export class SiblingWriter extends Archived {
    */
   #baseVersions(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
-    const pending = this.#pending.get(key);
+    const pending = this.#pendingByKey.get(key);
     return pending === undefined ? visible : addSiblingVersion(visible, pending);
   }
 
@@ -156,11 +159,11 @@ export class SiblingWriter extends Archived {
    * may have been collected while old contexts and copies still refer to them. In that case the new dot starts after
    * the member's last sequence number, which no dot of the key can exceed.
    */
-  #nextDots(remaining: SiblingSet, replaced: VectorClock): VectorClock {
-    const { lastSequence, rules } = this.#context;
-    const hasOwnDot = remaining.dots().some(({ id }) => id === this.#id);
-    if (!rules.dotsGoOn || lastSequence === 0 || hasOwnDot) return replaced;
-    return replaced.merge(VectorClock.from([[this.#id, lastSequence]]));
+  #dotFloor(remaining: SiblingSet, replaced: VectorClock): VectorClock {
+    const { lastDotSequence, rules } = this.#context;
+    const hasOwnDot = remaining.dots().some(({ id }) => id === this.#replicaId);
+    if (!rules.dotsGoOn || lastDotSequence === 0 || hasOwnDot) return replaced;
+    return replaced.merge(VectorClock.from([[this.#replicaId, lastDotSequence]]));
   }
 
   #exceedsLimits(currentSet: SiblingSet, remaining: SiblingSet, value: Uint8Array): boolean {
@@ -171,9 +174,9 @@ export class SiblingWriter extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#pending = field(
+    this.#pendingByKey = field(
       mapBy(({ key }) => key, VERSION),
-      this.#pending,
+      this.#pendingByKey,
     );
   }
 }

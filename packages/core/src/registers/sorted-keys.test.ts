@@ -23,7 +23,7 @@ describe('SortedKeys', () => {
             if (isAdd) model.add(`${key}`);
             else model.delete(`${key}`);
           }
-          expect([...keys.from(`${from}`)]).toEqual([...model].filter((key) => key >= `${from}`).sort());
+          expect([...keys.keysFrom(`${from}`)]).toEqual([...model].filter((key) => key >= `${from}`).sort());
         },
       ),
       { numRuns: 30 },

@@ -34,7 +34,7 @@ export class SortedKeys {
   }
 
   /** Yields the keys from `first` on. The set must not change meanwhile. */
-  *from(first: string): Generator<string> {
+  *keysFrom(first: string): Generator<string> {
     for (let index = this.#findChunk(first); index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index] as string[];
       for (let position = lowerBound(chunk, first); position < chunk.length; position++)

@@ -6,9 +6,9 @@ import { defined, unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encodeToBytes } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
-  archivePart,
+  archiveObject,
   list,
   mapBy,
   orNull,
@@ -76,7 +76,7 @@ const SLOT: Codec<Slot> = {
 };
 
 /** The durable part changes only in `apply`, which gets the records in the log's order. */
-export class Store extends Archived {
+export class Store extends Archivable {
   readonly #rules: RegisterRules;
   readonly #slots = new Map<string, Slot>();
   /** The keys of `#slots`, in sorted order. */
@@ -229,7 +229,7 @@ export class Store extends Archived {
 
   /** Yields the keys that start with `prefix` and come after `after`, in order. The store must not change meanwhile. */
   *keys(prefix = '', after: string | null = null): Generator<string> {
-    for (const key of this.#sortedKeys.from(after !== null && after > prefix ? after : prefix)) {
+    for (const key of this.#sortedKeys.keysFrom(after !== null && after > prefix ? after : prefix)) {
       if (!key.startsWith(prefix)) return;
       if (key !== after) yield key;
     }
@@ -244,7 +244,7 @@ export class Store extends Archived {
   }
 
   /** Whether the key has neither this durable version nor one that replaced it. */
-  #lacks(version: Version): boolean {
+  #isMissing(version: Version): boolean {
     if (version.siblings === null) return this.#compare(version.tag, this.durableVersion(version.key)?.tag ?? null) > 0;
     const storedSiblings = this.siblings(version.key, false);
     return addSiblingVersion(storedSiblings, version) !== storedSiblings;
@@ -256,7 +256,7 @@ export class Store extends Archived {
    * know yet what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
-    return this.hasEverJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
+    return this.hasEverJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#isMissing(version);
   }
 
   /**
@@ -268,7 +268,7 @@ export class Store extends Archived {
     const { key, tag, dot } = version;
     if (dot === null)
       return this.durableVersion(key) === null && this.#compare(tag, this.#metadata.collectedThrough) <= 0;
-    return covers(this.#metadata.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
+    return covers(this.#metadata.vector, dot) && this.#isMissing(version) && !this.#isCertainlyNew(version);
   }
 
   /** Stores a weak version. Returns false if the store has a newer version. */
@@ -297,13 +297,13 @@ export class Store extends Archived {
         this.#metadata.joinedIn = this.#epoch;
         return this.advanceCollectedThrough(record.collected);
       case 'collect':
-        for (const tombstone of record.tombstones) this.#collect(tombstone);
+        for (const tombstone of record.tombstones) this.#collectTombstone(tombstone);
         return;
       case 'move':
         this.#metadata.membership = record.membership;
         return;
       case 'checkpoint':
-        return this.#restore(record);
+        return this.#restorePiece(record);
       default:
         return unreachable(record);
     }
@@ -334,7 +334,7 @@ export class Store extends Archived {
   }
 
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
-  #restore({ standing: metadata, uncovered, held: keyStates }: CheckpointPiece): void {
+  #restorePiece({ standing: metadata, uncovered, held: keyStates }: CheckpointPiece): void {
     if (metadata !== null) this.#metadata = copyMetadata(metadata);
     for (const version of uncovered) this.#awaitingDependencies.set(formatDot(version), version);
     for (const keyState of keyStates) {
@@ -415,9 +415,9 @@ export class Store extends Archived {
   #advanceVector(): void {
     for (let hasAdvanced = this.#awaitingDependencies.size > 0; hasAdvanced; ) {
       hasAdvanced = false;
-      for (const [name, version] of this.#awaitingDependencies) {
+      for (const [dotId, version] of this.#awaitingDependencies) {
         if (!this.#tryDeliver(version)) continue;
-        this.#awaitingDependencies.delete(name);
+        this.#awaitingDependencies.delete(dotId);
         this.#makeVisible(version);
         hasAdvanced = true;
       }
@@ -454,7 +454,7 @@ export class Store extends Archived {
     this.#metadata.bindings.set(member, directory);
   }
 
-  #collect({ key, tag }: CollectedTombstone): void {
+  #collectTombstone({ key, tag }: CollectedTombstone): void {
     const slot = this.#slots.get(key);
     if (this.#compare(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
       this.#checkpoint?.savePreimage(slot.feedPosition, slot);
@@ -497,7 +497,7 @@ export class Store extends Archived {
   #recordChange(key: string, slot: Slot): void {
     this.#updateTombstoneIndex(key, slot);
     if (this.#feed.needsCompaction) {
-      this.#checkpoint?.onFeedCompacted(this.#feed);
+      this.#checkpoint?.beforeFeedCompaction(this.#feed);
       this.#feed.compact();
     }
     this.#feed.append(key, slot);
@@ -522,7 +522,7 @@ export class Store extends Archived {
     for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
     this.#metadata = field(STORE_METADATA, this.#metadata);
     this.#awaitingDependencies = field(mapBy(formatDot, VERSION), this.#awaitingDependencies);
-    archivePart(field, this.#feed);
+    archiveObject(field, this.#feed);
     this.#collectedCount = field(varint, this.#collectedCount);
     this.#supersededCount = field(varint, this.#supersededCount);
     this.#checkpoint = field(orNull(CHECKPOINT), this.#checkpoint);

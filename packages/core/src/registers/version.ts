@@ -21,7 +21,7 @@ export const MAX_VALUE_BYTES = 1_024 * 1_024;
 export const PAGE_BYTES = 1_024 * 1_024;
 
 /** Approximate size of a version without key, value and dependencies. */
-const VERSION_BYTES = 64;
+const VERSION_OVERHEAD_BYTES = 64;
 const DEPENDENCY_BYTES = 24;
 
 /** Identifies a version and orders it among the versions of its key. Two values of a key never share a tag. */
@@ -63,8 +63,8 @@ export interface Version {
 
 /** Returns the approximate size of a version in a message or in the log. */
 export function sizeOfVersion({ key, value, dependencies, siblings }: Version): number {
-  let sizeBytes = VERSION_BYTES + key.length + (value?.length ?? 0) + dependencies.size * DEPENDENCY_BYTES;
-  for (const sibling of siblings?.values() ?? []) sizeBytes += VERSION_BYTES + sibling.value.length;
+  let sizeBytes = VERSION_OVERHEAD_BYTES + key.length + (value?.length ?? 0) + dependencies.size * DEPENDENCY_BYTES;
+  for (const sibling of siblings?.values() ?? []) sizeBytes += VERSION_OVERHEAD_BYTES + sibling.value.length;
   return sizeBytes;
 }
 

@@ -12,14 +12,14 @@ const NO_FREE_SPACE = { freeBytes: 0, totalBytes: 2 ** 30 };
 const AMPLE_FREE_SPACE = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
 export class FaultyDisk {
-  readonly #unsynced: UnsyncedData;
-  #conditions: DiskConditions = { isFull: false, times: 1, stalledPrefix: null };
-  #failure: DiskFailure | null = null;
+  readonly #unsyncedData: UnsyncedData;
+  #conditions: DiskConditions = { isFull: false, syncSlowdown: 1, stalledPrefix: null };
+  #nextFailure: DiskFailure | null = null;
   /** Stalled operations, which wake up when the conditions change. */
   readonly #stalledWakers: (() => void)[] = [];
 
   constructor(unsynced: UnsyncedData) {
-    this.#unsynced = unsynced;
+    this.#unsyncedData = unsynced;
   }
 
   set conditions(conditions: DiskConditions) {
@@ -36,11 +36,11 @@ export class FaultyDisk {
 
   /** Makes the next operation of this kind fail. */
   failNext(failure: DiskFailure): void {
-    this.#failure = failure;
+    this.#nextFailure = failure;
   }
 
   /** Reports the simulated free space to the member's disk space check. */
-  async spaceOf(): Promise<typeof NO_FREE_SPACE> {
+  async getDiskSpace(): Promise<typeof NO_FREE_SPACE> {
     return this.#conditions.isFull ? NO_FREE_SPACE : AMPLE_FREE_SPACE;
   }
 
@@ -58,11 +58,11 @@ export class FaultyDisk {
       open: async (path, mode) => {
         if (mode === 'directory') return this.#wrapDirectory(resolve(path), await realFileSystem.open(path, mode));
         const file = await realFileSystem.open(path, mode);
-        return this.#wrapFile(basename(path), this.#unsynced.onOpened(resolve(path)), file);
+        return this.#wrapFile(basename(path), this.#unsyncedData.onOpened(resolve(path)), file);
       },
       rename: async (from, to) => {
         this.#throwIfFailing('rename');
-        this.#unsynced.onRename(resolve(from));
+        this.#unsyncedData.onRename(resolve(from));
         await realFileSystem.rename(from, to);
       },
       unlink: async (path) => {
@@ -81,7 +81,7 @@ export class FaultyDisk {
       ...bindMethods(directory),
       sync: async () => {
         this.#throwIfFailing('syncDirectory');
-        const onSynced = this.#unsynced.onDirectorySync(path);
+        const onSynced = this.#unsyncedData.onDirectorySync(path);
         await this.#syncSlowly('', () => directory.sync());
         onSynced();
       },
@@ -93,7 +93,7 @@ export class FaultyDisk {
       this.#throwIfFailing('sync');
       const { size } = await file.stat();
       await this.#syncSlowly(name, sync);
-      this.#unsynced.onSynced(inode, size);
+      this.#unsyncedData.onSynced(inode, size);
     };
     return {
       ...bindMethods(file),
@@ -111,22 +111,22 @@ export class FaultyDisk {
       truncate: async (length) => {
         this.#throwIfFailing('truncate');
         await file.truncate(length);
-        this.#unsynced.onTruncated(inode, length);
+        this.#unsyncedData.onTruncated(inode, length);
       },
     };
   }
 
   async #syncSlowly(name: string, sync: () => Promise<void>): Promise<void> {
     await this.#waitWhileStalled(name);
-    const { times } = this.#conditions;
-    if (times > 1) await sleep((times - 1) * SYNC_MS);
+    const { syncSlowdown } = this.#conditions;
+    if (syncSlowdown > 1) await sleep((syncSlowdown - 1) * SYNC_MS);
     await sync();
   }
 
   #throwIfFailing(operation: DiskFailure['operation']): void {
-    if (this.#failure?.operation !== operation) return;
-    const { code } = this.#failure;
-    this.#failure = null;
+    if (this.#nextFailure?.operation !== operation) return;
+    const { code } = this.#nextFailure;
+    this.#nextFailure = null;
     throw createDiskError(code);
   }
 }

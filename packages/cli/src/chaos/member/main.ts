@@ -6,7 +6,7 @@ import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { serve } from '../../serve/serve.ts';
 import { resolveServeConfig } from '../../serve/serve-config.ts';
 import { FaultyDisk } from './faulty-disk.ts';
-import type { FromMember, ToMember } from './messages.ts';
+import type { MessageFromMember, MessageToMember } from './messages.ts';
 import { ShiftedClock } from './shifted-clock.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
@@ -16,14 +16,14 @@ const disk = new FaultyDisk(new UnsyncedData(config.dataDirectory, syncRecordPat
 const clock = new ShiftedClock();
 clock.install();
 
-const applyConditions = ({ failNext, ...conditions }: ToMember): void => {
+const applyConditions = ({ failNext, ...conditions }: MessageToMember): void => {
   disk.conditions = conditions.disk;
   clock.conditions = conditions.clock;
   if (failNext !== undefined) disk.failNext(failNext);
 };
-const send = (message: FromMember): void => void process.send?.(message, undefined, undefined, () => undefined);
+const send = (message: MessageFromMember): void => void process.send?.(message, undefined, undefined, () => undefined);
 
-const [firstMessage] = (await once(process, 'message')) as [ToMember];
+const [firstMessage] = (await once(process, 'message')) as [MessageToMember];
 applyConditions(firstMessage);
 process.on('message', applyConditions);
 
@@ -33,7 +33,7 @@ try {
     environment: {
       fileSystem: disk.fileSystem,
       createStorage: (options) => disk.newStorage(options),
-      space: { spaceOf: () => disk.spaceOf() },
+      space: { spaceOf: () => disk.getDiskSpace() },
       // A member with a wiped disk rejoins under a new ID. That is normally rate-limited, but a run wipes each member
       // many times.
       replacementIntervalMs: 0,

@@ -3,7 +3,7 @@
 export interface DiskConditions {
   readonly isFull: boolean;
   /** The factor by which each sync is slowed down. */
-  readonly times: number;
+  readonly syncSlowdown: number;
   /** Operations on files whose names start with this prefix hang. Null if no file is stalled. */
   readonly stalledPrefix: string | null;
 }
@@ -20,12 +20,12 @@ export interface DiskFailure {
 }
 
 /** A message to a member. The first one also starts the member. */
-export interface ToMember {
+export interface MessageToMember {
   readonly disk: DiskConditions;
   readonly clock: ClockConditions;
   readonly failNext?: DiskFailure;
 }
 
-export type FromMember =
+export type MessageFromMember =
   /** The member has replayed its log and is serving. */
   { readonly type: 'started' } | { readonly type: 'leads'; readonly term: number };

@@ -4,19 +4,19 @@ import type { ClockConditions } from './messages.ts';
 const MILLION = 1_000_000n;
 
 export class ShiftedClock {
-  readonly #monotonicNs = process.hrtime.bigint.bind(process.hrtime);
-  readonly #wallMs = Date.now.bind(Date);
+  readonly #realMonotonicNs = process.hrtime.bigint.bind(process.hrtime);
+  readonly #realWallMs = Date.now.bind(Date);
   #conditions: ClockConditions = { driftPpm: 0, aheadMs: 0 };
   /** When the drift last changed, and how far ahead the clock was then. */
-  #sinceNs = this.#monotonicNs();
-  #aheadNs = 0n;
+  #lastChangeNs = this.#realMonotonicNs();
+  #driftAtLastChangeNs = 0n;
 
   /**
    * Patches the functions that read the time. Timers are not affected, but members read the clock whenever a timer
    * fires.
    */
   install(): void {
-    const monotonicNs = (): bigint => this.#monotonicNs() + this.#driftNs();
+    const monotonicNs = (): bigint => this.#realMonotonicNs() + this.#driftNs();
     const hrtime = (since: readonly [number, number] = [0, 0]): [number, number] => {
       const elapsedNs = monotonicNs() - (BigInt(since[0]) * 1_000_000_000n + BigInt(since[1]));
       return [Number(elapsedNs / 1_000_000_000n), Number(elapsedNs % 1_000_000_000n)];
@@ -24,17 +24,20 @@ export class ShiftedClock {
     process.hrtime = Object.assign(hrtime, { bigint: monotonicNs });
     const originMs = Number(monotonicNs()) / 1e6 - performance.now();
     performance.now = () => Number(monotonicNs()) / 1e6 - originMs;
-    Date.now = () => this.#wallMs() + this.#conditions.aheadMs + Math.round(Number(this.#driftNs()) / 1e6);
+    Date.now = () => this.#realWallMs() + this.#conditions.aheadMs + Math.round(Number(this.#driftNs()) / 1e6);
   }
 
   /** A new drift rate applies only from now on, so the monotonic clock never jumps. */
   set conditions(conditions: ClockConditions) {
-    this.#aheadNs = this.#driftNs();
-    this.#sinceNs = this.#monotonicNs();
+    this.#driftAtLastChangeNs = this.#driftNs();
+    this.#lastChangeNs = this.#realMonotonicNs();
     this.#conditions = conditions;
   }
 
   #driftNs(): bigint {
-    return this.#aheadNs + ((this.#monotonicNs() - this.#sinceNs) * BigInt(this.#conditions.driftPpm)) / MILLION;
+    return (
+      this.#driftAtLastChangeNs +
+      ((this.#realMonotonicNs() - this.#lastChangeNs) * BigInt(this.#conditions.driftPpm)) / MILLION
+    );
   }
 }

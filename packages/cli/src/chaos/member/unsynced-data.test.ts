@@ -27,11 +27,11 @@ function cutPower(): void {
   restartDisk();
 }
 
-async function append(name: string, text: string, sync: boolean): Promise<void> {
+async function append(name: string, text: string, shouldSync: boolean): Promise<void> {
   const file = await disk.fileSystem.open(join(dataDirectory, name), 'append');
   try {
     await file.write(Buffer.from(text), 0, text.length);
-    if (sync) await file.datasync();
+    if (shouldSync) await file.datasync();
   } finally {
     await file.close();
   }
@@ -97,10 +97,10 @@ test('directory entries are durable once the directory is synced', async () => {
 });
 
 test('a full disk rejects writes, and failNext fails only one operation', async () => {
-  disk.conditions = { isFull: true, times: 1, stalledPrefix: null };
+  disk.conditions = { isFull: true, syncSlowdown: 1, stalledPrefix: null };
   await expect(append('log', 'text', false)).rejects.toMatchObject({ code: 'ENOSPC' });
-  expect(await disk.spaceOf()).toMatchObject({ freeBytes: 0 });
-  disk.conditions = { isFull: false, times: 1, stalledPrefix: null };
+  expect(await disk.getDiskSpace()).toMatchObject({ freeBytes: 0 });
+  disk.conditions = { isFull: false, syncSlowdown: 1, stalledPrefix: null };
   disk.failNext({ operation: 'sync', code: 'EIO' });
   await expect(append('log', 'text', true)).rejects.toMatchObject({ code: 'EIO' });
   await append('log', ', more', true);

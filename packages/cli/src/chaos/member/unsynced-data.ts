@@ -49,7 +49,7 @@ export class UnsyncedData {
     const { ino, size } = statSync(path);
     if (this.#record.names[dirname(path)] === undefined) {
       this.#record.names[dirname(path)] = {};
-      this.#write();
+      this.#saveRecord();
     }
     this.onTruncated(ino, size);
     return ino;
@@ -58,12 +58,12 @@ export class UnsyncedData {
   onTruncated(inode: number, sizeBytes: number): void {
     if ((this.#record.bytes[inode] ?? 0) <= sizeBytes) return;
     this.#record.bytes[inode] = sizeBytes;
-    this.#write();
+    this.#saveRecord();
   }
 
   onSynced(inode: number, sizeBytes: number): void {
     this.#record.bytes[inode] = sizeBytes;
-    this.#write();
+    this.#saveRecord();
   }
 
   /**
@@ -73,7 +73,7 @@ export class UnsyncedData {
   onRename(from: string): void {
     if (this.#record.names[from] === undefined) return;
     delete this.#record.names[from];
-    this.#write();
+    this.#saveRecord();
   }
 
   /** Call this before syncing a directory. Call the returned function once the sync has completed. */
@@ -87,7 +87,7 @@ export class UnsyncedData {
     }
     return () => {
       this.#record.names[directory] = names;
-      this.#write();
+      this.#saveRecord();
       this.#removeUnusedLinks();
     };
   }
@@ -101,13 +101,13 @@ export class UnsyncedData {
       for (const [name, inode] of Object.entries(durableEntries)) {
         const path = join(directory, name);
         linkSync(join(this.#recordPath, String(inode)), path);
-        const synced = bytes[inode] ?? 0;
-        const unsynced = Math.max(0, statSync(path).size - synced);
-        bytes[inode] = synced + Math.floor(Math.random() * (unsynced + 1));
+        const syncedBytes = bytes[inode] ?? 0;
+        const unsyncedBytes = Math.max(0, statSync(path).size - syncedBytes);
+        bytes[inode] = syncedBytes + Math.floor(Math.random() * (unsyncedBytes + 1));
         truncateSync(path, bytes[inode]);
       }
     }
-    this.#write();
+    this.#saveRecord();
   }
 
   #removeUnusedLinks(): void {
@@ -119,7 +119,7 @@ export class UnsyncedData {
   }
 
   /** Writes atomically: a kill in between leaves the previous record, as if the sync had not finished. */
-  #write(): void {
+  #saveRecord(): void {
     const path = join(this.#recordPath, 'synced.json');
     writeFileSync(`${path}.new`, JSON.stringify(this.#record));
     replaceFile(`${path}.new`, path);

@@ -169,8 +169,8 @@ export class TcpProxy {
   readonly #server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   readonly #port: number;
   /** Maps each socket from the process to its upstream socket to the member. */
-  readonly #pairs = new Map<Socket, Socket>();
-  #cut: CutMode | null = null;
+  readonly #upstreamByDownstream = new Map<Socket, Socket>();
+  #cutMode: CutMode | null = null;
   #endpoint = '';
 
   /** `port` is the member's client port. */
@@ -190,8 +190,8 @@ export class TcpProxy {
 
   /** Cuts the connections in the given mode. Passing null restores them. */
   setCut(cut: CutMode | null): void {
-    this.#cut = cut;
-    for (const [downstream, upstream] of this.#pairs) this.#updatePipes(downstream, upstream);
+    this.#cutMode = cut;
+    for (const [downstream, upstream] of this.#upstreamByDownstream) this.#updatePipes(downstream, upstream);
   }
 
   close(): void {
@@ -201,9 +201,9 @@ export class TcpProxy {
 
   #accept(downstream: Socket): void {
     const upstream = connect({ port: this.#port, host: HOST, noDelay: true });
-    this.#pairs.set(downstream, upstream);
+    this.#upstreamByDownstream.set(downstream, upstream);
     const end = (): void => {
-      this.#pairs.delete(downstream);
+      this.#upstreamByDownstream.delete(downstream);
       downstream.destroy();
       upstream.destroy();
     };
@@ -214,8 +214,8 @@ export class TcpProxy {
   #updatePipes(downstream: Socket, upstream: Socket): void {
     downstream.unpipe(upstream);
     upstream.unpipe(downstream);
-    if (this.#cut === 'reset') downstream.destroy();
-    if (this.#cut === null || this.#cut === 'answers') downstream.pipe(upstream);
-    if (this.#cut === null) upstream.pipe(downstream);
+    if (this.#cutMode === 'reset') downstream.destroy();
+    if (this.#cutMode === null || this.#cutMode === 'answers') downstream.pipe(upstream);
+    if (this.#cutMode === null) upstream.pipe(downstream);
   }
 }

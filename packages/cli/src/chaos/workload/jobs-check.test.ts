@@ -18,7 +18,7 @@ const writeEvent = (token: number, revision: number, type: UntimedEvent['type'] 
 };
 /** Returns the store's state after these jobs completed in this order. A name that is listed twice completed twice. */
 const completedState = (...names: string[]): Partial<FinalState> => ({
-  done: new Map(
+  doneKeys: new Map(
     names.map((name) => {
       return [name, { version: names.filter((each) => each === name).length, createRevision: names.indexOf(name) }];
     }),
@@ -35,11 +35,11 @@ const holdsWithLimitThree = (...spans: [number, number][]): UntimedEvent[] =>
   });
 const onlyJobA = new Set(['a']);
 
-function check(untimedEvents: readonly UntimedEvent[], stored: Partial<FinalState>) {
+function check(untimedEvents: readonly UntimedEvent[], finalState: Partial<FinalState>) {
   const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
   return checkJobs(
     { events, calm: [] },
-    { done: new Map(), orders: new Set(), queued: new Set(), failed: new Set(), ...stored },
+    { doneKeys: new Map(), orders: new Set(), queued: new Set(), failed: new Set(), ...finalState },
   );
 }
 
@@ -66,8 +66,8 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ],
   ['Two held key 1 at the same time', [holdEvent('p1.1', 0, 15, 'key 1'), holdEvent('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [writeEvent(3, 9), writeEvent(5, 8)], {}],
-])('finds: %s', (message, events, stored) => {
-  expect(check(events, stored).findings).toEqual([expect.stringContaining(message)]);
+])('finds: %s', (message, events, finalState) => {
+  expect(check(events, finalState).findings).toEqual([expect.stringContaining(message)]);
 });
 
 test.each<[string, UntimedEvent[], Partial<FinalState>]>([
@@ -102,8 +102,8 @@ test.each<[string, UntimedEvent[], Partial<FinalState>]>([
   ['as many holders as the limit allows', holdsWithLimitThree([0, 9], [1, 3], [2, 9], [3, 9]), {}],
   ['holders of different resources', [holdEvent('p1.1', 0, 20), holdEvent('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store rejected', [writeEvent(5, 8), writeEvent(3, 9, 'fail')], {}],
-])('accepts %s', (_, events, stored) => {
-  expect(check(events, stored).findings).toEqual([]);
+])('accepts %s', (_, events, finalState) => {
+  expect(check(events, finalState).findings).toEqual([]);
 });
 
 test('a run is inconclusive unless jobs of every kind completed and the lock was used', () => {

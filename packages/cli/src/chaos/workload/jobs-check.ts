@@ -3,7 +3,7 @@
  */
 import { formatCount, pluralize } from '../../simulate/duration.ts';
 import { checkLiveness, filterEvents, formatSeconds, type WorkerRecord } from './jobs-liveness.ts';
-import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
+import type { CompletedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
 /** Each job writes a key with its name under this prefix, in the transaction that completes it. */
 export const DONE_PREFIX = 'chaos/done/';
@@ -53,7 +53,7 @@ export interface WriteRecord {
 
 /** The final state of the store, by job name. */
 export interface FinalState {
-  readonly done: ReadonlyMap<string, { readonly version: number; readonly createRevision: number }>;
+  readonly doneKeys: ReadonlyMap<string, { readonly version: number; readonly createRevision: number }>;
   readonly orders: ReadonlySet<string>;
   /** Jobs that are waiting or claimed. */
   readonly queued: ReadonlySet<string>;
@@ -62,7 +62,10 @@ export interface FinalState {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: FinalState): WorkloadVerdict {
+export function checkJobs(
+  { events, calm }: Pick<CompletedRun, 'events' | 'calm'>,
+  finalState: FinalState,
+): WorkloadVerdict {
   const eventsNamed = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
   const adds = eventsNamed<AddRecord>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
@@ -71,31 +74,32 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
   const completed = new Set(eventsNamed<{ name: string }>('done').map(({ value }) => value.name));
   const kinds = [...KINDS, 'bulk'].map((kind) => ({
     kind,
-    done: jobs.filter(({ value }) => value.kind === kind && stored.done.has(value.name)).length,
+    doneCount: jobs.filter(({ value }) => value.kind === kind && finalState.doneKeys.has(value.name)).length,
   }));
   const countJobs = (...types: string[]): string => formatCount(jobs.filter(({ type }) => types.includes(type)).length);
   const lossEvents = eventsNamed<Hold>('lost');
   const lostLocks = lossEvents.filter(({ value }) => value.what === 'the lock').length;
-  const stops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
+  const workerStops = eventsNamed<WorkerRecord>('work').filter(({ type }) => type === 'info');
   const liveness = checkLiveness(events, calm);
   return {
     findings: [
-      ...jobs.flatMap((job) => checkJob(job, completed, stored) ?? []),
+      ...jobs.flatMap((job) => checkJob(job, completed, finalState) ?? []),
       ...findOverlaps(eventsNamed<Hold>('hold')),
       ...findFencingViolations(writes),
-      ...findOrderViolations(adds, stored),
+      ...findOrderViolations(adds, finalState),
       ...liveness.findings,
     ],
     summary: [
       `jobs added: ${countJobs('ok')} ok, ${countJobs('fail')} failed, ${countJobs('info', 'invoke')} unknown`,
-      `jobs done: ${kinds.map(({ kind, done }) => `${formatCount(done)} ${kind}`).join(', ')}`,
+      `jobs done: ${kinds.map(({ kind, doneCount }) => `${formatCount(doneCount)} ${kind}`).join(', ')}`,
       `${pluralize(writes.length, 'write')} under the lock`,
       `holders were told of ${pluralize(lostLocks, 'lost lock')} and ${pluralize(lossEvents.length - lostLocks, 'lost job')}`,
-      `${pluralize(stops.length, 'worker')} stopped gracefully, ${formatCount(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
+      `${pluralize(workerStops.length, 'worker')} stopped gracefully, ${formatCount(workerStops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
       `liveness was checked for ${formatCount(Math.round(liveness.checkedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
     ],
     isEnough:
-      writes.length >= MIN_COMPLETED && kinds.every(({ kind, done }) => kind === 'bulk' || done >= MIN_COMPLETED),
+      writes.length >= MIN_COMPLETED &&
+      kinds.every(({ kind, doneCount }) => kind === 'bulk' || doneCount >= MIN_COMPLETED),
   };
 }
 
@@ -106,22 +110,23 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
 function checkJob(
   { type, value }: Event<AddRecord>,
   completed: ReadonlySet<string>,
-  stored: FinalState,
+  finalState: FinalState,
 ): string | null {
   const { name, kind } = value;
-  const job = `The ${kind} job ${name}`;
-  const completionCount = stored.done.get(name)?.version ?? 0;
-  if (completionCount > 1) return `${job} is duplicated: it was done ${completionCount} times.`;
-  if (stored.failed.has(name)) return `${job} was dead-lettered.`;
-  const isQueued = stored.queued.has(name);
-  if (isQueued && completionCount === 1) return `${job} is done, and still in the queue.`;
+  const jobLabel = `The ${kind} job ${name}`;
+  const completionCount = finalState.doneKeys.get(name)?.version ?? 0;
+  if (completionCount > 1) return `${jobLabel} is duplicated: it was done ${completionCount} times.`;
+  if (finalState.failed.has(name)) return `${jobLabel} was dead-lettered.`;
+  const isQueued = finalState.queued.has(name);
+  if (isQueued && completionCount === 1) return `${jobLabel} is done, and still in the queue.`;
   // Only acknowledged jobs count as stuck: an add with an unknown outcome may land after the last worker exits.
-  if (isQueued && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
+  if (isQueued && type === 'ok') return `${jobLabel} is stuck: it is still in the queue, and no worker did it.`;
   const exists = isQueued || completionCount === 1;
-  if (exists && type === 'fail') return `${job} exists, although adding it failed with "notApplied".`;
-  if (exists) return kind === 'transacted' && !stored.orders.has(name) ? `${job} exists without its order.` : null;
-  const wasAdded = type === 'ok' || completed.has(name) || stored.orders.has(name);
-  return wasAdded ? `${job} is lost: it was added, and is neither done nor in the queue.` : null;
+  if (exists && type === 'fail') return `${jobLabel} exists, although adding it failed with "notApplied".`;
+  if (exists)
+    return kind === 'transacted' && !finalState.orders.has(name) ? `${jobLabel} exists without its order.` : null;
+  const wasAdded = type === 'ok' || completed.has(name) || finalState.orders.has(name);
+  return wasAdded ? `${jobLabel} is lost: it was added, and is neither done nor in the queue.` : null;
 }
 
 /** Finds intervals in which a resource had more concurrent holders than its limit allows. */
@@ -165,7 +170,7 @@ function findFencingViolations(writes: readonly Event<WriteRecord>[]): string[] 
  * if A was stored before B's add began, or if A precedes B in a successful `addAll`. If different processes added them,
  * both clocks must agree on the order. For a clock that was set back, its highest reading so far is used.
  */
-function findOrderViolations(adds: readonly Event<AddRecord>[], { done }: FinalState): string[] {
+function findOrderViolations(adds: readonly Event<AddRecord>[], { doneKeys }: FinalState): string[] {
   const groups = new Map<string, (AddRecord & { process: string; revision: number; latestMs: number })[]>();
   const latestWallMs = new Map<string, number>();
   const rewoundProcesses = new Set<string>();
@@ -175,20 +180,20 @@ function findOrderViolations(adds: readonly Event<AddRecord>[], { done }: FinalS
     const latestMs = Math.max(wallMs, latestWallMs.get(process) ?? wallMs);
     latestWallMs.set(process, latestMs);
     if (wallMs < latestMs - MAX_CLOCK_REWIND_MS) rewoundProcesses.add(process);
-    const revision = done.get(name)?.createRevision;
+    const revision = doneKeys.get(name)?.createRevision;
     if (key === undefined || revision === undefined) continue;
-    const stored = groups.get(key) ?? [];
-    groups.set(key, stored);
-    const isEarlier = (other: (typeof stored)[number]): boolean =>
+    const groupJobs = groups.get(key) ?? [];
+    groups.set(key, groupJobs);
+    const isEarlier = (other: (typeof groupJobs)[number]): boolean =>
       type === 'invoke'
         ? other.latestMs < wallMs || (other.process === process && !rewoundProcesses.has(process))
         : type === 'ok' && batch !== undefined && other.batch === batch;
-    const overtaken = stored.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
+    const overtaken = groupJobs.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
     if (overtaken.length === limit) {
       const names = overtaken.map((other) => other.name).join(', ');
       findings.push(`The job ${name} was done before ${names}, added earlier to ${key}, whose limit is ${limit}.`);
     }
-    if (type === 'ok') stored.push({ ...value, process, revision, latestMs });
+    if (type === 'ok') groupJobs.push({ ...value, process, revision, latestMs });
   }
   return findings;
 }

@@ -77,7 +77,7 @@ interface Attempt {
    * When the attempt ended, and the job could run again. If its process was killed, this is the time of that process's
    * last event.
    */
-  end: Readiness;
+  retryReadiness: Readiness;
 }
 
 interface JobHistory extends AddedJob {
@@ -100,7 +100,7 @@ interface Stall extends Interval {
   readonly countedMs: number;
 }
 
-export interface Liveness {
+export interface LivenessResult {
   readonly findings: readonly string[];
   readonly checkedMs: number;
   readonly longestWaitMs: number;
@@ -108,9 +108,9 @@ export interface Liveness {
 
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
-export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]): Liveness {
+export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods: readonly Interval[]): LivenessResult {
   const jobs = collectJobs(events);
-  const ticks = new Ticks(events, faultFreePeriods);
+  const ticks = new TickClassifier(events, faultFreePeriods);
   const workers = collectWorkers(events, jobs);
   const groups = Map.groupBy(jobs, ({ key }) => key);
   const waits = jobs.flatMap((job) =>
@@ -138,7 +138,7 @@ export function checkLiveness(events: readonly WorkloadEvent[], faultFreePeriods
  * Classifies each tick, from the fault-free periods and the probes: `disturbed` by a fault, `slow` because a probe was
  * late, or `judged`, which means that it counts against the queue.
  */
-class Ticks {
+class TickClassifier {
   readonly #states: ('disturbed' | 'slow' | 'judged')[];
   /** How far the slowest clock was ahead of the shared one. */
   readonly #clockOffsetsMs: number[];
@@ -199,11 +199,11 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
     const attempt = attempts.get(id) ?? {
       worker: value.worker,
       fromMs: atMs,
-      end: { atMs: lastEventMs.get(process) ?? atMs, dueWallMs: 0 },
+      retryReadiness: { atMs: lastEventMs.get(process) ?? atMs, dueWallMs: 0 },
     };
     attempts.set(id, attempt);
     if (type === 'invoke') job?.attempts.push(attempt);
-    else attempt.end = readyAfter(type === 'fail' ? RETRY_DELAY_MS : 0);
+    else attempt.retryReadiness = readyAfter(type === 'fail' ? RETRY_DELAY_MS : 0);
   }
   return [...jobs.values()];
 }
@@ -219,14 +219,14 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
       const firstTick = toTick(start?.atMs ?? 0) + 1;
       const length = Math.max(0, toTick(stop?.atMs ?? lastProbeMs.get(worker) ?? 0) - firstTick);
       const states = Array.from({ length }, (): WorkerSlots['states'][number] => 'idle');
-      const running = states.map(() => 0);
+      const attemptsInFlight = states.map(() => 0);
       const toIndex = (ms: number): number => Math.max(0, toTick(ms) - firstTick);
       const attempts = attemptsByWorker.get(worker) ?? [];
       for (const { fromMs } of attempts) states.fill('claiming', toIndex(fromMs - CLAIM_MS), toIndex(fromMs) + 1);
-      for (const { fromMs, end } of attempts) {
-        for (let index = toIndex(fromMs); index <= toIndex(end.atMs) && index < length; index++) {
-          running[index] = (running[index] as number) + 1;
-          if ((running[index] as number) >= CONCURRENCY) states[index] = 'full';
+      for (const { fromMs, retryReadiness } of attempts) {
+        for (let index = toIndex(fromMs); index <= toIndex(retryReadiness.atMs) && index < length; index++) {
+          attemptsInFlight[index] = (attemptsInFlight[index] as number) + 1;
+          if ((attemptsInFlight[index] as number) >= CONCURRENCY) states[index] = 'full';
         }
       }
       return { worker, firstTick, states };
@@ -239,7 +239,7 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
   const [first] = job.attempts;
   const retries = job.attempts
     .slice(1)
-    .map(({ fromMs }, index) => ({ ...(job.attempts[index] as Attempt).end, toMs: fromMs }));
+    .map(({ fromMs }, index) => ({ ...(job.attempts[index] as Attempt).retryReadiness, toMs: fromMs }));
   if (first === undefined || job.initialReadiness === null) return retries;
   const { atMs, dueWallMs } = job.initialReadiness;
   const withFreeSlot = intervalsWithFreeSlot(group, job.limit ?? 1, { fromMs: atMs, toMs: first.fromMs });
@@ -252,7 +252,7 @@ function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & 
  */
 function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, bounds: Interval): Interval[] {
   const changes = group.flatMap(({ attempts }) => {
-    const [fromMs = 0, toMs = 0] = [attempts[0]?.fromMs, attempts.at(-1)?.end.atMs];
+    const [fromMs = 0, toMs = 0] = [attempts[0]?.fromMs, attempts.at(-1)?.retryReadiness.atMs];
     if (toMs <= bounds.fromMs || fromMs >= bounds.toMs) return [];
     return [
       { atMs: Math.max(fromMs, bounds.fromMs), change: 1 },
@@ -275,19 +275,19 @@ function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, boun
 /** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
 function findLongestStall(
   name: string,
-  ready: Readiness,
+  readiness: Readiness,
   toMs: number,
   slots: WorkerSlots,
-  ticks: Ticks,
+  ticks: TickClassifier,
 ): Stall | null {
   const { worker, firstTick, states } = slots;
   const endTick = Math.min(toTick(toMs), firstTick + states.length);
-  let fromTick = Math.max(toTick(ready.atMs) + 1, firstTick);
+  let fromTick = Math.max(toTick(readiness.atMs) + 1, firstTick);
   let countedMs = 0;
   let longest: Stall | null = null;
   for (let tick = fromTick; tick < endTick; tick++) {
     const [slot, state] = [states[tick - firstTick], ticks.stateAt(tick)];
-    if (slot === 'full' || state === 'disturbed' || ticks.slowestClockAt(tick) < ready.dueWallMs) {
+    if (slot === 'full' || state === 'disturbed' || ticks.slowestClockAt(tick) < readiness.dueWallMs) {
       [fromTick, countedMs] = [tick + 1, 0];
     } else if (slot === 'idle' && state === 'judged') {
       countedMs += TICK_MS;

@@ -18,19 +18,19 @@ import {
 import { type AttemptRecord, CONCURRENCY, RETRY_DELAY_MS, TTL_MS, type WorkerRecord } from './jobs-liveness.ts';
 import { runProbes } from './jobs-probe.ts';
 import { expectTransient, RETRY_PAUSE_MS, retryUntilAnswered } from './jobs-retry.ts';
-import type { EndedRun, Workload, WorkloadProcess } from './workload.ts';
+import type { CompletedRun, Workload, WorkloadProcess } from './workload.ts';
 
 const QUEUE = 'chaos';
 const LOCK = 'chaos/lock';
 const LOCKED_KEY = 'chaos/locked';
 /** The following durations are upper bounds. The actual durations are random. */
-const BETWEEN_ADDS_MS = 1_400;
-const DELAY_MS = 5_000;
-const JOB_MS = 1_200;
-const LONG_JOB_MS = 12_000;
-const HOLD_MS = 2_000;
-const BETWEEN_LOCKS_MS = 1_000;
-const BETWEEN_DEPLOYMENTS_MS = 30_000;
+const MAX_ADD_INTERVAL_MS = 1_400;
+const MAX_DELAY_MS = 5_000;
+const MAX_JOB_MS = 1_200;
+const MAX_LONG_JOB_MS = 12_000;
+const MAX_HOLD_MS = 2_000;
+const MAX_LOCK_INTERVAL_MS = 1_000;
+const MAX_DEPLOY_INTERVAL_MS = 30_000;
 /** How often a holder checks that it still holds its lock or job. */
 const HOLD_CHECK_MS = 100;
 /** The concurrency limit of each group, for jobs that are added one at a time. */
@@ -61,9 +61,10 @@ type NewJob = Omit<AddRecord, 'wallMs'>;
 export function jobsWorkload(wrapStore: (store: Store) => Store = (store) => store): Workload {
   return {
     async run(process) {
-      const open = async (): Promise<Store> => wrapStore(await retryUntilAnswered(() => connect(process.endpoints)));
-      await using store = await open();
-      await new Service(store, open, process).run();
+      const openConnection = async (): Promise<Store> =>
+        wrapStore(await retryUntilAnswered(() => connect(process.endpoints)));
+      await using store = await openConnection();
+      await new Service(store, openConnection, process).run();
     },
     check: async (run) => checkJobs(run, await readFinalState(run)),
   };
@@ -73,13 +74,13 @@ export default jobsWorkload();
 
 class Service {
   readonly #store: Store;
-  readonly #open: () => Promise<Store>;
+  readonly #openConnection: () => Promise<Store>;
   readonly #queue: Queue<Task>;
   readonly #process: WorkloadProcess;
 
-  constructor(store: Store, open: () => Promise<Store>, process: WorkloadProcess) {
+  constructor(store: Store, openConnection: () => Promise<Store>, process: WorkloadProcess) {
     this.#store = store;
-    this.#open = open;
+    this.#openConnection = openConnection;
     this.#queue = store.queue(QUEUE);
     this.#process = process;
   }
@@ -105,7 +106,7 @@ class Service {
         const jobs = backlog.map((each) => ({ value: randomTask(each), key: each.key, concurrency: each.limit }));
         await this.#recordAdd(backlog, () => this.#queue.addAll(jobs));
       }
-      await sleep(Math.random() * BETWEEN_ADDS_MS);
+      await sleep(Math.random() * MAX_ADD_INTERVAL_MS);
     }
   }
 
@@ -114,12 +115,12 @@ class Service {
       for (const job of jobs) this.#process.record(type, 'add', { ...job, wallMs } satisfies AddRecord);
     };
     recordAll('invoke', Date.now());
-    const addition = add();
+    const addPromise = add();
     // The queue read the clock synchronously inside `add()`. No clock fault can have occurred since, so this is the
     // time that the queue saw.
     const wallMs = Date.now();
     try {
-      await addition;
+      await addPromise;
       recordAll('ok', wallMs);
     } catch (error) {
       recordAll(expectTransient(error).outcome === 'notApplied' ? 'fail' : 'info', wallMs);
@@ -139,15 +140,17 @@ class Service {
   }
 
   /** Replaces the worker repeatedly. The new worker starts either while the old one drains, or after it has exited. */
-  async #redeployRepeatedly(end: AbortSignal): Promise<void> {
+  async #redeployRepeatedly(endSignal: AbortSignal): Promise<void> {
     const workers: Promise<void>[] = [];
-    for (let count = 1; !end.aborted; count++) {
+    for (let count = 1; !endSignal.aborted; count++) {
       const stop = new AbortController();
-      const worker = this.#runWorker(await this.#open(), `${this.#process.name}/w${count}`, stop.signal);
+      const worker = this.#runWorker(await this.#openConnection(), `${this.#process.name}/w${count}`, stop.signal);
       // `then()` creates a promise that has no handler until the end, so a worker's error is an unhandled rejection and
       // ends the process immediately.
       workers.push(worker.then());
-      const lifetime = sleep(Math.random() * BETWEEN_DEPLOYMENTS_MS, undefined, { signal: end }).catch(() => undefined);
+      const lifetime = sleep(Math.random() * MAX_DEPLOY_INTERVAL_MS, undefined, { signal: endSignal }).catch(
+        () => undefined,
+      );
       await Promise.race([worker, lifetime]);
       stop.abort();
       if (Math.random() < 0.5) await worker;
@@ -212,13 +215,13 @@ class Service {
     while (!ending.aborted) {
       try {
         await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: ending });
-        await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * HOLD_MS);
+        await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * MAX_HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);
       } catch (error) {
         if (!ending.aborted) expectTransient(error);
       }
-      await sleep(Math.random() * BETWEEN_LOCKS_MS);
+      await sleep(Math.random() * MAX_LOCK_INTERVAL_MS);
     }
   }
 
@@ -233,8 +236,8 @@ class Service {
   ): Promise<void> {
     const { record, nowMs } = this.#process;
     const fromMs = nowMs();
-    for (let leftMs = forMs; leftMs > 0; leftMs -= HOLD_CHECK_MS) {
-      await sleep(Math.min(leftMs, HOLD_CHECK_MS));
+    for (let remainingMs = forMs; remainingMs > 0; remainingMs -= HOLD_CHECK_MS) {
+      await sleep(Math.min(remainingMs, HOLD_CHECK_MS));
       const toMs = nowMs();
       if (signal.aborted) return record('info', 'lost', { what, token });
       record('info', 'hold', { what, limit, token, fromMs, toMs } satisfies Hold);
@@ -256,7 +259,7 @@ class Service {
 }
 
 function randomJob(name: string, kind: AddRecord['kind']): NewJob {
-  if (kind === 'delayed') return { name, kind, afterMs: Math.ceil(Math.random() * DELAY_MS) };
+  if (kind === 'delayed') return { name, kind, afterMs: Math.ceil(Math.random() * MAX_DELAY_MS) };
   if (kind !== 'keyed') return { name, kind };
   const group = Math.floor(Math.random() * GROUP_LIMITS.length);
   return { name, kind, key: `key ${group}`, limit: GROUP_LIMITS[group] };
@@ -276,13 +279,13 @@ function randomBacklog(batch: string): NewJob[] {
 }
 
 function randomTask({ name, key, limit }: NewJob): Task {
-  const forMs = Math.random() * (Math.random() < LONG_FRACTION ? LONG_JOB_MS : JOB_MS);
+  const forMs = Math.random() * (Math.random() < LONG_FRACTION ? MAX_LONG_JOB_MS : MAX_JOB_MS);
   return { name, key, limit, failsOnce: Math.random() < FAILING_FRACTION, forMs };
 }
 
-async function readFinalState({ endpoints, signal }: EndedRun): Promise<FinalState> {
+async function readFinalState({ endpoints, signal }: CompletedRun): Promise<FinalState> {
   await using store = await retryUntilAnswered(() => connect(endpoints), signal);
-  const readPrefix = async (prefix: string): Promise<FinalState['done']> => {
+  const readPrefix = async (prefix: string): Promise<FinalState['doneKeys']> => {
     const entries = new Map<string, { version: number; createRevision: number }>();
     for (let from = prefix, more = true; more; ) {
       const span = { from, to: `${prefix.slice(0, -1)}0` };
@@ -296,7 +299,7 @@ async function readFinalState({ endpoints, signal }: EndedRun): Promise<FinalSta
   const listNames = async (list: () => Promise<readonly { readonly value: Task }[]>): Promise<string[]> =>
     (await retryUntilAnswered(list, signal)).map(({ value }) => value.name);
   return {
-    done: await readPrefix(DONE_PREFIX),
+    doneKeys: await readPrefix(DONE_PREFIX),
     orders: new Set((await readPrefix(ORDERS_PREFIX)).keys()),
     queued: new Set([
       ...(await listNames(() => queue.waiting({ limit: PAGE_SIZE }))),

@@ -10,7 +10,7 @@ const [path = '', eventsPath = ''] = process.argv.slice(2);
 const unshiftedNs = process.hrtime.bigint.bind(process.hrtime);
 const clock = new ShiftedClock();
 clock.install();
-const ending = new AbortController();
+const endController = new AbortController();
 
 // Stdin closes when the parent exits, so this process never outlives it.
 process.stdin.once('end', () => process.exit(1)).resume();
@@ -18,7 +18,7 @@ process.stdin.once('end', () => process.exit(1)).resume();
 process.on('SIGINT', () => undefined);
 process.on('message', ({ clock: conditions, isEnding }: ProcessStateMessage) => {
   clock.conditions = conditions;
-  if (isEnding) ending.abort();
+  if (isEnding) endController.abort();
 });
 const [{ name, endpoints, originMs }] = (await once(process, 'message')) as [ProcessStateMessage];
 
@@ -33,6 +33,6 @@ const record: WorkloadProcess['record'] = (type, f, value) => {
 };
 
 const workload = (await importWorkload(path)) as Workload;
-await workload.run({ name, endpoints, ending: ending.signal, record, nowMs });
-if (!ending.signal.aborted) throw new Error('"run" has returned before its signal "ending" was aborted.');
+await workload.run({ name, endpoints, ending: endController.signal, record, nowMs });
+if (!endController.signal.aborted) throw new Error('"run" has returned before its signal "ending" was aborted.');
 process.exit(0);

@@ -29,19 +29,19 @@ export class WorkloadRunner implements Load {
   readonly #faultFreePeriods: Interval[] = [];
   /** The start of the current fault-free period; null while a fault may be active. */
   #faultFreeSinceMs: number | null = 0;
-  #successes = 0;
+  #successCount = 0;
   #summary: readonly string[] = ['it was not checked'];
   #isConclusive = false;
   /** Whether the processes were stopped before they finished, which the workload's check would mistake for a bug. */
-  #isCutShort = false;
+  #wasStoppedEarly = false;
 
   constructor(workload: LoadedWorkload, context: LoadContext) {
     this.#workload = workload;
     this.#context = context;
   }
 
-  get successes(): number {
-    return this.#successes;
+  get successCount(): number {
+    return this.#successCount;
   }
 
   async start({ members }: ChaosCluster): Promise<void> {
@@ -51,7 +51,7 @@ export class WorkloadRunner implements Load {
       directory,
       ports: members.map(({ entry }) => entry.clientPort),
       originMs: this.#originMs,
-      onSuccess: () => void this.#successes++,
+      onSuccess: () => void this.#successCount++,
     };
     for (let number = 1; number <= this.#workload.processes; number++) {
       const name = `p${number}`;
@@ -78,10 +78,10 @@ export class WorkloadRunner implements Load {
     for (const child of this.#processes) child.requestFinish();
     this.setFaultFree(true);
     const listRunning = (): string[] => this.#processes.filter(({ isUp }) => isUp).map(({ name }) => name);
-    let [lastSuccesses, stalledMs] = [this.#successes, 0];
+    let [lastSuccesses, stalledMs] = [this.#successCount, 0];
     for (let waitedMs = 0; listRunning().length > 0 && !signal.aborted; waitedMs += POLL_MS) {
       await sleep(POLL_MS);
-      [lastSuccesses, stalledMs] = [this.#successes, lastSuccesses === this.#successes ? stalledMs + POLL_MS : 0];
+      [lastSuccesses, stalledMs] = [this.#successCount, lastSuccesses === this.#successCount ? stalledMs + POLL_MS : 0];
       const names = listRunning().join(', ');
       if (stalledMs > NO_PROGRESS_LIMIT_MS) {
         failures.push(
@@ -90,7 +90,7 @@ export class WorkloadRunner implements Load {
         break;
       }
       if (waitedMs > FINISH_LIMIT_MS) {
-        this.#isCutShort = true;
+        this.#wasStoppedEarly = true;
         this.#summary = [`it was not checked: ${names} still worked ${FINISH_LIMIT_MS / 1_000} s after the last fault`];
         break;
       }
@@ -100,7 +100,7 @@ export class WorkloadRunner implements Load {
   }
 
   async check({ members }: ChaosCluster): Promise<void> {
-    if (this.#isCutShort) return;
+    if (this.#wasStoppedEarly) return;
     const { failures, log } = this.#context;
     const events = this.#readEvents();
     log(`checking ${pluralize(events.length, 'event')}`);
@@ -128,7 +128,7 @@ export class WorkloadRunner implements Load {
 
   result(): LoadResult {
     const { name } = this.#workload;
-    return { workload: { name, summary: this.#summary, isEnough: this.#isConclusive, events: this.#readEvents() } };
+    return { workload: { name, summary: this.#summary, isConclusive: this.#isConclusive, events: this.#readEvents() } };
   }
 
   #readEvents(): WorkloadEvent[] {

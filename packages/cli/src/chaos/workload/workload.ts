@@ -17,7 +17,7 @@ export interface Workload {
    */
   run(process: WorkloadProcess): Promise<void>;
   /** Runs in the `polder chaos` process, after the workload processes have exited and while the cluster is still up. */
-  check(run: EndedRun): Promise<WorkloadVerdict> | WorkloadVerdict;
+  check(run: CompletedRun): Promise<WorkloadVerdict> | WorkloadVerdict;
 }
 
 export interface WorkloadProcess {
@@ -52,7 +52,7 @@ export interface Interval {
   readonly toMs: number;
 }
 
-export interface EndedRun {
+export interface CompletedRun {
   /** Events of all processes, sorted by time. */
   readonly events: readonly WorkloadEvent[];
   /** The fault-free periods: before the first fault, after each full `heal`, and at the end. */

@@ -9,10 +9,10 @@ import { LiveError, type Visitor } from './visitor.ts';
 const TIMEOUT_MS = 10_000;
 
 /** Throws a `LiveError` if the members do not allow it. */
-export async function performAction(located: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
-  const names = await Promise.all(located.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
-  if (action.type === 'cut') return cutLinks(located, names, visitor, action.links);
-  const { local, members } = located;
+export async function performAction(cluster: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
+  const names = await Promise.all(cluster.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
+  if (action.type === 'cut') return cutLinks(cluster, names, visitor, action.links);
+  const { local, members } = cluster;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
   // The supervisor has no notion of users. To check the visitor's permissions, send an empty fault list to a member.
@@ -34,10 +34,10 @@ async function cutLinks(
   };
   const requests = members.map(async ({ url }, i) => {
     if (names[i] === null) return;
-    const blocked = links.flatMap(([from, to]) =>
+    const blockRules = links.flatMap(([from, to]) =>
       from === i + 1 ? block(to, 'out') : to === i + 1 ? block(from, 'in') : [],
     );
-    await sendFaults(visitor, url, [{ peer: '*', direction: 'both', mode: 'clear' }, ...blocked]);
+    await sendFaults(visitor, url, [{ peer: '*', direction: 'both', mode: 'clear' }, ...blockRules]);
   });
   await Promise.all(requests);
 }

@@ -11,7 +11,7 @@ const SHOWN_BYTES = 8_192;
 const MAX_LEASES = 20;
 const MAX_LEASE_KEYS = 5;
 const SLASH = 0x2f;
-const ZERO = Buffer.of(0);
+const ZERO_BYTE = Buffer.of(0);
 const TIMEOUT_MS = 8_000;
 
 type KeyValue = EtcdResponse<'range'>['kvs'][number];
@@ -27,7 +27,7 @@ export async function listKeys(
 ): Promise<LiveKeys> {
   const rangeEnd = prefixEnd(prefix);
   const rows: LiveKey[] = [];
-  let key = from ?? (prefix.length === 0 ? ZERO : prefix);
+  let key = from ?? (prefix.length === 0 ? ZERO_BYTE : prefix);
   for (let reads = 0; ; reads++) {
     if (reads === MAX_READS || rows.length >= ROWS_PER_PAGE) return { rows, next: key.toString('base64url') };
     const request = { key, rangeEnd, keysOnly: true, limit: BigInt(ROWS_PER_PAGE - rows.length) };
@@ -39,7 +39,7 @@ export async function listKeys(
       const slash = name.indexOf(SLASH, prefix.length);
       folder = slash < 0 ? null : name.subarray(0, slash + 1);
       rows.push(toRow(folder ?? name, folder !== null, each));
-      key = folder === null ? Buffer.concat([name, ZERO]) : prefixEnd(folder);
+      key = folder === null ? Buffer.concat([name, ZERO_BYTE]) : prefixEnd(folder);
     }
     if (!response.more) return { rows, next: null };
   }
@@ -49,7 +49,7 @@ export async function listKeys(
 function prefixEnd(prefix: Buffer): Buffer {
   // A copy, because slices of a Buffer share its memory.
   const end = afterPrefix(Uint8Array.from(prefix));
-  return end.length === 0 ? ZERO : Buffer.from(end);
+  return end.length === 0 ? ZERO_BYTE : Buffer.from(end);
 }
 
 function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {
@@ -60,14 +60,14 @@ function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey 
 export async function readHistory(
   client: EtcdClient,
   key: Buffer,
-  before: number | null,
+  beforeRevision: number | null,
   signal: AbortSignal,
 ): Promise<LiveHistory> {
   const values: LiveValue[] = [];
-  let revision = before === null ? 0 : before - 1;
+  let revision = beforeRevision === null ? 0 : beforeRevision - 1;
   const history = { key: decodeText(key).text, values };
   // Revision 0 means the current revision.
-  while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && before === null))) {
+  while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && beforeRevision === null))) {
     const request = { key, revision: BigInt(revision) };
     const response = await client
       .call('read', 'range', request, { signal, timeout: TIMEOUT_MS })

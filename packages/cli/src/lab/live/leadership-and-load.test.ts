@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { HOUR_MS, LeaderHistory } from './leadership.ts';
 import { increaseSince, LoadTracker, parseCounters, quantileMs } from './load.ts';
 import { findLeader } from './observe.ts';
-import { ClusterWatch } from './watch.ts';
+import { ClusterPoller } from './watch.ts';
 
 test('keeps an hour of leaders and leaderless periods', () => {
   const leadership = new LeaderHistory();
@@ -43,22 +43,22 @@ test('an unresponsive leader is still reported if it and its followers form a ma
 
 test('polls the members only while a page is watching', async () => {
   let rounds = 0;
-  const watch = new ClusterWatch(() => {
+  const poller = new ClusterPoller(() => {
     rounds++;
     return { local: null, members: [] };
   });
   const nextState = (): Promise<LiveState> =>
     new Promise((resolve) => {
-      const stop = watch.watch({
+      const unsubscribe = poller.subscribe({
         onState: (state) => {
-          stop();
+          unsubscribe();
           resolve(state);
         },
         onLoginRequired: () => undefined,
       });
     });
   await nextState();
-  watch.pollNow();
+  poller.pollNow();
   await new Promise((resolve) => setImmediate(resolve));
   expect(rounds).toBe(1);
   await nextState();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { type PageServer, servePage } from '../page-server.ts';
 import { LiveView, PAGE_HEADER } from './live-view.ts';
-import { ClusterWatch } from './watch.ts';
+import { ClusterPoller } from './watch.ts';
 
 const PAGE_HEADERS: Record<string, string> = {};
 
@@ -19,9 +19,9 @@ beforeAll(async () => {
   const members = [{ name: 'm1', id: 1, clientPort: 0, peerPort: 0 }];
   member = await startMember({ name: 'm1', members, breakable: true });
   const url = member.clientUrl ?? '';
-  const located: LocatedCluster = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
-  page = await servePage(0, { live: new LiveView(() => located) });
-  PAGE_HEADERS[PAGE_HEADER] = new URL(page.address).searchParams.get('secret') ?? '';
+  const cluster: LocatedCluster = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
+  page = await servePage(0, { live: new LiveView(() => cluster) });
+  PAGE_HEADERS[PAGE_HEADER] = new URL(page.urlWithSecret).searchParams.get('secret') ?? '';
   client = new EtcdClient([url]);
 });
 
@@ -48,8 +48,8 @@ async function waitForState(matches: (state: LiveState) => boolean, headers = PA
     text += Buffer.from(chunk).toString();
     const events = text.split('\n\n');
     text = events.pop() ?? '';
-    const found = events.map((each) => JSON.parse(each.replace('data: ', '')) as LiveState).find(matches);
-    if (found !== undefined) return found;
+    const matchingState = events.map((each) => JSON.parse(each.replace('data: ', '')) as LiveState).find(matches);
+    if (matchingState !== undefined) return matchingState;
   }
   return expect.fail('The stream has ended.');
 }
@@ -141,8 +141,8 @@ describe('other web pages', () => {
   test('are rejected without the page’s secret, as are other local programs', async () => {
     const secret = PAGE_HEADERS[PAGE_HEADER] ?? '';
     expect(secret).toMatch(/^[\w-]{32}$/);
-    for (const wrong of ['1', secret.slice(1), secret.toLowerCase()]) {
-      expect((await get('live/keys', { [PAGE_HEADER]: wrong })).status).toBe(403);
+    for (const wrongSecret of ['1', secret.slice(1), secret.toLowerCase()]) {
+      expect((await get('live/keys', { [PAGE_HEADER]: wrongSecret })).status).toBe(403);
     }
     expect((await get('live/keys', {})).status).toBe(403);
     expect((await fetch(`${page.url}live/act`, { method: 'POST', body: '{}' })).status).toBe(403);
@@ -194,24 +194,26 @@ test('with authentication on, shows each visitor only what that user may read', 
   expect((await get('live/keys', ann)).status).toBe(403);
   expect((await get(`live/key?key=${toBase64Url('counter')}`, ann)).status).toBe(403);
   const body = JSON.stringify({ type: 'cut', links: [] });
-  const act = async (headers: Record<string, string>) =>
+  const postAction = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
-  expect([await act(PAGE_HEADERS), await act(ann), await act(loginHeaders('root', 'root:pass'))]).toEqual([
-    401, 403, 200,
-  ]);
+  expect([
+    await postAction(PAGE_HEADERS),
+    await postAction(ann),
+    await postAction(loginHeaders('root', 'root:pass')),
+  ]).toEqual([401, 403, 200]);
   const rejected = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
   expect(await rejected.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
 });
 
 test('shows the members of a stopped cluster as down, even if their addresses still respond', async () => {
-  let located: LocatedCluster | null = {
+  let cluster: LocatedCluster | null = {
     local: null,
     members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }],
   };
   const states: LiveState[] = [];
-  const watch = new ClusterWatch(() => located ?? expect.fail('The cluster is not running.'));
-  onTestFinished(watch.watch({ onState: (state) => void states.push(state), onLoginRequired: () => undefined }));
+  const poller = new ClusterPoller(() => cluster ?? expect.fail('The cluster is not running.'));
+  onTestFinished(poller.subscribe({ onState: (state) => void states.push(state), onLoginRequired: () => undefined }));
   await expect.poll(() => states.at(-1)?.members[0]?.role).toBe('leader');
-  located = null;
+  cluster = null;
   await expect.poll(() => states.at(-1)?.members[0]?.role).toBeNull();
 });

@@ -8,7 +8,7 @@ import { CommandError, messageOf } from '../../exit-code.ts';
 import { parseAction, performAction } from './actions.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
-import { ClusterWatch } from './watch.ts';
+import { ClusterPoller } from './watch.ts';
 
 /**
  * The header that carries the secret. Forms and links cannot send it, and cross-origin requests need a CORS preflight.
@@ -44,13 +44,13 @@ export class LiveView {
    */
   readonly secret = randomBytes(24).toString('base64url');
   readonly #locateCluster: () => LocatedCluster;
-  readonly #watch: ClusterWatch;
+  readonly #poller: ClusterPoller;
   readonly #streams = new Set<ServerResponse>();
   #queriesInFlight = 0;
 
   constructor(locateCluster: () => LocatedCluster) {
     this.#locateCluster = locateCluster;
-    this.#watch = new ClusterWatch(locateCluster);
+    this.#poller = new ClusterPoller(locateCluster);
   }
 
   /** `headers` are added to every response. */
@@ -70,15 +70,15 @@ export class LiveView {
         throw new LiveError(403, 'Open this page at the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
-      const located = this.#locateCluster();
-      const visitor = new Visitor(located, request);
+      const cluster = this.#locateCluster();
+      const visitor = new Visitor(cluster, request);
       if (url.pathname === '/live/state') return await this.#stream(visitor, response, headers);
       if (url.pathname === '/live/act') {
         const action = parseAction(await readBody(request));
         if (action === null) throw new LiveError(400, 'Invalid action.');
         await visitor.authenticate();
-        await performAction(located, visitor, action);
-        this.#watch.pollNow();
+        await performAction(cluster, visitor, action);
+        this.#poller.pollNow();
         return respond(200, {});
       }
       respond(200, (await this.#query(url, visitor, response)) as object);
@@ -101,13 +101,13 @@ export class LiveView {
     if (query === undefined) throw new LiveError(404, 'There is no such path.');
     if (this.#queriesInFlight >= MAX_QUERIES) throw new LiveError(503, 'Too many concurrent requests. Try again.');
     this.#queriesInFlight++;
-    const disconnected = new AbortController();
-    response.once('close', () => disconnected.abort());
+    const disconnectController = new AbortController();
+    response.once('close', () => disconnectController.abort());
     let client: EtcdClient | null = null;
     try {
       await visitor.authenticate();
       client = visitor.createClient();
-      return await query(client, url.searchParams, disconnected.signal);
+      return await query(client, url.searchParams, disconnectController.signal);
     } finally {
       client?.close();
       this.#queriesInFlight--;
@@ -131,7 +131,7 @@ export class LiveView {
     response.flushHeaders();
     // The closures must not capture the visitor, or its password would stay in memory for the lifetime of the stream.
     const { isAnonymous } = visitor;
-    const stop = this.#watch.watch({
+    const unsubscribe = this.#poller.subscribe({
       // Each state is complete, so under backpressure states are dropped instead of buffered.
       onState: (state) => {
         if (!response.writableNeedDrain && !response.writableEnded)
@@ -144,7 +144,7 @@ export class LiveView {
     const timer = setTimeout(() => response.destroy(), STREAM_LIFETIME_MS);
     response.once('close', () => {
       clearTimeout(timer);
-      stop();
+      unsubscribe();
     });
   }
 }

@@ -37,12 +37,12 @@ export function parseCounters(metrics: string, atMs: number): Counters {
 }
 
 /** Returns the increase since `before`. The counters of a restarted member are reset to 0. */
-export function increaseSince(before: Histogram | undefined, now: Histogram): Histogram {
-  const isReset = before === undefined || total(before) > total(now);
-  return isReset ? now : new Map([...now].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
+export function increaseSince(before: Histogram | undefined, current: Histogram): Histogram {
+  const isReset = before === undefined || totalCount(before) > totalCount(current);
+  return isReset ? current : new Map([...current].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
 }
 
-function sum(histograms: readonly Histogram[]): Histogram {
+function mergeHistograms(histograms: readonly Histogram[]): Histogram {
   const all = new Map<number, number>();
   for (const histogram of histograms) {
     for (const [bound, count] of histogram) all.set(bound, (all.get(bound) ?? 0) + count);
@@ -50,13 +50,13 @@ function sum(histograms: readonly Histogram[]): Histogram {
   return all;
 }
 
-function total(histogram: Histogram): number {
+function totalCount(histogram: Histogram): number {
   return histogram.get(Number.POSITIVE_INFINITY) ?? 0;
 }
 
 /** Estimates a quantile by linear interpolation within its bucket. Returns null for an empty histogram. */
 export function quantileMs(histogram: Histogram, quantile: number): number | null {
-  const rank = total(histogram) * quantile;
+  const rank = totalCount(histogram) * quantile;
   if (rank === 0) return null;
   let [lowerBound, countBelow] = [0, 0];
   for (const [bound, count] of [...histogram].sort(([a], [b]) => a - b)) {
@@ -102,14 +102,14 @@ export class LoadTracker {
       return before === undefined ? [] : [{ url, before, now }];
     });
     this.#previousCounters = counters;
-    const byId = new Map([...counters].map(([url, { id }]) => [id, url]));
+    const urlById = new Map([...counters].map(([url, { id }]) => [id, url]));
     // Members measure round trips only every few seconds, so the last result is kept.
     this.#roundTrips = new Map([
       ...this.#roundTrips,
       ...pairs.flatMap(({ url, before, now }) =>
         [...now.roundTrips].flatMap(([id, times]): [string, number][] => {
           const median = quantileMs(increaseSince(before.roundTrips.get(id), times), 0.5);
-          return median === null ? [] : [[`${url} ${byId.get(id)}`, median]];
+          return median === null ? [] : [[`${url} ${urlById.get(id)}`, median]];
         }),
       ),
     ]);
@@ -119,20 +119,25 @@ export class LoadTracker {
       return;
     }
     const seconds = Math.max(1, first.now.atMs - first.before.atMs) / 1_000;
-    const writes = sum(pairs.map(({ before, now }) => increaseSince(before.writes, now.writes)));
-    const reads = sum(pairs.map(({ before, now }) => increaseSince(before.reads, now.reads)));
-    const all = sum([writes, reads]);
-    const slowestMs = quantileMs(all, 0.99);
-    this.#load = { writesPerSecond: total(writes) / seconds, readsPerSecond: total(reads) / seconds, slowestMs };
-    this.#addSample(atMs, slowestMs ?? 0, total(all) - (all.get(SLOW_MS / 1_000) ?? total(all)));
+    const writes = mergeHistograms(pairs.map(({ before, now }) => increaseSince(before.writes, now.writes)));
+    const reads = mergeHistograms(pairs.map(({ before, now }) => increaseSince(before.reads, now.reads)));
+    const all = mergeHistograms([writes, reads]);
+    const p99Ms = quantileMs(all, 0.99);
+    this.#load = {
+      writesPerSecond: totalCount(writes) / seconds,
+      readsPerSecond: totalCount(reads) / seconds,
+      slowestMs: p99Ms,
+    };
+    this.#addSample(atMs, p99Ms ?? 0, totalCount(all) - (all.get(SLOW_MS / 1_000) ?? totalCount(all)));
   }
 
-  #addSample(atMs: number, slowestMs: number, slowCount: number): void {
+  #addSample(atMs: number, p99Ms: number, slowCount: number): void {
     const windowStartMs = Math.floor(atMs / WINDOW_MS) * WINDOW_MS;
     const last = this.#latencySamples.at(-1);
-    if (last?.atMs !== windowStartMs) this.#latencySamples.push({ atMs: windowStartMs, slowestMs, slow: slowCount });
+    if (last?.atMs !== windowStartMs)
+      this.#latencySamples.push({ atMs: windowStartMs, slowestMs: p99Ms, slow: slowCount });
     else {
-      const max = Math.max(last.slowestMs, slowestMs);
+      const max = Math.max(last.slowestMs, p99Ms);
       this.#latencySamples[this.#latencySamples.length - 1] = {
         atMs: windowStartMs,
         slowestMs: max,

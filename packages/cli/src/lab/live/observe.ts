@@ -60,16 +60,16 @@ export function findLeader(
   members: readonly LiveMember[],
   majority: number,
 ): { readonly name: string; readonly term: number } | null {
-  const followers = new Map<string, number>();
+  const followerCounts = new Map<string, number>();
   for (const { leader, term, isVoter } of members) {
     if (leader === 0 || !isVoter) continue;
     const key = `${term} ${leader}`;
-    followers.set(key, (followers.get(key) ?? 0) + 1);
+    followerCounts.set(key, (followerCounts.get(key) ?? 0) + 1);
   }
-  for (const [key, count] of followers) {
+  for (const [key, count] of followerCounts) {
     const [term = 0, leader = 0] = key.split(' ').map(Number);
-    const isSilent = members[leader - 1]?.role === null;
-    if (count + (isSilent ? 1 : 0) >= majority) return { name: members[leader - 1]?.name ?? '', term };
+    const isLeaderUnresponsive = members[leader - 1]?.role === null;
+    if (count + (isLeaderUnresponsive ? 1 : 0) >= majority) return { name: members[leader - 1]?.name ?? '', term };
   }
   return null;
 }

@@ -23,14 +23,14 @@ export interface Watcher {
   readonly onLoginRequired: () => void;
 }
 
-export class ClusterWatch {
+export class ClusterPoller {
   readonly #locateCluster: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
   readonly #lastStatuses = new Map<string, MemberStatus>();
   readonly #leadership = new LeaderHistory();
   readonly #load = new LoadTracker();
-  #located: LocatedCluster | null = null;
-  #polling: AbortController | null = null;
+  #lastKnownCluster: LocatedCluster | null = null;
+  #pollController: AbortController | null = null;
   #wake = (): void => undefined;
   /** Whether the members allow fault injection. Used only for clusters without a cluster.json. */
   #isBreakable = false;
@@ -41,17 +41,17 @@ export class ClusterWatch {
   }
 
   /** Returns a function that unsubscribes the watcher. Polling stops when no watcher is left. */
-  watch(watcher: Watcher): () => void {
+  subscribe(watcher: Watcher): () => void {
     this.#watchers.add(watcher);
-    if (this.#polling === null) {
-      this.#polling = new AbortController();
-      void this.#poll(this.#polling.signal);
+    if (this.#pollController === null) {
+      this.#pollController = new AbortController();
+      void this.#poll(this.#pollController.signal);
     }
     return () => {
       this.#watchers.delete(watcher);
       if (this.#watchers.size > 0) return;
-      this.#polling?.abort();
-      this.#polling = null;
+      this.#pollController?.abort();
+      this.#pollController = null;
       this.#wake();
     };
   }
@@ -78,12 +78,12 @@ export class ClusterWatch {
   }
 
   async #pollOnce(round: number): Promise<LiveState> {
-    const { located, isRunning } = this.#locate();
-    const { local, members } = located;
+    const { cluster, isRunning } = this.#locate();
+    const { local, members } = cluster;
     // Not awaited, because a hung member would delay the whole round. Round 1 also scrapes, because rates need two
     // readings.
     if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
-      void this.#scrapeMetrics(located).catch(() => undefined);
+      void this.#scrapeMetrics(cluster).catch(() => undefined);
     const statuses = await Promise.all(
       members.map(async ({ url }) => (isRunning ? fetchStatus(url, STATUS_TIMEOUT_MS) : null)),
     );
@@ -91,12 +91,12 @@ export class ClusterWatch {
       if (status !== null) this.#lastStatuses.set(members[i]?.url ?? '', status);
     }
     const atMs = Date.now();
-    const observed = observe(located, statuses, this.#lastStatuses, (...pair) => this.#load.roundTripMs(...pair));
-    const leader = findLeader(observed.members, observed.majority);
+    const observation = observe(cluster, statuses, this.#lastStatuses, (...pair) => this.#load.roundTripMs(...pair));
+    const leader = findLeader(observation.members, observation.majority);
     this.#leadership.record(atMs, leader?.name ?? '', leader?.term ?? 0);
     const isBreakable = local?.file.breakable ?? this.#isBreakable;
     return {
-      ...observed,
+      ...observation,
       atMs,
       may: { cut: isBreakable, stop: isBreakable && local !== null },
       load: this.#load.current,
@@ -107,13 +107,13 @@ export class ClusterWatch {
   /**
    * A cluster that can no longer be located has stopped. Its members are shown as down, even if their ports are in use.
    */
-  #locate(): { readonly located: LocatedCluster; readonly isRunning: boolean } {
+  #locate(): { readonly cluster: LocatedCluster; readonly isRunning: boolean } {
     try {
-      this.#located = this.#locateCluster();
-      return { located: this.#located, isRunning: true };
+      this.#lastKnownCluster = this.#locateCluster();
+      return { cluster: this.#lastKnownCluster, isRunning: true };
     } catch (error) {
-      if (this.#located === null) throw error;
-      return { located: this.#located, isRunning: false };
+      if (this.#lastKnownCluster === null) throw error;
+      return { cluster: this.#lastKnownCluster, isRunning: false };
     }
   }
 

@@ -12,16 +12,16 @@ import {
 /** g-counter adds values from 0 to 9, pn-counter from -5 to 4. */
 export function counterWorkload({ stream }: WorkloadOptions, minDelta: 0 | -5): Workload {
   return {
-    session: (call) => ({
+    createSession: (call) => ({
       perform: async ({ f, value }) => {
         if (f === 'read') return readField(await call({ type: 'read' }), 'value', isInteger, 'an integer');
         await call({ type: 'add', delta: value });
         return null;
       },
     }),
-    next: () =>
+    nextInvocation: () =>
       stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: minDelta + stream.nextInt(10) },
-    final: { f: 'read', value: null },
+    finalRead: { f: 'read', value: null },
     check: checkCounter,
   };
 }

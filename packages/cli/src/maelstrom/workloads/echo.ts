@@ -11,11 +11,11 @@ import {
 
 export function echoWorkload({ stream }: WorkloadOptions): Workload {
   return {
-    session: (call) => ({
+    createSession: (call) => ({
       perform: async ({ value }) =>
         readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
     }),
-    next: () => ({ f: 'echo', value: `Please echo ${stream.nextInt(1_000_000)}` }),
+    nextInvocation: () => ({ f: 'echo', value: `Please echo ${stream.nextInt(1_000_000)}` }),
     check: checkEcho,
   };
 }

@@ -4,7 +4,7 @@ import { type Findings, formatExamples, type Operation, toFindings } from './wor
 export type OffsetMessage = [offset: number, message: unknown];
 
 /** The result of one poll: for each key, the requested offset and the returned messages. */
-export interface Batch {
+export interface PollResult {
   readonly from: Readonly<Record<string, number>>;
   readonly messages: Readonly<Record<string, readonly OffsetMessage[]>>;
 }
@@ -34,7 +34,7 @@ type Anomaly =
   | 'invented-commit';
 
 /** The meaning of each anomaly. Maelstrom's names are used where they exist. */
-const MEANING: Readonly<Record<Anomaly, string>> = {
+const ANOMALY_DESCRIPTIONS: Readonly<Record<Anomaly, string>> = {
   'inconsistent-offsets': 'one offset held two messages',
   duplicate: 'one message appears at two offsets',
   'lost-write': 'an offset was never polled, although later offsets were',
@@ -61,12 +61,13 @@ export function checkLog(history: readonly Operation[]): Findings {
   for (const [key, log] of logs) checkContents(key, log, report);
   checkPolls(history, logs, report);
   checkSends(history, report);
-  checkOrigins(history, logs, report);
+  checkPolledWereSent(history, logs, report);
   checkCommits(history, report);
   const isDrained = history.some(({ final, outcome }) => final && outcome === 'ok');
   if (!isDrained) detailsByAnomaly.delete('unseen');
   const violations = [...detailsByAnomaly].map(
-    ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${formatExamples(list.slice(0, 3))}`,
+    ([anomaly, list]) =>
+      `${anomaly} (${ANOMALY_DESCRIPTIONS[anomaly]}), ${list.length} times: ${formatExamples(list.slice(0, 3))}`,
   );
   const undecidedReasons = isDrained
     ? []
@@ -82,8 +83,8 @@ export function checkLog(history: readonly Operation[]): Findings {
 
 type ReportAnomaly = (anomaly: Anomaly, key: string, detail: string) => void;
 
-function polledBatches({ f, outcome, result }: Operation): readonly Batch[] {
-  return outcome === 'ok' && (f === 'poll' || f === 'drain') ? (result as Batch[]) : [];
+function getPollResults({ f, outcome, result }: Operation): readonly PollResult[] {
+  return outcome === 'ok' && (f === 'poll' || f === 'drain') ? (result as PollResult[]) : [];
 }
 
 function asSend(operation: Operation): { key: string; message: string } | null {
@@ -116,7 +117,7 @@ function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
       const offset = operation.result as number;
       observe(send.key, offset, send.message).acknowledgedOffsets.add(offset);
     }
-    for (const { messages } of polledBatches(operation)) {
+    for (const { messages } of getPollResults(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
         for (const [offset, message] of pairs) observe(key, offset, canonicalJson(message)).polledOffsets.add(offset);
       }
@@ -143,7 +144,7 @@ function checkContents(key: string, log: KeyLog, report: ReportAnomaly): void {
 
 function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, KeyLog>, report: ReportAnomaly): void {
   for (const operation of history) {
-    for (const { from, messages } of polledBatches(operation)) {
+    for (const { from, messages } of getPollResults(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
         const sortedOffsets = logs.get(key)?.sortedOffsets ?? [];
         let expected = from[key] ?? 0;
@@ -151,7 +152,7 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
           const detail = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
           const isWithinPoll = index > 0;
           if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, detail);
-          if (existsBetween(sortedOffsets, expected, offset))
+          if (hasOffsetBetween(sortedOffsets, expected, offset))
             report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, detail);
           expected = offset + 1;
         }
@@ -161,7 +162,7 @@ function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, Key
 }
 
 /** Whether there is a known offset in [from, to). */
-function existsBetween(sortedOffsets: readonly number[], from: number, to: number): boolean {
+function hasOffsetBetween(sortedOffsets: readonly number[], from: number, to: number): boolean {
   if (from >= to) return false;
   let [low, high] = [0, sortedOffsets.length];
   while (low < high) {
@@ -190,7 +191,11 @@ function checkSends(history: readonly Operation[], report: ReportAnomaly): void 
   }
 }
 
-function checkOrigins(history: readonly Operation[], logs: ReadonlyMap<string, KeyLog>, report: ReportAnomaly): void {
+function checkPolledWereSent(
+  history: readonly Operation[],
+  logs: ReadonlyMap<string, KeyLog>,
+  report: ReportAnomaly,
+): void {
   const outcomes = new Map<string, Operation['outcome']>();
   for (const operation of history) {
     const send = asSend(operation);

@@ -1,5 +1,5 @@
 import type { Body } from '../protocol.ts';
-import { type Batch, checkLog, type OffsetMessage } from './kafka-checker.ts';
+import { checkLog, type OffsetMessage, type PollResult } from './kafka-checker.ts';
 import {
   type Call,
   InvalidReplyError,
@@ -13,7 +13,7 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-const DEFAULT_KEYS = 4;
+const DEFAULT_KEY_COUNT = 4;
 const DEFAULT_WRITES_PER_KEY = 256;
 const MAX_POLLS_IN_DRAIN = 10_000;
 
@@ -23,29 +23,32 @@ const MAX_POLLS_IN_DRAIN = 10_000;
  * the start (`drain`).
  */
 export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
-  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key: `${key}`, writeCount: 0 }));
-  const allKeys = slots.map(({ key }) => key);
+  const activeKeys = Array.from({ length: keyCount ?? DEFAULT_KEY_COUNT }, (_, key) => ({
+    key: `${key}`,
+    writeCount: 0,
+  }));
+  const allKeys = activeKeys.map(({ key }) => key);
   let nextMessage = 0;
-  const send = (): Invocation => {
-    const slot = stream.pick(slots);
-    if (slot.writeCount++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
-      slot.key = `${allKeys.length}`;
-      slot.writeCount = 1;
-      allKeys.push(slot.key);
+  const nextSend = (): Invocation => {
+    const activeKey = stream.pick(activeKeys);
+    if (activeKey.writeCount++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
+      activeKey.key = `${allKeys.length}`;
+      activeKey.writeCount = 1;
+      allKeys.push(activeKey.key);
     }
-    return { f: 'send', value: { key: slot.key, message: nextMessage++ } };
+    return { f: 'send', value: { key: activeKey.key, message: nextMessage++ } };
   };
   return {
-    session: (call) => new LogSession(call, allKeys),
-    next: () => {
+    createSession: (call) => new LogSession(call, allKeys),
+    nextInvocation: () => {
       const roll = stream.nextInt(16);
-      if (roll < 8) return send();
+      if (roll < 8) return nextSend();
       if (roll < 14) return { f: 'poll', value: null };
       if (roll < 15) return { f: 'commit', value: null };
-      const keys = slots.map(({ key }) => key).filter(() => stream.nextInt(2) === 0);
-      return { f: 'assign', value: keys.length === 0 ? [stream.pick(slots).key] : keys };
+      const keys = activeKeys.map(({ key }) => key).filter(() => stream.nextInt(2) === 0);
+      return { f: 'assign', value: keys.length === 0 ? [stream.pick(activeKeys).key] : keys };
     },
-    final: { f: 'drain', value: null },
+    finalRead: { f: 'drain', value: null },
     check: checkLog,
   };
 }
@@ -81,7 +84,7 @@ class LogSession implements Session {
     }
   }
 
-  async #poll(): Promise<Batch> {
+  async #poll(): Promise<PollResult> {
     const from = { ...this.#nextOffsets };
     const messages = parseMessages(await this.#call({ type: 'poll', offsets: from }), from);
     for (const [key, pairs] of Object.entries(messages)) {
@@ -106,9 +109,9 @@ class LogSession implements Session {
     return offsets;
   }
 
-  async #drain(): Promise<Batch[]> {
+  async #drain(): Promise<PollResult[]> {
     this.#nextOffsets = startOffsets(this.#allKeys);
-    const batches: Batch[] = [];
+    const batches: PollResult[] = [];
     while (batches.length < MAX_POLLS_IN_DRAIN) {
       const batch = await this.#poll();
       if (Object.values(batch.messages).every((pairs) => pairs.length === 0)) break;

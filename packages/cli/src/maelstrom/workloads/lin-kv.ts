@@ -15,7 +15,7 @@ const KEY_DOES_NOT_EXIST = 20;
 const VALUE_COUNT = 5;
 const OPERATIONS_PER_KEY = 120;
 
-interface Argument {
+interface OperationArgument {
   readonly key: number;
   /** The value of a write, `[from, to]` of a cas, null for a read. */
   readonly value: unknown;
@@ -26,20 +26,20 @@ interface Argument {
  * faster to check.
  */
 export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: WorkloadOptions): Workload {
-  const slots = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({
+  const activeKeys = Array.from({ length: keyCount ?? Math.max(1, Math.ceil(concurrency / 5)) }, (_, key) => ({
     key,
     operationCount: 0,
   }));
-  let nextKey = slots.length;
+  let nextKey = activeKeys.length;
   return {
-    session: (call) => ({ perform: ({ f, value }) => perform(call, f, value as Argument) }),
-    next: () => {
-      const slot = stream.pick(slots);
-      if (slot.operationCount++ >= OPERATIONS_PER_KEY) {
-        slot.key = nextKey++;
-        slot.operationCount = 1;
+    createSession: (call) => ({ perform: ({ f, value }) => perform(call, f, value as OperationArgument) }),
+    nextInvocation: () => {
+      const activeKey = stream.pick(activeKeys);
+      if (activeKey.operationCount++ >= OPERATIONS_PER_KEY) {
+        activeKey.key = nextKey++;
+        activeKey.operationCount = 1;
       }
-      const { key } = slot;
+      const { key } = activeKey;
       switch (stream.nextInt(3)) {
         case 0:
           return { f: 'write', value: { key, value: stream.nextInt(VALUE_COUNT) } };
@@ -53,7 +53,7 @@ export function linearizableKeyValueWorkload({ stream, keyCount, concurrency }: 
   };
 }
 
-async function perform(call: Call, f: string, { key, value }: Argument): Promise<unknown> {
+async function perform(call: Call, f: string, { key, value }: OperationArgument): Promise<unknown> {
   if (f === 'write') {
     await call({ type: 'write', key, value });
     return null;
@@ -87,7 +87,7 @@ export function checkLinearizableKeyValue(history: readonly Operation[]): Findin
 export function toRegisterHistory(history: readonly Operation[]): HistoryEvent[] {
   const events: { position: number; event: Omit<HistoryEvent, 'index'> }[] = [];
   for (const { process, f, value, outcome, result, invokedAt, completedAt, invokedMs, completedMs } of history) {
-    const argument = value as Argument;
+    const argument = value as OperationArgument;
     const commonFields = { process, f: f as HistoryEvent['f'], key: String(argument.key) };
     events.push({
       position: invokedAt,

@@ -19,7 +19,7 @@ function workload(name: WorkloadName, seed = 1): Workload {
 /** Records the requests of a session, and answers them with the test's responses in order. */
 function scriptedSession(name: WorkloadName, ...replies: Body[]) {
   const requests: Body[] = [];
-  const session = workload(name).session((request) => {
+  const session = workload(name).createSession((request) => {
     requests.push(request);
     return Promise.resolve(replies.shift() ?? { type: 'nothing' });
   });
@@ -29,7 +29,7 @@ function scriptedSession(name: WorkloadName, ...replies: Body[]) {
 test.each(WORKLOAD_NAMES)('%s: the same seed generates the same operations', (name) => {
   const operations = (seed: number): unknown[] => {
     const instance = workload(name, seed);
-    return Array.from({ length: 50 }, (_, index) => instance.next(index % 2));
+    return Array.from({ length: 50 }, (_, index) => instance.nextInvocation(index % 2));
   };
   expect(operations(1)).toEqual(operations(1));
 });
@@ -65,7 +65,7 @@ describe('transactions', () => {
     const instance = workload('txn-rw-register');
     const writes = new Map<unknown, unknown[]>();
     for (let i = 0; i < 300; i++) {
-      const operations = instance.next(0).value as [string, unknown, unknown][];
+      const operations = instance.nextInvocation(0).value as [string, unknown, unknown][];
       expect(operations.length).toBeLessThanOrEqual(3);
       for (const [f, key, value] of operations) if (f === 'w') writes.set(key, [...(writes.get(key) ?? []), value]);
     }

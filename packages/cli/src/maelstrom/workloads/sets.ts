@@ -17,18 +17,19 @@ export function broadcastWorkload({ stream, topology: topologyName }: WorkloadOp
   let nextMessage = 0;
   return {
     setup: async (calls) => {
-      const request = { type: 'topology', topology: topology(topologyName, [...calls.keys()]) };
+      const request = { type: 'topology', topology: buildTopology(topologyName, [...calls.keys()]) };
       await Promise.all([...calls.values()].map((call) => call(request)));
     },
-    session: (call) => ({
+    createSession: (call) => ({
       perform: async ({ f, value }) => {
         if (f === 'read') return readField(await call({ type: 'read' }), 'messages', isArray, 'an array');
         await call({ type: 'broadcast', message: value });
         return null;
       },
     }),
-    next: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ }),
-    final: { f: 'read', value: null },
+    nextInvocation: () =>
+      stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'broadcast', value: nextMessage++ },
+    finalRead: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'broadcast'),
   };
 }
@@ -36,15 +37,15 @@ export function broadcastWorkload({ stream, topology: topologyName }: WorkloadOp
 export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
   let nextElement = 0;
   return {
-    session: (call) => ({
+    createSession: (call) => ({
       perform: async ({ f, value }) => {
         if (f === 'read') return readField(await call({ type: 'read' }), 'value', isArray, 'an array');
         await call({ type: 'add', element: value });
         return null;
       },
     }),
-    next: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
-    final: { f: 'read', value: null },
+    nextInvocation: () => (stream.nextInt(2) === 0 ? { f: 'read', value: null } : { f: 'add', value: nextElement++ }),
+    finalRead: { f: 'read', value: null },
     check: (history) => checkGrowOnlySet(history, 'add'),
   };
 }
@@ -129,14 +130,14 @@ function recordMissed(elements: Map<unknown, Element>, read: Operation): void {
 
 function summarize(elements: readonly Element[], reads: readonly Operation[]): Findings {
   const knownElements = elements.filter((element) => element.wasAcknowledged || element.wasObserved);
-  const lost = knownElements.filter((element) => element.missingOnNodes.length > 0);
+  const lostElements = knownElements.filter((element) => element.missingOnNodes.length > 0);
   const phantomElements = elements.filter((element) => !element.wasAttempted);
   const duplicated = elements.filter((element) => element.isDuplicated);
   const finalReads = reads.filter((read) => read.final);
   const stable = knownElements.filter((element) => element.missingOnNodes.length === 0 && finalReads.length > 0);
   const latencies = stable.map((element) => Math.max(0, element.lastMissedAtMs - element.knownAtMs));
   const violations: string[] = [];
-  if (lost.length > 0) violations.push(describeLost(lost));
+  if (lostElements.length > 0) violations.push(describeLostElements(lostElements));
   if (phantomElements.length > 0) {
     violations.push(`nobody added ${formatExamples(phantomElements.map(({ value }) => value))}, but reads show it`);
   }
@@ -151,15 +152,15 @@ function summarize(elements: readonly Element[], reads: readonly Operation[]): F
     acknowledged: elements.filter((element) => element.wasAcknowledged).length,
     stable: stable.length,
     stale: latencies.filter((latency) => latency > 0).length,
-    lost: lost.length,
+    lost: lostElements.length,
     stableLatencyMs: computePercentiles(latencies),
   });
 }
 
-function describeLost(lost: readonly Element[]): string {
-  const nodes = [...new Set(lost.flatMap((element) => element.missingOnNodes))].sort();
-  const examples = formatExamples(lost.map(({ value }) => value));
-  return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${examples}`;
+function describeLostElements(lostElements: readonly Element[]): string {
+  const nodes = [...new Set(lostElements.flatMap((element) => element.missingOnNodes))].sort();
+  const examples = formatExamples(lostElements.map(({ value }) => value));
+  return `${lostElements.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${examples}`;
 }
 
 // ── topologies ───────────────────────────────────────────────────────────────────────────────────────────────────
@@ -171,21 +172,21 @@ export type TopologyName = (typeof TOPOLOGIES)[number];
  * Returns each node's neighbours, as the broadcast workload suggests them to the nodes. The graph is connected and
  * symmetric.
  */
-export function topology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
-  const areNeighbours = adjacency(name, nodes.length);
+export function buildTopology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
+  const areNeighbours = createAdjacencyTest(name, nodes.length);
   return Object.fromEntries(
     nodes.map((id, i) => [id, nodes.filter((_, j) => i !== j && areNeighbours(Math.min(i, j), Math.max(i, j)))]),
   );
 }
 
 /** Returns a function that says whether nodes i < j are neighbours. */
-function adjacency(name: TopologyName, count: number): (i: number, j: number) => boolean {
+function createAdjacencyTest(name: TopologyName, count: number): (i: number, j: number) => boolean {
   switch (name) {
     case 'line':
       return (i, j) => j === i + 1;
     case 'grid': {
-      const side = Math.ceil(Math.sqrt(count));
-      return (i, j) => j === i + side || (j === i + 1 && j % side !== 0);
+      const gridWidth = Math.ceil(Math.sqrt(count));
+      return (i, j) => j === i + gridWidth || (j === i + 1 && j % gridWidth !== 0);
     }
     case 'tree2':
       return treeAdjacency(2);
@@ -198,6 +199,6 @@ function adjacency(name: TopologyName, count: number): (i: number, j: number) =>
   }
 }
 
-function treeAdjacency(branches: number): (i: number, j: number) => boolean {
-  return (i, j) => i === Math.floor((j - 1) / branches);
+function treeAdjacency(branchingFactor: number): (i: number, j: number) => boolean {
+  return (i, j) => i === Math.floor((j - 1) / branchingFactor);
 }

@@ -14,31 +14,31 @@ import {
   type WorkloadOptions,
 } from './workload.ts';
 
-const DEFAULT_KEYS = 10;
-const DEFAULT_LENGTH = 4;
+const DEFAULT_KEY_COUNT = 10;
+const DEFAULT_MAX_TXN_LENGTH = 4;
 const DEFAULT_WRITES_PER_KEY = 16;
 
 /** Small transactions on a few keys. Every write and append to a key has a unique value. */
-export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'append'): Workload {
+export function transactionWorkload(options: WorkloadOptions, writeKind: 'w' | 'append'): Workload {
   const { stream, keyCount, maxTransactionLength, maxWritesPerKey, consistencyModel } = options;
-  const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key, writeCount: 0 }));
-  let nextKey = slots.length;
+  const activeKeys = Array.from({ length: keyCount ?? DEFAULT_KEY_COUNT }, (_, key) => ({ key, writeCount: 0 }));
+  let nextKey = activeKeys.length;
   const nextOperation = (): MicroOperation => {
-    const slot = stream.pick(slots);
-    if (stream.nextInt(2) === 0) return ['r', slot.key, null];
-    if (slot.writeCount >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
-      slot.key = nextKey++;
-      slot.writeCount = 0;
+    const activeKey = stream.pick(activeKeys);
+    if (stream.nextInt(2) === 0) return ['r', activeKey.key, null];
+    if (activeKey.writeCount >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
+      activeKey.key = nextKey++;
+      activeKey.writeCount = 0;
     }
-    return [write, slot.key, ++slot.writeCount];
+    return [writeKind, activeKey.key, ++activeKey.writeCount];
   };
-  const next = (): Invocation => {
-    const length = 1 + stream.nextInt(maxTransactionLength ?? DEFAULT_LENGTH);
+  const nextInvocation = (): Invocation => {
+    const length = 1 + stream.nextInt(maxTransactionLength ?? DEFAULT_MAX_TXN_LENGTH);
     return { f: 'txn', value: Array.from({ length }, nextOperation) };
   };
   return {
-    session: (call) => ({ perform: ({ value }) => perform(call, value as MicroOperation[]) }),
-    next,
+    createSession: (call) => ({ perform: ({ value }) => perform(call, value as MicroOperation[]) }),
+    nextInvocation,
     check: (history) => checkTxnHistory(history, consistencyModel),
   };
 }
@@ -66,7 +66,7 @@ export type MicroOperation = readonly [f: 'r' | 'w' | 'append', key: unknown, va
 
 const MAX_SHOWN_ANOMALIES = 5;
 /** No isolation level allows a transaction to miss its own writes, or to see them too early. */
-const NEVER_ALLOWED = ['internal', 'future-read'];
+const ALWAYS_FORBIDDEN_ANOMALIES = ['internal', 'future-read'];
 /** Anomalies whose name in the report differs from the checker's. */
 const REPORT_NAMES: Readonly<Record<string, string>> = { 'future-read': 'internal', 'thin-air-read': 'invented-value' };
 
@@ -75,7 +75,7 @@ export function checkTxnHistory(history: readonly Operation[], model: Consistenc
     return { process, outcome, f: 'txn', key: '', value: outcome === 'ok' ? result : value, invokedAt, completedAt };
   });
   const { violations, tolerated, reason, anomalies } = checkTransactions(transactions, { model });
-  const forbidden = [...violations, ...tolerated.filter(({ anomaly }) => NEVER_ALLOWED.includes(anomaly))];
+  const forbidden = [...violations, ...tolerated.filter(({ anomaly }) => ALWAYS_FORBIDDEN_ANOMALIES.includes(anomaly))];
   const counts: Record<string, number> = {};
   for (const anomaly of new Set(forbidden.map((each) => each.anomaly))) {
     counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);

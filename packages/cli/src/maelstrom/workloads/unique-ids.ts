@@ -3,10 +3,10 @@ import { type Findings, isPresent, type Operation, readField, toFindings, type W
 
 export function uniqueIdsWorkload(): Workload {
   return {
-    session: (call) => ({
+    createSession: (call) => ({
       perform: async () => readField(await call({ type: 'generate' }), 'id', isPresent, 'any value'),
     }),
-    next: () => ({ f: 'generate', value: null }),
+    nextInvocation: () => ({ f: 'generate', value: null }),
     check: checkUniqueIds,
   };
 }

@@ -36,13 +36,13 @@ export interface Findings {
 export interface Workload {
   /** Called once, after all nodes are initialized. */
   setup?(calls: ReadonlyMap<string, Call>): Promise<void>;
-  session(call: Call): Session;
+  createSession(call: Call): Session;
   /** Returns the next operation of a worker (0 to concurrency - 1). */
-  next(worker: number): Invocation;
+  nextInvocation(worker: number): Invocation;
   /**
    * The read that each worker performs after the fault phase. It is retried until the check passes or time runs out.
    */
-  readonly final?: Invocation;
+  readonly finalRead?: Invocation;
   check(history: readonly Operation[]): Findings;
 }
 

@@ -8,7 +8,7 @@ const PLOT = { leftPx: 64, rightPx: 600, topPx: 84, bottomPx: 360 };
 const CLUSTER_SIZES = [3, 5, 7, 10, 16, 31];
 /** These colours are also distinguishable in greyscale and for colour-blind readers. */
 const COLOURS = ['#2673b3', '#3f8f5b', '#b5302a', '#b8960f', '#6b5aa8', '#3d4652'];
-const LABEL_PX = 16;
+const LABEL_HEIGHT_PX = 16;
 const FONT = "'Helvetica Neue',Helvetica,Arial,'Liberation Sans','DejaVu Sans',sans-serif";
 const STYLE = `text{font-family:${FONT};font-size:12px;fill:#3d4652}.h{font-size:18px;font-weight:700;fill:#161c24}
 .s{fill:#667180}.g{stroke:#e9ecf0}.e{text-anchor:end}.m{text-anchor:middle}`;
@@ -48,15 +48,15 @@ function drawLabels(
   x: (members: number) => number,
   y: (messages: number) => number,
 ): string[] {
-  const ends = results.map(({ name, growth }, i) => {
+  const lineEnds = results.map(({ name, growth }, i) => {
     const { members = 31, messages = 1 } = growth.at(-1) ?? {};
     return { name, i, xPx: x(members) + 12, yPx: y(messages) };
   });
-  ends.sort((a, b) => a.yPx - b.yPx);
-  let lastPx = Number.NEGATIVE_INFINITY;
-  return ends.map(({ name, i, xPx, yPx }) => {
-    lastPx = Math.max(yPx, lastPx + LABEL_PX);
-    return `<text x="${xPx}" y="${lastPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escapeMarkup(name)}</text>`;
+  lineEnds.sort((a, b) => a.yPx - b.yPx);
+  let labelYPx = Number.NEGATIVE_INFINITY;
+  return lineEnds.map(({ name, i, xPx, yPx }) => {
+    labelYPx = Math.max(yPx, labelYPx + LABEL_HEIGHT_PX);
+    return `<text x="${xPx}" y="${labelYPx + 4}" style="fill:${COLOURS[i % COLOURS.length]}">${escapeMarkup(name)}</text>`;
   });
 }
 

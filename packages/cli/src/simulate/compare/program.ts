@@ -5,7 +5,7 @@ import type { Terminal } from '../../terminal.ts';
 import { interruptible } from '../interruption.ts';
 import { type CompareFlags, compare } from './compare.ts';
 
-export function addCompare(program: Command, output: Terminal, setExit: (code: ExitCode) => void): void {
+export function addCompare(program: Command, output: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program
     .command('compare')
     .description('compare Raft, Multi-Paxos, PBFT and the registers in the simulator')
@@ -14,7 +14,7 @@ export function addCompare(program: Command, output: Terminal, setExit: (code: E
     .option('--markdown', 'print a Markdown table')
     .option('--json', 'print JSON')
     .action(async (flags: CompareFlags) => {
-      setExit(await interruptible((signal) => compare(flags, output, signal)));
+      setExitCode(await interruptible((signal) => compare(flags, output, signal)));
     });
   withExitCodes(command, { 0: 'done', 2: 'wrong usage' });
 }

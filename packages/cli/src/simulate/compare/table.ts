@@ -14,7 +14,7 @@ export function formatComparison(results: readonly ProtocolMeasurements[], markd
     ],
     ['message delays per write', ({ commit, theory }) => formatWithExpected(commit.delays, theory?.delays)],
     ['bytes per write of 256 bytes', ({ commit }) => String(Math.round(commit.bytes))],
-    ['disk syncs per write', ({ commit }) => formatShort(commit.syncs)],
+    ['disk syncs per write', ({ commit }) => formatToTenths(commit.syncs)],
     ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
     ...OUTAGE_FAULTS.map((fault): [string, (result: ProtocolMeasurements) => string] => [
@@ -35,13 +35,13 @@ export function formatComparison(results: readonly ProtocolMeasurements[], markd
 
 /** Formats a measured number next to the one that the papers predict. */
 function formatWithExpected(measured: number, expected: number | undefined, formula = ''): string {
-  if (expected === undefined) return formatShort(measured);
+  if (expected === undefined) return formatToTenths(measured);
   const isAsExpected = Math.abs(measured - expected) <= expected * TOLERANCE;
   const derivation = formula === '' ? String(expected) : `${formula} = ${expected}`;
-  return `${formatShort(measured)} (${isAsExpected ? 'as expected' : 'expected'}: ${derivation})`;
+  return `${formatToTenths(measured)} (${isAsExpected ? 'as expected' : 'expected'}: ${derivation})`;
 }
 
-function formatShort(value: number): string {
+function formatToTenths(value: number): string {
   return String(Number(value.toFixed(1)));
 }
 

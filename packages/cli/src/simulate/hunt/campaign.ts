@@ -12,7 +12,7 @@ export interface CampaignOptions {
   /** The number of seeds to run, or Infinity if only time limits the campaign. */
   readonly seeds: number;
   /** The time limit after which no new seed starts. */
-  readonly forMs: number;
+  readonly timeLimitMs: number;
   /** Whether to continue after the first violation. */
   readonly keepGoing: boolean;
   /** The progress of earlier sessions. */
@@ -23,7 +23,7 @@ export interface CampaignOptions {
 }
 
 /** The target duration of a chunk of seeds: long enough to keep the overhead low, short enough to stop promptly. */
-const CHUNK_MS = 300;
+const TARGET_CHUNK_MS = 300;
 const MAX_CHUNK_SEEDS = 250;
 
 export class Campaign {
@@ -32,7 +32,7 @@ export class Campaign {
   readonly #startedMs = performance.now();
   #report: CampaignReport;
   #hasFoundViolation = false;
-  #interrupted = false;
+  #wasInterrupted = false;
   #failure: Error | null = null;
 
   constructor(options: CampaignOptions) {
@@ -41,8 +41,8 @@ export class Campaign {
     this.#report = options.earlierProgress.report;
   }
 
-  get interrupted(): boolean {
-    return this.#interrupted;
+  get wasInterrupted(): boolean {
+    return this.#wasInterrupted;
   }
 
   /** Why the search ended early, for example because a seed could not run. Earlier results are still in `progress`. */
@@ -52,13 +52,13 @@ export class Campaign {
 
   get progress(): CampaignProgress {
     const realMs = this.#options.earlierProgress.realMs + this.#elapsedMs();
-    return { done: this.#ledger.done, report: this.#report, realMs };
+    return { done: this.#ledger.doneRanges, report: this.#report, realMs };
   }
 
   /** Ends after the last seed, after the time limit, after a violation or a failure, or when the threads are terminated. */
   async run(threads: readonly WorkerThread[]): Promise<void> {
     const onError = (error: Error): void => {
-      if (error instanceof Interrupted) this.#interrupted = true;
+      if (error instanceof Interrupted) this.#wasInterrupted = true;
       else this.#failure ??= error;
     };
     await Promise.all(threads.map((thread) => this.#runThread(thread, threads.length).catch(onError)));
@@ -68,14 +68,14 @@ export class Campaign {
 
   async #runThread(thread: WorkerThread, threadCount: number): Promise<void> {
     const { source, keepGoing, onChunk, onViolation } = this.#options;
-    let msPerSeed = CHUNK_MS;
+    let msPerSeed = TARGET_CHUNK_MS;
     let chunk = this.#claimChunk(msPerSeed, threadCount);
     while (chunk !== null) {
       const startedMs = performance.now();
       const report = await thread.run<'seeds'>({ type: 'seeds', source, ...chunk });
       msPerSeed = (performance.now() - startedMs) / Math.max(1, report.seeds);
       this.#report = addReports(this.#report, report);
-      this.#ledger.finish(chunk.from, report.seeds);
+      this.#ledger.markDone(chunk.from, report.seeds);
       // Other threads still finish their chunks, so the lowest failing seed is found regardless of the thread count.
       if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
@@ -88,10 +88,11 @@ export class Campaign {
   }
 
   #claimChunk(msPerSeed: number, threadCount: number): { readonly from: number; readonly seeds: number } | null {
-    if (this.#hasFoundViolation || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
+    if (this.#hasFoundViolation || this.#failure !== null || this.#elapsedMs() >= this.#options.timeLimitMs)
+      return null;
     // Chunks get smaller towards the end, so that all threads finish at about the same time.
-    const fairShare = Math.ceil(this.#ledger.remaining / (2 * threadCount));
-    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fairShare, MAX_CHUNK_SEEDS));
+    const fairShare = Math.ceil(this.#ledger.pendingCount / (2 * threadCount));
+    return this.#ledger.claim(Math.min(Math.round(TARGET_CHUNK_MS / msPerSeed), fairShare, MAX_CHUNK_SEEDS));
   }
 
   #elapsedMs(): number {

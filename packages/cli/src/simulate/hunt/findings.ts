@@ -32,9 +32,9 @@ export interface FindingsOptions {
   readonly source: ScenarioSource;
   readonly directory: string;
   /** Whether to save a trace for each violated rule. Otherwise only the lowest failing seed gets one. */
-  readonly perRule: boolean;
+  readonly savesTracePerRule: boolean;
   /** The wall-clock time limit for shrinking one trace. */
-  readonly shrinkForMs: number;
+  readonly shrinkLimitMs: number;
   readonly terminal: Terminal;
   readonly signal: AbortSignal;
 }
@@ -106,12 +106,12 @@ export class Findings {
     original: Trace,
     thread: WorkerThread,
   ): Promise<Omit<WrittenFinding, 'violation' | 'file'>> {
-    const { source, shrinkForMs, terminal, signal } = this.#options;
+    const { source, shrinkLimitMs, terminal, signal } = this.#options;
     let [trace, runs, progress] = [original, 0, ''];
-    const line = new ProgressLine(terminal, () => progress);
+    const progressLine = new ProgressLine(terminal, () => progress);
     try {
       // A smaller trace may make the scenario crash or hang. The second pass then explains the best trace so far.
-      for (const forMs of [shrinkForMs, 0]) {
+      for (const forMs of [shrinkLimitMs, 0]) {
         try {
           const finding = await this.#withThread(thread, (liveThread) =>
             liveThread.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
@@ -123,13 +123,15 @@ export class Findings {
           return { ...finding, runs: Math.max(runs, finding.runs) };
         } catch (error) {
           if (signal.aborted) break;
-          line.print(`${forMs === 0 ? 'Cannot explain the run' : 'Shrinking stopped early'}: ${messageOf(error)}`);
+          progressLine.print(
+            `${forMs === 0 ? 'Cannot explain the run' : 'Shrinking stopped early'}: ${messageOf(error)}`,
+          );
           if (forMs === 0) break;
         }
       }
       return { trace, runs, report: null, story: [], steps: [], size: 'interrupted' };
     } finally {
-      line.end();
+      progressLine.end();
     }
   }
 
@@ -141,7 +143,7 @@ export class Findings {
   }
 
   #groupKey({ rule }: FoundViolation): string {
-    return this.#options.perRule ? rule : '';
+    return this.#options.savesTracePerRule ? rule : '';
   }
 
   /** Replaces the file atomically, because the process may be killed at any time. */
@@ -183,7 +185,10 @@ export function reportPath(traceFile: string): string {
  * Writes the run as an HTML report that includes the commands to reproduce it. Returns the report's path, or null if no
  * report could be built.
  */
-export function writePage({ file, report, steps, trace }: WrittenFinding, commands: readonly string[]): string | null {
+export function writeReportPage(
+  { file, report, steps, trace }: WrittenFinding,
+  commands: readonly string[],
+): string | null {
   if (report === null) return null;
   const hints = [...formatFrames(trace.frames), ...commands];
   const page = buildReportPage({ trace, report, steps, hints });

@@ -134,7 +134,7 @@ test('describes a violation with its rule, history, faults and the command that 
 
 test('the progress line shows the seeds, the speed and the expected events', () => {
   const session = { seeds: 50, events: 1_000_000, simulatedUs: 200_000_000 };
-  const progress = { report: REPORT, session, sessionMs: 2_000, fraction: 0.5 };
+  const progress = { report: REPORT, session, sessionMs: 2_000, completedFraction: 0.5 };
   expect(formatProgress(progress, false)).toBe(
     '50 %  200 seeds  25.0 seeds/s  500,000 events/s  100x real time  seen 2/2  no violation',
   );

@@ -152,25 +152,30 @@ export interface HuntProgress {
   readonly session: { readonly seeds: number; readonly events: number; readonly simulatedUs: number };
   readonly sessionMs: number;
   /** Progress from 0 to 1. */
-  readonly fraction: number;
+  readonly completedFraction: number;
 }
 
 /** Returns a line such as `[██░░] 412 seeds  38.0 seeds/s  512,000 events/s  320x real time  seen 5/6  no violation`. */
-export function formatProgress({ report, session, sessionMs, fraction }: HuntProgress, showBar: boolean): string {
+export function formatProgress(
+  { report, session, sessionMs, completedFraction }: HuntProgress,
+  showBar: boolean,
+): string {
   const seconds = Math.max(sessionMs, 1) / 1_000;
-  const expectedEvents = Object.keys(report.sometimes).length;
-  const filled = Math.round(Math.min(1, Math.max(0, fraction)) * 20);
+  const expectedEventCount = Object.keys(report.sometimes).length;
+  const filledCells = Math.round(Math.min(1, Math.max(0, completedFraction)) * 20);
   const parts = [
     pluralize(report.seeds, 'seed'),
     `${(session.seeds / seconds).toFixed(1)} seeds/s`,
     `${formatCount(session.events / seconds)} events/s`,
     `${formatCount(session.simulatedUs / 1_000_000 / seconds)}x real time`,
-    ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unreachedConditions(report).length}/${expectedEvents}`]),
+    ...(expectedEventCount === 0
+      ? []
+      : [`seen ${expectedEventCount - unreachedConditions(report).length}/${expectedEventCount}`]),
     report.violations.length === 0 ? 'no violation' : pluralize(report.violations.length, 'violation'),
   ];
   const progressPrefix = showBar
-    ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] `
-    : `${Math.floor(fraction * 100)} %  `;
+    ? `[${'█'.repeat(filledCells)}${'░'.repeat(20 - filledCells)}] `
+    : `${Math.floor(completedFraction * 100)} %  `;
   return progressPrefix + parts.join('  ');
 }
 

@@ -60,8 +60,8 @@ async function polder(commandLine: string, signal?: NodeJS.Signals) {
   return { code, out, progress };
 }
 
-function hunt(name: string, extraFlags = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
-  return polder(`hunt --scenario own.mjs --export ${name} --threads 1 --seeds 5 ${extraFlags}`.trim(), signal);
+function hunt(exportName: string, extraFlags = '', signal?: NodeJS.Signals): ReturnType<typeof polder> {
+  return polder(`hunt --scenario own.mjs --export ${exportName} --threads 1 --seeds 5 ${extraFlags}`.trim(), signal);
 }
 
 function readSavedTrace(): Trace {

@@ -11,7 +11,7 @@ import { resolveScenarioSource, type ScenarioFlags, type ScenarioSource, toScena
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
-import { Findings, firstPerRule, reportPath, type WrittenFinding, writePage } from './findings.ts';
+import { Findings, firstPerRule, reportPath, type WrittenFinding, writeReportPage } from './findings.ts';
 import {
   findMissedExpectations,
   formatFinding,
@@ -82,8 +82,8 @@ class Hunt {
     this.#source = source;
     this.#terminal = terminal;
     this.#signal = signal;
-    const { out: directory, keepGoing: perRule = false, shrinkFor: shrinkForMs } = flags;
-    this.#findings = new Findings({ source, directory, perRule, shrinkForMs, terminal, signal });
+    const { out: directory, keepGoing: savesTracePerRule = false, shrinkFor: shrinkLimitMs } = flags;
+    this.#findings = new Findings({ source, directory, savesTracePerRule, shrinkLimitMs, terminal, signal });
   }
 
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {
@@ -94,36 +94,36 @@ class Hunt {
       source: this.#source,
       from,
       seeds,
-      forMs: this.#flags.for ?? Number.POSITIVE_INFINITY,
+      timeLimitMs: this.#flags.for ?? Number.POSITIVE_INFINITY,
       keepGoing: this.#flags.keepGoing ?? false,
       earlierProgress,
       onChunk: save,
-      onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => line.print(text)),
+      onViolation: (violation, thread) => this.#findings.record(violation, thread, (text) => progressLine.print(text)),
     });
-    const line: ProgressLine = new ProgressLine(this.#terminal, (isTty) =>
+    const progressLine: ProgressLine = new ProgressLine(this.#terminal, (isTty) =>
       formatProgress(measureProgress(campaign.progress, earlierProgress, { ...this.#flags, seeds }), isTty),
     );
     try {
       await campaign.run(threads);
     } finally {
-      line.end();
+      progressLine.end();
     }
     const { report, realMs } = campaign.progress;
     const { failure } = campaign;
     if (failure === null) save(campaign.progress);
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
-    const earlierSeeds = new Set(earlierProgress.report.violations.map(({ seed }) => seed));
+    const earlierFailingSeeds = new Set(earlierProgress.report.violations.map(({ seed }) => seed));
     const findings = await this.#explainAll(
-      this.#selectViolations(report, earlierSeeds),
-      earlierSeeds,
+      this.#selectViolations(report, earlierFailingSeeds),
+      earlierFailingSeeds,
       firstThread as WorkerThread,
     );
     return {
       report,
       realSeconds: realMs / 1_000,
       threads: threads.length,
-      interrupted: campaign.interrupted || this.#signal.aborted,
+      interrupted: campaign.wasInterrupted || this.#signal.aborted,
       findings,
       ...(failure === null ? {} : { failure: messageOf(failure) }),
     };
@@ -161,34 +161,34 @@ class Hunt {
    * Chooses the violations to shrink: one per rule with --keep-going, otherwise just one. Skips violations that an
    * earlier session has already explained.
    */
-  #selectViolations(report: CampaignReport, earlierSeeds: ReadonlySet<number>): readonly FoundViolation[] {
+  #selectViolations(report: CampaignReport, earlierFailingSeeds: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = reproducibleViolations(report);
     // An earlier session may have ended before it had shrunk a trace. The HTML report is written last, so it marks
     // completion.
     const isUnexplained = (violation: FoundViolation): boolean => {
       const file = this.#findings.tracePath(violation);
-      return !earlierSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
+      return !earlierFailingSeeds.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
     if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);
-    const newViolations = violations.filter(({ seed }) => !earlierSeeds.has(seed));
+    const newViolations = violations.filter(({ seed }) => !earlierFailingSeeds.has(seed));
     return [...newViolations, ...violations.filter(isUnexplained)].slice(0, 1);
   }
 
   async #explainAll(
     violations: readonly FoundViolation[],
-    earlierSeeds: ReadonlySet<number>,
+    earlierFailingSeeds: ReadonlySet<number>,
     thread: WorkerThread,
   ): Promise<WrittenFinding[]> {
     const findings: WrittenFinding[] = [];
     for (const violation of violations) {
       const finding = await this.#findings.explain(violation, thread);
-      if (finding === 'gone') this.#onNotReproduced(violation, earlierSeeds.has(violation.seed));
+      if (finding === 'gone') this.#onNotReproduced(violation, earlierFailingSeeds.has(violation.seed));
       if (finding === null || finding === 'gone') continue;
       findings.push(finding);
       const replay = this.#commandFor('replay', finding.file);
       const lab = this.#canRewind ? this.#commandFor('lab', finding.file) : null;
       const hints = [`Replay it with: ${replay}`, ...(lab === null ? [] : [`Change what happens with: ${lab}`])];
-      const page = writePage(finding, hints);
+      const page = writeReportPage(finding, hints);
       if (this.#flags.json !== true) this.#terminal.data(formatFinding(finding, { page, replay, lab }));
     }
     return findings;
@@ -227,8 +227,8 @@ function measureProgress(
     events: report.events - earlierProgress.report.events,
     simulatedUs: report.simulatedUs - earlierProgress.report.simulatedUs,
   };
-  const fraction = Math.max(report.seeds / flags.seeds, sessionMs / (flags.for ?? Number.POSITIVE_INFINITY));
-  return { report, session, sessionMs, fraction };
+  const completedFraction = Math.max(report.seeds / flags.seeds, sessionMs / (flags.for ?? Number.POSITIVE_INFINITY));
+  return { report, session, sessionMs, completedFraction };
 }
 
 /** Shortens a path relative to the working directory, and quotes it for a shell. */

@@ -142,11 +142,11 @@ test('shell-quotes the scenario flags in the command that reproduces a seed', ()
 
 test('rejects files that are not the result of a part', () => {
   expect(() => merge(join(directory, 'nowhere.json'))).toThrow('it does not exist');
-  const whole = join(directory, 'whole.json');
+  const unshardedFile = join(directory, 'whole.json');
   writeResumeFile(
-    whole,
+    unshardedFile,
     { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 },
     { done: [], report: EMPTY_REPORT, realMs: 1 },
   );
-  expect(() => merge(whole)).toThrow('it is the progress of a whole campaign');
+  expect(() => merge(unshardedFile)).toThrow('it is the progress of a whole campaign');
 });

@@ -10,7 +10,7 @@ import { polderCommand, shellWord } from '../../shell-word.ts';
 
 const MAX_PARTS = 10_000;
 
-interface Seeds {
+interface SeedSpan {
   /** The first seed. */
   readonly from: number;
   /** The number of seeds. */
@@ -25,9 +25,9 @@ export interface PartSelector {
 }
 
 /** A part with its seeds. */
-export interface Part extends PartSelector, Seeds {
+export interface Part extends PartSelector, SeedSpan {
   /** The seed range of the whole campaign. */
-  readonly whole: Seeds;
+  readonly whole: SeedSpan;
 }
 
 /** Parses `3/16`. */
@@ -44,7 +44,7 @@ export function parsePartFlag(text: string): PartSelector {
 /** Throws a `CommandError` if the campaign cannot be split like this. */
 export function resolvePart(
   { index, count }: PartSelector,
-  { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>,
+  { from, seeds }: Partial<SeedSpan> & Pick<SeedSpan, 'from'>,
 ): Part {
   const name = `--part ${index}/${count}`;
   if (seeds === undefined) {

@@ -20,14 +20,16 @@ test('hands out each pending seed once, in order, in chunks of any size', () => 
         const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !alreadyDone.has(seed));
         const claimed: number[] = [];
         for (let i = 0; ; i++) {
-          expect(ledger.remaining).toBe(expected.length - claimed.length);
+          expect(ledger.pendingCount).toBe(expected.length - claimed.length);
           const chunk = ledger.claim(chunkSizes[i % chunkSizes.length] ?? 1);
           if (chunk === null) break;
           claimed.push(...expandRanges([[chunk.from, chunk.from + chunk.seeds - 1]]));
-          ledger.finish(chunk.from, chunk.seeds);
+          ledger.markDone(chunk.from, chunk.seeds);
         }
         expect(claimed).toEqual(expected);
-        expect(expandRanges(ledger.done)).toEqual([...new Set([...alreadyDone, ...expected])].sort((a, b) => a - b));
+        expect(expandRanges(ledger.doneRanges)).toEqual(
+          [...new Set([...alreadyDone, ...expected])].sort((a, b) => a - b),
+        );
       },
     ),
   );
@@ -37,9 +39,9 @@ test('unfinished seeds are not done, so a killed campaign runs them again', () =
   const ledger = new SeedLedger(1, Number.POSITIVE_INFINITY);
   expect(ledger.claim(5)).toEqual({ from: 1, seeds: 5 });
   expect(ledger.claim(5)).toEqual({ from: 6, seeds: 5 });
-  ledger.finish(6, 5);
-  expect(ledger.done).toEqual([[6, 10]]);
-  const resumed = new SeedLedger(1, Number.POSITIVE_INFINITY, ledger.done);
+  ledger.markDone(6, 5);
+  expect(ledger.doneRanges).toEqual([[6, 10]]);
+  const resumed = new SeedLedger(1, Number.POSITIVE_INFINITY, ledger.doneRanges);
   expect(resumed.claim(100)).toEqual({ from: 1, seeds: 5 });
   expect(resumed.claim(100)).toEqual({ from: 11, seeds: 100 });
 });

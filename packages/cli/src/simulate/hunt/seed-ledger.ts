@@ -7,26 +7,26 @@ export class SeedLedger {
   readonly #lastSeed: number;
   #doneRanges: SeedRange[];
   #nextSeed: number;
-  #remaining: number;
+  #pendingCount: number;
 
   /** Tracks `seedCount` seeds (possibly Infinity), starting at `firstSeed`. Seeds in `doneRanges` are skipped. */
-  constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
-    this.#nextSeed = from;
-    this.#lastSeed = from + seeds - 1;
-    this.#doneRanges = mergeRanges(done);
+  constructor(firstSeed: number, seedCount: number, doneRanges: readonly SeedRange[] = []) {
+    this.#nextSeed = firstSeed;
+    this.#lastSeed = firstSeed + seedCount - 1;
+    this.#doneRanges = mergeRanges(doneRanges);
     const overlaps = this.#doneRanges.map(
-      ([first, last]) => Math.min(last, this.#lastSeed) - Math.max(first, from) + 1,
+      ([first, last]) => Math.min(last, this.#lastSeed) - Math.max(first, firstSeed) + 1,
     );
-    this.#remaining = seeds - overlaps.reduce((sum, count) => sum + Math.max(0, count), 0);
+    this.#pendingCount = seedCount - overlaps.reduce((sum, count) => sum + Math.max(0, count), 0);
   }
 
   /** The number of seeds that are neither done nor running. */
-  get remaining(): number {
-    return this.#remaining;
+  get pendingCount(): number {
+    return this.#pendingCount;
   }
 
   /** The finished seeds, as sorted ranges without overlap. */
-  get done(): readonly SeedRange[] {
+  get doneRanges(): readonly SeedRange[] {
     return this.#doneRanges;
   }
 
@@ -35,16 +35,16 @@ export class SeedLedger {
     const enclosing = this.#doneRanges.find(([first, last]) => first <= this.#nextSeed && this.#nextSeed <= last);
     if (enclosing !== undefined) this.#nextSeed = enclosing[1] + 1;
     const from = this.#nextSeed;
-    const nextDone = this.#doneRanges.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
-    const seeds = Math.min(Math.max(1, max), this.#lastSeed - from + 1, nextDone - from);
+    const nextDoneSeed = this.#doneRanges.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
+    const seeds = Math.min(Math.max(1, max), this.#lastSeed - from + 1, nextDoneSeed - from);
     if (seeds <= 0) return null;
     this.#nextSeed = from + seeds;
-    this.#remaining -= seeds;
+    this.#pendingCount -= seeds;
     return { from, seeds };
   }
 
-  finish(from: number, seeds: number): void {
-    if (seeds > 0) this.#doneRanges = mergeRanges([...this.#doneRanges, [from, from + seeds - 1]]);
+  markDone(firstSeed: number, seedCount: number): void {
+    if (seedCount > 0) this.#doneRanges = mergeRanges([...this.#doneRanges, [firstSeed, firstSeed + seedCount - 1]]);
   }
 }
 

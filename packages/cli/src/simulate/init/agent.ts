@@ -3,7 +3,7 @@
  * the environment variables and body fields that the service reads. Reports are lines on stdout.
  */
 import { subscribe } from 'node:diagnostics_channel';
-import { type DeclaredRoute, REPORT_PREFIX, type Report } from './report.ts';
+import { type AgentReport, type DeclaredRoute, REPORT_PREFIX } from './report.ts';
 
 type Method = (this: never, ...args: never[]) => unknown;
 
@@ -60,7 +60,7 @@ export function instrument({ express, koa, hono = [] }: Frameworks): void {
   for (const router of hono) watchHono(router.prototype);
 }
 
-function report(message: Report): void {
+function report(message: AgentReport): void {
   write(`${REPORT_PREFIX}${JSON.stringify(message)}\n`);
 }
 
@@ -69,7 +69,11 @@ function reportRoutes(routes: readonly DeclaredRoute[]): void {
 }
 
 /** Calls `listener` after each call of a method. */
-function afterCall<Self>(owner: object, name: string, listener: (self: Self, args: readonly unknown[]) => void): void {
+function hookAfterCall<Self>(
+  owner: object,
+  name: string,
+  listener: (self: Self, args: readonly unknown[]) => void,
+): void {
   const original: Method = Reflect.get(owner, name);
   Reflect.set(owner, name, function (this: Self, ...args: unknown[]) {
     const result = Reflect.apply(original, this, args);
@@ -144,7 +148,7 @@ function watchExpress({ application, Router }: Express): void {
   const mountedApps = new WeakMap<object, object>();
   const getRouter = (app: object): ExpressRouter =>
     'lazyrouter' in app ? (Reflect.get(app, '_router') ?? {}) : Reflect.get(app, 'router');
-  afterCall<ExpressRouter>(
+  hookAfterCall<ExpressRouter>(
     'use' in Router.prototype ? Router.prototype : Router,
     'use',
     ({ stack = [] }, [firstArgument]) => {
@@ -153,7 +157,7 @@ function watchExpress({ application, Router }: Express): void {
         if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
     },
   );
-  afterCall<object>(application, 'use', (app, args) => {
+  hookAfterCall<object>(application, 'use', (app, args) => {
     const [lastArgument, layer] = [args.at(-1), getRouter(app).stack?.at(-1)];
     if (
       typeof lastArgument !== 'function' ||
@@ -172,33 +176,37 @@ function watchExpress({ application, Router }: Express): void {
         return listRoutes(app === undefined ? handle : getRouter(app), prefix + mountPaths.get(layer));
       return toDeclaredRoutes(Object.keys(route.methods), route.path, prefix);
     });
-  afterCall<object>(application, 'handle', (app, [request]) => {
+  hookAfterCall<object>(application, 'handle', (app, [request]) => {
     if (isFirstVisit(app) && isFirstVisit(Object(request)))
       reportRoutes([...listRoutes(getRouter(app), ''), ...listFeathersRoutes(app)]);
   });
 }
 
 function watchKoa(prototype: object): void {
-  afterCall<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(prototype, 'handleRequest', (app) => {
-    if (!isFirstVisit(app)) return;
-    const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
-    reportRoutes([
-      ...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')),
-      ...listFeathersRoutes(app),
-    ]);
-  });
+  hookAfterCall<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(
+    prototype,
+    'handleRequest',
+    (app) => {
+      if (!isFirstVisit(app)) return;
+      const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
+      reportRoutes([
+        ...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')),
+        ...listFeathersRoutes(app),
+      ]);
+    },
+  );
 }
 
 /** Each nested Hono application has its own router, but only the outermost router matches requests. */
 function watchHono(prototype: object): void {
   const routesByRouter = new WeakMap<object, DeclaredRoute[]>();
-  afterCall<object>(prototype, 'add', (router, [method, path]) => {
+  hookAfterCall<object>(prototype, 'add', (router, [method, path]) => {
     routesByRouter.set(router, [
       ...(routesByRouter.get(router) ?? []),
       ...toDeclaredRoutes([String(method)], path, ''),
     ]);
   });
-  afterCall<object>(
+  hookAfterCall<object>(
     prototype,
     'match',
     (router) => isFirstVisit(router) && reportRoutes(routesByRouter.get(router) ?? []),

@@ -14,7 +14,7 @@ export interface BodyReply {
 type Send = (body: unknown) => Promise<BodyReply>;
 
 const MAX_ROUNDS = 8;
-const MAX_REPAIRS = 24;
+const MAX_REPAIR_ATTEMPTS = 24;
 /** Properties that libraries probe on any object, so reading them does not reveal a field. */
 const NOT_A_FIELD =
   /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
@@ -26,7 +26,7 @@ const MISSING_FIELD =
  * Sends an empty body, and adds the fields that the service reads or reports as missing, until there are no more. A new
  * field starts as an object, so that reads of nested fields are detected.
  */
-export async function learnBody(send: Send): Promise<Fields> {
+export async function inferBody(send: Send): Promise<Fields> {
   const body: Fields = {};
   let newFields: (readonly [Fields, string])[] = [];
   const fillLeaves = (): number => {
@@ -55,7 +55,10 @@ export async function learnBody(send: Send): Promise<Fields> {
  */
 export async function repairBody(body: unknown, send: Send): Promise<unknown> {
   const retypedVariants = generateVariants(body, (value) => (typeof value === 'string' ? 1 : '1'));
-  for (const variant of [...retypedVariants, ...generateVariants(body, () => undefined)].slice(0, MAX_REPAIRS)) {
+  for (const variant of [...retypedVariants, ...generateVariants(body, () => undefined)].slice(
+    0,
+    MAX_REPAIR_ATTEMPTS,
+  )) {
     if ((await send(variant)).isSuccess) return JSON.parse(JSON.stringify(variant));
   }
   return undefined;

@@ -1,6 +1,6 @@
 /** Detects the service's databases from package.json, and finds out how their tables are created. */
 import { readDocumentedVariables, type Servers } from './environment.ts';
-import { literal } from './literal.ts';
+import { toLiteral } from './literal.ts';
 import type { Project } from './project.ts';
 
 /** SQL files that create the tables, in the order of their names. */
@@ -12,22 +12,22 @@ export interface SqlFiles {
 }
 
 export interface Databases extends Servers {
-  readonly sqlite: boolean;
+  readonly usesSqlite: boolean;
   /** The PostgreSQL extensions that JavaScript migrations create. */
   readonly extensions: readonly string[];
-  readonly sql: SqlFiles | null;
+  readonly sqlFiles: SqlFiles | null;
   /** A human-readable description of what applies the migrations, or null if there are none. */
-  readonly migrations: string | null;
+  readonly migratorDescription: string | null;
   /**
    * Returns the source of a module that migrates before the service starts. `toSpecifier` turns a project path into an
    * import specifier.
    */
-  readonly setup: ((toSpecifier: (path: string) => string) => string) | null;
+  readonly generateSetupCode: ((toSpecifier: (path: string) => string) => string) | null;
   /** Returns the manual steps that are left for the user. `setupFile` is the module that runs before the service. */
   readonly listManualSteps: (setupFile: string) => string[];
 }
 
-type Migrator = Pick<Databases, 'migrations' | 'setup'>;
+type Migrator = Pick<Databases, 'migratorDescription' | 'generateSetupCode'>;
 
 /** Matches the down-migration markers of dbmate, goose and node-pg-migrate. */
 export const DOWN_SECTION = /^-- *(?:migrate:down|\+goose down|down migration)/im;
@@ -59,17 +59,22 @@ export function findDatabases(project: Project): Databases {
   const variables = readDocumentedVariables(project);
   const sqliteVariable = Object.keys(variables).find((name) => SQLITE_FILE.test(variables[name] ?? ''));
   const postgres = project.dependsOn(...POSTGRES_PACKAGES) && sqliteVariable === undefined;
-  const sqlite = project.dependsOn(...SQLITE_PACKAGES) || sqliteVariable !== undefined;
+  const usesSqlite = project.dependsOn(...SQLITE_PACKAGES) || sqliteVariable !== undefined;
   const codeMigrator = findKnexMigrator(project) ?? findTypeormMigrator(project) ?? findSequelizeMigrator(project);
-  const sql = codeMigrator === null && (postgres || sqlite) ? findSqlFiles(project) : null;
+  const sql = codeMigrator === null && (postgres || usesSqlite) ? findSqlFiles(project) : null;
   const sqlMigrator =
-    sql !== null && postgres ? { migrations: sql.glob, setup: null } : createSqliteMigrator(sql, sqliteVariable);
-  const { migrations, setup } = codeMigrator ?? sqlMigrator ?? { migrations: null, setup: null };
-  const unsupported = postgres || sqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
+    sql !== null && postgres
+      ? { migratorDescription: sql.glob, generateSetupCode: null }
+      : createSqliteMigrator(sql, sqliteVariable);
+  const { migratorDescription, generateSetupCode } = codeMigrator ??
+    sqlMigrator ?? { migratorDescription: null, generateSetupCode: null };
+  const unsupported = postgres || usesSqlite ? [] : UNSUPPORTED_PACKAGES.filter((name) => project.dependsOn(name));
   const seedScripts = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
   const listManualSteps = (setupFile: string): string[] => [
     ...unsupported.map((name) => `The database of the package ${name} is not simulated.`),
-    ...(migrations === null && (postgres || sqlite) ? [adviceWithoutMigrations(project, postgres, setupFile)] : []),
+    ...(migratorDescription === null && (postgres || usesSqlite)
+      ? [adviceWithoutMigrations(project, postgres, setupFile)]
+      : []),
     ...(seedScripts.length > 0
       ? [`The script "${seedScripts[0]}" does not run. If the service needs its rows, import its file in ${setupFile}.`]
       : []),
@@ -78,11 +83,11 @@ export function findDatabases(project: Project): Databases {
   return {
     postgres,
     redis: project.dependsOn(...REDIS_PACKAGES),
-    sqlite,
+    usesSqlite,
     extensions,
-    sql: postgres ? sql : null,
-    migrations,
-    setup,
+    sqlFiles: postgres ? sql : null,
+    migratorDescription,
+    generateSetupCode,
     listManualSteps,
   };
 }
@@ -141,8 +146,8 @@ function findKnexMigrator(project: Project): Migrator | null {
   const file = project.files.find((each) => /(?:^|\/)knexfile\.[cm]?[jt]s$/.test(each));
   if (file === undefined || !project.dependsOn('knex')) return null;
   return {
-    migrations: `Knex, with ${file}`,
-    setup: (toSpecifier) => `import knex from 'knex';
+    migratorDescription: `Knex, with ${file}`,
+    generateSetupCode: (toSpecifier) => `import knex from 'knex';
 import * as knexfile from ${toSpecifier(file)};
 
 const exported = knexfile.default ?? knexfile;
@@ -162,11 +167,11 @@ function findTypeormMigrator(project: Project): Migrator | null {
     (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
   );
   const defaultFiles = project.files.filter((file) => /(?:data-?source|ormconfig)\.[cm]?[jt]s$/i.test(file));
-  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.findVariants(path));
+  const [file] = [...matches, ...defaultFiles].flatMap((path) => project.findSourceAndCompiled(path));
   if (file === undefined) return null;
   return {
-    migrations: `TypeORM, with ${file}`,
-    setup: (toSpecifier) => `import * as exported from ${toSpecifier(file)};
+    migratorDescription: `TypeORM, with ${file}`,
+    generateSetupCode: (toSpecifier) => `import * as exported from ${toSpecifier(file)};
 
 const candidates = await Promise.all([...Object.values(exported), ...Object.values(exported.default ?? {})]);
 const source = candidates.find((each) => each?.runMigrations);
@@ -182,8 +187,8 @@ function findSequelizeMigrator(project: Project): Migrator | null {
   const [, folder] = project.files.map((file) => /^(.*\bmigrations)\/[^/]+\.c?js$/.exec(file)).find(Boolean) ?? [];
   if (!project.dependsOn('sequelize') || models === undefined || folder === undefined) return null;
   return {
-    migrations: `Sequelize, with ${folder}`,
-    setup: (toSpecifier) => `import { readdirSync } from 'node:fs';
+    migratorDescription: `Sequelize, with ${folder}`,
+    generateSetupCode: (toSpecifier) => `import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import Sequelize from 'sequelize';
@@ -192,9 +197,9 @@ import models from ${toSpecifier(models)};
 const { sequelize } = models;
 const applied = sequelize.define('SequelizeMeta', { name: { type: Sequelize.STRING, primaryKey: true } }, { timestamps: false });
 await applied.sync();
-for (const name of readdirSync(${literal(folder)}).filter((each) => /\\.c?js$/.test(each)).sort()) {
+for (const name of readdirSync(${toLiteral(folder)}).filter((each) => /\\.c?js$/.test(each)).sort()) {
   if (await applied.findByPk(name)) continue;
-  await createRequire(import.meta.url)(resolve(${literal(folder)}, name)).up(sequelize.getQueryInterface(), Sequelize);
+  await createRequire(import.meta.url)(resolve(${toLiteral(folder)}, name)).up(sequelize.getQueryInterface(), Sequelize);
   await applied.create({ name });
 }
 `,
@@ -205,15 +210,15 @@ function createSqliteMigrator(sql: SqlFiles | null, variable: string | undefined
   if (sql === null || variable === undefined) return null;
   const statements = `readFileSync(file, 'utf8')${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''}`;
   return {
-    migrations: sql.glob,
-    setup: () => `import { mkdirSync, readFileSync } from 'node:fs';
+    migratorDescription: sql.glob,
+    generateSetupCode: () => `import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 
 const migrations = [
-${sql.files.map((file) => `  ${literal(file)},`).join('\n')}
+${sql.files.map((file) => `  ${toLiteral(file)},`).join('\n')}
 ];
-const path = process.env[${literal(variable)}].replace(/^(?:file:|sqlite:(?:\\/\\/)?)/, '');
+const path = process.env[${toLiteral(variable)}].replace(/^(?:file:|sqlite:(?:\\/\\/)?)/, '');
 mkdirSync(dirname(path), { recursive: true });
 const database = new DatabaseSync(path);
 if (database.prepare('select 1 from sqlite_master').get() === undefined) {

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import { type Databases, readSchema } from './databases.ts';
-import { type Environment, fillVariables, findEnvironment, redact } from './environment.ts';
+import { type Environment, findEnvironment, guessVariables, redact } from './environment.ts';
 import { type Hints, isSuccess } from './explorer.ts';
 import { type ProbeResult, probe } from './probe.ts';
 import type { Project } from './project.ts';
@@ -10,7 +10,7 @@ import { parseDocument, parseOpenApiRoutes, type Route } from './routes.ts';
 import type { StartCommand } from './start.ts';
 
 export interface Discovery extends ProbeResult {
-  readonly start: StartCommand;
+  readonly startCommand: StartCommand;
   readonly environment: Environment;
 }
 
@@ -30,34 +30,34 @@ const FIRST_EPHEMERAL_PORT = 49_152;
 
 /** Returns the first start command that serves HTTP, or else the failure of the most likely one. */
 export async function discover(options: DiscoveryOptions): Promise<Discovery> {
-  const [best, ...others] = options.startCommands;
-  const first = await discoverWith(best, options);
-  for (const start of first.exploration === null ? others : []) {
-    const discovery = await discoverWith(start, options);
+  const [likeliestCommand, ...otherCommands] = options.startCommands;
+  const first = await discoverWith(likeliestCommand, options);
+  for (const startCommand of first.exploration === null ? otherCommands : []) {
+    const discovery = await discoverWith(startCommand, options);
     if (discovery.exploration !== null) return discovery;
   }
   return first;
 }
 
 /** Probes repeatedly, setting variables that the service is missing, as long as the result does not get worse. */
-async function discoverWith(start: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
+async function discoverWith(startCommand: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
-  let discovery = await probeWith(start, findEnvironment(project, databases, start.env), options);
+  let discovery = await probeWith(startCommand, findEnvironment(project, databases, startCommand.env), options);
   for (let round = 1; round < MAX_ROUNDS; round++) {
-    const { environment, exploration, failure, output, unset } = discovery;
-    const hasPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
-    if (hasPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
+    const { environment, exploration, failure, output, unsetVariables } = discovery;
+    const hasFixedPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
+    if (hasFixedPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
     // Env-validation libraries read a copy of process.env, so the probe cannot record their reads. But their errors
     // name the missing variables.
     const mentionedNames = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
     const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
-    const names = [...unset, ...mentionedNames].filter(
-      (name) => !isSet(name) && !(hasPort && /^[A-Z]*(?<!DB|DATABASE|REDIS)_?PORT$/.test(name)),
+    const names = [...unsetVariables, ...mentionedNames].filter(
+      (name) => !isSet(name) && !(hasFixedPort && /^[A-Z]*(?<!DB|DATABASE|REDIS)_?PORT$/.test(name)),
     );
-    const newVariables = fillVariables(names, databases);
+    const newVariables = guessVariables(names, databases);
     if (Object.keys(newVariables).length === 0) break;
     const next = await probeWith(
-      start,
+      startCommand,
       { ...environment, overrides: { ...environment.overrides, ...newVariables } },
       options,
     );
@@ -71,31 +71,37 @@ function scoreDiscovery({ exploration }: Discovery): number {
   return exploration === null ? -1 : exploration.routes.filter(isSuccess).length + (exploration.login === null ? 0 : 2);
 }
 
-async function probeWith(start: StartCommand, environment: Environment, options: DiscoveryOptions): Promise<Discovery> {
+async function probeWith(
+  startCommand: StartCommand,
+  environment: Environment,
+  options: DiscoveryOptions,
+): Promise<Discovery> {
   const { project, databases, setupFile, signal } = options;
-  const { sql, extensions, redis } = databases;
+  const { sqlFiles, extensions, redis } = databases;
   const env = { ...environment.inherited, ...environment.overrides };
   const hints: Hints = {
     documentedRoutes: readOpenApiFile(project),
-    paths: findPathLiterals(project.read(start.file)),
+    pathLiterals: findPathLiterals(project.read(startCommand.file)),
     ports: Object.entries(env).flatMap(([name, value]) =>
       /^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name) ? [Number(value)] : [],
     ),
   };
   const request = {
-    file: resolve(project.folder, start.file),
+    file: resolve(project.folder, startCommand.file),
     cwd: project.folder,
-    args: start.args,
+    args: startCommand.args,
     env,
     preload: setupFile === null ? [] : [resolve(project.folder, setupFile)],
-    postgres: databases.postgres ? { schema: sql === null ? [] : readSchema(project, sql), extensions } : null,
+    postgres: databases.postgres
+      ? { schema: sqlFiles === null ? [] : readSchema(project, sqlFiles), extensions }
+      : null,
     redis,
     hints,
   };
   const result = await probe(project, request, signal);
   const routes =
     result.exploration?.routes.map((route) => ({ ...route, detail: summarize(redact(project, route.detail)) })) ?? [];
-  return { ...result, exploration: result.exploration && { ...result.exploration, routes }, start, environment };
+  return { ...result, exploration: result.exploration && { ...result.exploration, routes }, startCommand, environment };
 }
 
 /** Returns the beginning of a response as one line without HTML. */

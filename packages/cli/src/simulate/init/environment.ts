@@ -31,11 +31,11 @@ const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
 /** Shorter values, such as `true` or a port, are not redacted, because they also occur by chance. */
 const MIN_SECRET_LENGTH = 6;
 /** This value is long enough for libraries that require a secret of 32 characters. */
-const SECRET = 'a-secret-that-is-only-for-the-simulator';
+const PLACEHOLDER_SECRET = 'a-secret-that-is-only-for-the-simulator';
 
 /** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */
 export function findEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
-  const example = findExample(project);
+  const example = findExampleEnvFile(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
   const exampleVariables = example === undefined ? {} : readVariables(project, example);
   const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
@@ -50,7 +50,7 @@ export function findEnvironment(project: Project, servers: Servers, scriptVariab
   const overrides = { ...scriptVariables };
   for (const [name, value] of Object.entries(allVariables)) {
     const isEmptySecret = value === '' && isSecret(name);
-    const replacement = isEmptySecret ? SECRET : toSimulatedAddress(name, value, servers);
+    const replacement = isEmptySecret ? PLACEHOLDER_SECRET : toSimulatedAddress(name, value, servers);
     if (replacement !== null && replacement !== inherited[name]) overrides[name] = replacement;
   }
   return { files, inherited, overrides };
@@ -58,7 +58,7 @@ export function findEnvironment(project: Project, servers: Servers, scriptVariab
 
 /** Removes the private values of `.env` from the service's output, because scenarios are committed. */
 export function redact(project: Project, text: string): string {
-  const example = findExample(project);
+  const example = findExampleEnvFile(project);
   const exampleValues = Object.values(example === undefined ? {} : readVariables(project, example));
   const values = Object.values(project.has('.env') ? readVariables(project, '.env') : {});
   const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !exampleValues.includes(value));
@@ -67,12 +67,12 @@ export function redact(project: Project, text: string): string {
 
 /** Returns the variables of the project's example file, or else of its `.env`. */
 export function readDocumentedVariables(project: Project): Variables {
-  const file = findExample(project) ?? '.env';
+  const file = findExampleEnvFile(project) ?? '.env';
   return project.has(file) ? readVariables(project, file) : {};
 }
 
 /** Returns values for those unset variables whose purpose is clear from their names. */
-export function fillVariables(names: readonly string[], servers: Servers): Variables {
+export function guessVariables(names: readonly string[], servers: Servers): Variables {
   const hasUrl = names.some((name) => POSTGRES_VARIABLE.test(name) && URL_SUFFIX.test(name));
   return Object.fromEntries(
     names.flatMap((name) => {
@@ -82,13 +82,13 @@ export function fillVariables(names: readonly string[], servers: Servers): Varia
       if (URL_SUFFIX.test(suffix)) return [[name, POSTGRES_URL]];
       if (/^(?:USER(?:NAME)?|PASS(?:WORD)?|NAME|DB|DATABASE)$/.test(suffix)) return [[name, 'app']];
       if (/^(?:APP_|API_|HTTP_|SERVER_)?PORT$/.test(name)) return [[name, '3000']];
-      const value = isSecret(name) ? SECRET : toSimulatedAddress(name, null, servers);
+      const value = isSecret(name) ? PLACEHOLDER_SECRET : toSimulatedAddress(name, null, servers);
       return value === null ? [] : [[name, value]];
     }),
   );
 }
 
-function findExample(project: Project): string | undefined {
+function findExampleEnvFile(project: Project): string | undefined {
   const examples = project.files.filter((file) => EXAMPLE_FILE.test(file));
   // A project that supports several databases may have an example for each.
   return examples.find((file) => !/mongodb|mysql/i.test(project.read(file))) ?? examples[0];

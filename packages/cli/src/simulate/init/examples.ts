@@ -25,7 +25,7 @@ interface Schema {
 
 const MAX_DEPTH = 8;
 const MAX_LENGTH = 100;
-const FORMATS: Readonly<Record<string, string>> = {
+const EXAMPLES_BY_FORMAT: Readonly<Record<string, string>> = {
   email: 'user{n}@example.com',
   uuid: '00000000-0000-4000-8000-000000000001',
   date: '2024-01-02',
@@ -35,14 +35,14 @@ const FORMATS: Readonly<Record<string, string>> = {
 };
 /** Accounts must differ between requests, so their fields never use a document's examples. */
 const ACCOUNT_FIELDS: readonly (readonly [RegExp, unknown])[] = [
-  [/e_?mail$/i, FORMATS['email']],
+  [/e_?mail$/i, EXAMPLES_BY_FORMAT['email']],
   [/password/i, 'Password-123'],
   [/^(?:user_?name|login)$/i, 'user{n}'],
 ];
 const OTHER_FIELDS: readonly (readonly [RegExp, unknown])[] = [
   [/^strategy$/, 'local'],
-  [/(?:url|uri|image|avatar|website)$/i, FORMATS['uri']],
-  [/(?:[a-z]At|_at|^date|Date|_date)$/, FORMATS['date-time']],
+  [/(?:url|uri|image|avatar|website)$/i, EXAMPLES_BY_FORMAT['uri']],
+  [/(?:[a-z]At|_at|^date|Date|_date)$/, EXAMPLES_BY_FORMAT['date-time']],
   [/^(?:is|has)[A-Z_]|^(?:done|completed|published|active|enabled)$/, true],
   [/^id$|[a-z]Id$|_id$|^age$/, 1],
   [/(?:amount|^count|quantity|qty|price|total|balance|size|number|version|value|delta|score|seats)$/i, 1],
@@ -95,7 +95,7 @@ function exampleScalar(schema: Schema, type: string | undefined, name: string): 
   if (type === undefined) return exampleByName(name);
   if (type === 'boolean') return true;
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
-  const candidate = FORMATS[format] ?? exampleByName(name);
+  const candidate = EXAMPLES_BY_FORMAT[format] ?? exampleByName(name);
   const text = typeof candidate === 'string' ? candidate : exampleText(name);
   // Pad by two more characters for `{n}`, which may shrink to a single digit.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');

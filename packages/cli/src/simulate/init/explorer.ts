@@ -1,14 +1,14 @@
 /** A simulated client that finds a service's port, logs in, and tries each route once. */
 import type { Client } from '@polder/testing';
-import { type BodyReply, type Fields, isCredential, learnBody, repairBody } from './bodies.ts';
+import { type BodyReply, type Fields, inferBody, isCredential, repairBody } from './bodies.ts';
 import { exampleByName } from './examples.ts';
-import type { Report } from './report.ts';
+import type { AgentReport } from './report.ts';
 import { METHODS, mergeRoutes, parseDocument, parseOpenApiRoutes, type Route, routeKey, toRoute } from './routes.ts';
 
 /** How clients log in. */
-export interface Login {
-  readonly register: Route;
-  readonly login: Route;
+export interface LoginFlow {
+  readonly signUpRoute: Route;
+  readonly loginRoute: Route;
   /** The path of the token in the login response, and the `Authorization` scheme. Null if the session is a cookie. */
   readonly token: { readonly path: readonly string[]; readonly scheme: string } | null;
 }
@@ -24,7 +24,7 @@ export interface Exploration {
   readonly port: number;
   /** Virtual time until the service listened. */
   readonly startupMs: number;
-  readonly login: Login | null;
+  readonly login: LoginFlow | null;
   readonly routes: readonly TriedRoute[];
 }
 
@@ -36,7 +36,7 @@ export interface Hints {
    * Strings in the program that look like paths. Such a string counts as a route only if its response differs from the
    * response to an unknown path.
    */
-  readonly paths: readonly string[];
+  readonly pathLiterals: readonly string[];
   /** Ports named in the environment. They are tried before other listening ports, such as a metrics port. */
   readonly ports: readonly number[];
 }
@@ -47,8 +47,8 @@ interface Reply {
   readonly cookie: string;
 }
 
-export const STARTUP_LIMIT_MS = 30_000;
-const REQUEST_LIMIT_MS = 2_000;
+export const STARTUP_TIMEOUT_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 2_000;
 /** Keeps the explorer below the usual rate limits. */
 const PAUSE_MS = 100;
 const MAX_ROUTES = 100;
@@ -77,16 +77,17 @@ const DOCUMENTATION_PATTERN =
 const VIEWER_SUFFIX = /^(?:|[-/](?:json|yaml)|\/index\.html|\/LICENSE)$/;
 /** The message of an error, up to its stack, in plain or JSON logs. */
 const PRINTED_ERROR = /\b(?:\w*Error|error): .*?(?=(?:\n|\\n) +at |$)/s;
-const REGISTER = /\/(?:register|sign-?up|users?|accounts?)$/i;
-const LOGIN = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
+const SIGN_UP_PATH = /\/(?:register|sign-?up|users?|accounts?)$/i;
+const LOGIN_PATH = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
 /** Requests that would end the session of all clients. */
-const ENDS_SESSION = /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
+const SESSION_ENDING_REQUEST =
+  /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
 /**
  * Probes the routes of a service. It is reused across runs, so that it can skip a route that has crashed the service.
  */
 export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
-  readonly crashes = new Map<string, string>();
+  readonly crashReasons = new Map<string, string>();
   /** The `routeKey` of the most recently requested route, or null. */
   currentRouteKey: string | null = null;
   readonly #hints: Hints;
@@ -98,7 +99,7 @@ export class Explorer {
   /** The response bodies of successful POST requests, by path. They supply the IDs for other routes. */
   readonly #creationResponses = new Map<string, string>();
   /** The requests that got a server error, and then succeeded with a corrected body. */
-  #failedOriginals: TriedRoute[] = [];
+  #failuresBeforeRepair: TriedRoute[] = [];
   #requestCount = 0;
   /** The first error that the service has printed during the current request. */
   #printedError: string | null = null;
@@ -107,7 +108,7 @@ export class Explorer {
     this.#hints = hints;
   }
 
-  onReport(report: Report): void {
+  onReport(report: AgentReport): void {
     if (report.type === 'field') this.#missingFields.push(report.path);
     const route = report.type === 'route' ? toRoute(report.route) : null;
     if (route !== null) this.#declaredRoutes.set(routeKey(route), route);
@@ -124,17 +125,17 @@ export class Explorer {
     this.#creationResponses.clear();
     this.currentRouteKey = null;
     let startupMs = 0;
-    for (; client.ports().length === 0 && startupMs < STARTUP_LIMIT_MS; startupMs += PAUSE_MS) await sleep(PAUSE_MS);
+    for (; client.ports().length === 0 && startupMs < STARTUP_TIMEOUT_MS; startupMs += PAUSE_MS) await sleep(PAUSE_MS);
     await sleep(PAUSE_MS);
     if (!(await this.#choosePort(client.ports()))) return null;
     const routes = await this.#findRoutes();
     const login = await this.#logIn(routes);
     const triedRoutes: TriedRoute[] = [];
-    this.#failedOriginals = [];
+    this.#failuresBeforeRepair = [];
     for (const route of routes) {
       if (login === null || !affectsAccount(route, login)) triedRoutes.push(await this.#tryRoute(route));
     }
-    return { port: this.#port, startupMs, login, routes: [...triedRoutes, ...this.#failedOriginals] };
+    return { port: this.#port, startupMs, login, routes: [...triedRoutes, ...this.#failuresBeforeRepair] };
   }
 
   async #choosePort(listeningPorts: readonly number[]): Promise<boolean> {
@@ -154,9 +155,9 @@ export class Explorer {
     const servedDocument = await this.#fetchOpenApi();
     const declared = [...this.#declaredRoutes.values()].filter(({ path }) => !servedDocument?.isViewerPath(path));
     const knownRoutes = mergeRoutes(declared, servedDocument?.routes ?? this.#hints.documentedRoutes);
-    const candidates = knownRoutes.length > 0 ? knownRoutes : await this.#confirmPaths();
+    const candidates = knownRoutes.length > 0 ? knownRoutes : await this.#probePathLiterals();
     const eligible = candidates.filter(
-      ({ method, path }) => !DOCUMENTATION_PATTERN.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
+      ({ method, path }) => !DOCUMENTATION_PATTERN.test(path) && !SESSION_ENDING_REQUEST.test(`${method} ${path}`),
     );
     if (eligible.length === 0) return [{ method: 'GET', path: '/' }];
     const rank = ({ method, path }: Route): number =>
@@ -184,13 +185,13 @@ export class Explorer {
   }
 
   /** Finds the routes of a server without a router: the paths whose response differs from that of an unknown path. */
-  async #confirmPaths(): Promise<Route[]> {
+  async #probePathLiterals(): Promise<Route[]> {
     const fetchFingerprint = async (method: string, path: string): Promise<string> => {
       const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
       return `${status} ${text.replaceAll(path.replace(':id', '1'), '').replace(/\d+/g, '0')}`;
     };
     const routes: Route[] = [];
-    for (const path of this.#hints.paths.slice(0, MAX_ROUTES)) {
+    for (const path of this.#hints.pathLiterals.slice(0, MAX_ROUTES)) {
       // A handler that ignores the method is one route, not five.
       const fingerprints = new Set<string>();
       for (const method of new Set(['GET', ...METHODS])) {
@@ -204,25 +205,25 @@ export class Explorer {
     return routes;
   }
 
-  async #logIn(routes: readonly Route[]): Promise<Login | null> {
+  async #logIn(routes: readonly Route[]): Promise<LoginFlow | null> {
     const posts = routes.filter(({ method, path }) => method === 'POST' && !path.includes(':'));
     // `/register` is more likely to be open to everyone than `/users`.
     const signUpRoutes = posts
-      .filter(({ path }) => REGISTER.test(path))
+      .filter(({ path }) => SIGN_UP_PATH.test(path))
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
-    const loginRoutes = posts.filter(({ path }) => LOGIN.test(path));
+    const loginRoutes = posts.filter(({ path }) => LOGIN_PATH.test(path));
     for (const candidate of loginRoutes.length === 0 ? [] : signUpRoutes) {
-      const register = withPassword(await this.#tryRoute(candidate));
+      const signUpRoute = withPassword(await this.#tryRoute(candidate));
       // The account may exist despite an error, for example if only the welcome mail has failed.
-      await this.#send(withAccount(register));
-      for (const each of loginRoutes) {
-        const triedLogin = await this.#tryRoute(each);
+      await this.#send(withAccount(signUpRoute));
+      for (const loginCandidate of loginRoutes) {
+        const triedLogin = await this.#tryRoute(loginCandidate);
         // A service may read the credentials only after it has accepted the other fields.
-        for (const body of [triedLogin.body, { ...pickCredentials(register.body), ...Object(triedLogin.body) }]) {
-          const login = { ...triedLogin, body };
-          const reply = await this.#send(withAccount(login));
+        for (const body of [triedLogin.body, { ...pickCredentials(signUpRoute.body), ...Object(triedLogin.body) }]) {
+          const loginRoute = { ...triedLogin, body };
+          const reply = await this.#send(withAccount(loginRoute));
           const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
-          if (token !== undefined) return { register, login, token };
+          if (token !== undefined) return { signUpRoute, loginRoute, token };
         }
       }
     }
@@ -230,7 +231,7 @@ export class Explorer {
   }
 
   /** Returns undefined if the response has neither a token nor a cookie. */
-  async #startSession({ text, cookie }: Reply, routes: readonly Route[]): Promise<Login['token'] | undefined> {
+  async #startSession({ text, cookie }: Reply, routes: readonly Route[]): Promise<LoginFlow['token'] | undefined> {
     const token = findToken(parseDocument(text), []);
     if (token === null) {
       this.#headers = cookie === '' ? {} : { cookie };
@@ -257,7 +258,7 @@ export class Explorer {
       return { ...reply, isSuccess: isSuccess(reply), missingFields: this.#missingFields };
     };
     const isBodyUnknown = route.method.startsWith('P') && Object.keys(Object(route.body)).length === 0;
-    const body = isBodyUnknown ? await learnBody(send) : route.body;
+    const body = isBodyUnknown ? await inferBody(send) : route.body;
     const firstTry = await this.#sendAndRecord(body === undefined ? route : { ...route, body });
     const repaired =
       body !== undefined && REJECTION_STATUSES.includes(firstTry.status ?? 0)
@@ -266,7 +267,7 @@ export class Explorer {
     if (repaired === undefined) return firstTry;
     const secondTry = await this.#sendAndRecord({ ...route, body: repaired });
     // Keeps the original failure too, so that the repair does not hide a bug.
-    if (firstTry.status === 500) this.#failedOriginals.push(firstTry);
+    if (firstTry.status === 500) this.#failuresBeforeRepair.push(firstTry);
     return secondTry;
   }
 
@@ -280,7 +281,7 @@ export class Explorer {
 
   /** Fills in parameters and `{n}` as the generated scenario does. */
   async #send(route: Route): Promise<Reply> {
-    const crash = this.crashes.get(routeKey(route));
+    const crash = this.crashReasons.get(routeKey(route));
     if (crash !== undefined) return { status: null, text: crash, cookie: '' };
     this.currentRouteKey = routeKey(route);
     this.#printedError = null;
@@ -296,7 +297,7 @@ export class Explorer {
         headers: { ...this.#headers, ...(hasBody && { 'content-type': 'application/json' }) },
         // The trailing tab lets the instrumentation in `agent.ts` tell these bodies from other JSON.
         ...(hasBody && { body: `${JSON.stringify(route.body).replaceAll('{n}', String(++this.#requestCount))}\t` }),
-        signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
+        signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       });
       const cookies = response.headers.getSetCookie().map((each) => each.split(';')[0]);
       return { status: response.status, text: await response.text(), cookie: cookies.join('; ') };
@@ -313,9 +314,11 @@ export function isSuccess({ status }: { readonly status: number | null }): boole
 }
 
 /** Whether the route is part of the login, or could delete the account that all clients depend on. */
-function affectsAccount(route: Route, { register, login }: Login): boolean {
+function affectsAccount(route: Route, { signUpRoute, loginRoute }: LoginFlow): boolean {
   const key = routeKey(route);
-  return key === routeKey(register) || key === routeKey(login) || /^DELETE .*\/(?:user|account)s?\/:$/.test(key);
+  return (
+    key === routeKey(signUpRoute) || key === routeKey(loginRoute) || /^DELETE .*\/(?:user|account)s?\/:$/.test(key)
+  );
 }
 
 /** Returns the request for the one account that the explorer uses. */

@@ -9,7 +9,7 @@ import type { Terminal } from '../../terminal.ts';
 import { type Databases, findDatabases } from './databases.ts';
 import { type Discovery, discover } from './discovery.ts';
 import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
-import { literal } from './literal.ts';
+import { toLiteral } from './literal.ts';
 import { Project } from './project.ts';
 import { generateScenario, isBroken } from './scenario-text.ts';
 import { findStartCommands } from './start.ts';
@@ -47,11 +47,11 @@ export async function init(
   const databases = findDatabases(project);
   const path = resolve(folder, scenario);
   const toUrlLiteral = (file: string): string =>
-    literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
+    toLiteral(relativeUrl(dirname(path), resolve(folder, file), file === ''));
   const setupName = `${scenario.replace(/(?:\.scenario)?\.\w+$/, '')}.setup.mjs`;
   // The user may have written or extended this module before a second attempt.
   const hasSetup = project.has(setupName);
-  const setupFile = hasSetup || databases.setup !== null ? setupName : null;
+  const setupFile = hasSetup || databases.generateSetupCode !== null ? setupName : null;
   const createdFiles: string[] = [];
   const create = (name: string, text: string): void => {
     createFile(resolve(folder, name), name, text);
@@ -61,8 +61,8 @@ export async function init(
   try {
     // Create an empty file first, to reserve the name before the slow discovery.
     create(scenario, '');
-    if (!hasSetup && databases.setup !== null)
-      create(setupName, generateSetup(databases.setup(toUrlLiteral), databases.postgres));
+    if (!hasSetup && databases.generateSetupCode !== null)
+      create(setupName, generateSetup(databases.generateSetupCode(toUrlLiteral), databases.postgres));
     terminal.progress(`Starting ${startCommands[0].file} in the simulator.`);
     discovery = await discover({ project, startCommands, databases, setupFile, signal });
   } catch (cause) {
@@ -88,7 +88,7 @@ export async function init(
   const started = discovery.exploration !== null;
   const json = {
     scenario,
-    program: discovery.start.file,
+    program: discovery.startCommand.file,
     port: exploration.port,
     routes: discovery.exploration?.routes ?? [],
     missing: missingPackages,
@@ -100,8 +100,8 @@ export async function init(
 }
 
 /** Members share one PostgreSQL, and migration tools race on an empty database, so their starts are staggered. */
-function generateSetup(code: string, isShared: boolean): string {
-  return SETUP_HEADER + (isShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
+function generateSetup(code: string, isDatabaseShared: boolean): string {
+  return SETUP_HEADER + (isDatabaseShared ? code.replace('\n\n', `\n\n${STAGGER_CODE}\n`) : code);
 }
 
 function guessExploration({ environment: { inherited, overrides } }: Discovery): Exploration {
@@ -111,15 +111,15 @@ function guessExploration({ environment: { inherited, overrides } }: Discovery):
 }
 
 function formatSummary(discovery: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
-  const { postgres, sqlite, redis, migrations } = databases;
+  const { postgres, usesSqlite, redis, migratorDescription } = databases;
   const hasStarted = discovery.exploration !== null;
   const rows = {
-    program: `${discovery.start.file} (${discovery.start.origin})`,
+    program: `${discovery.startCommand.file} (${discovery.startCommand.origin})`,
     port: `${port}${hasStarted ? '' : ' (a guess)'}`,
     env: discovery.environment.files.join(', '),
-    database: [postgres && 'PostgreSQL', sqlite && 'SQLite', redis && 'Redis'].filter(Boolean).join(', '),
-    tables: migrations,
-    login: login && `POST ${login.register.path}, then POST ${login.login.path}`,
+    database: [postgres && 'PostgreSQL', usesSqlite && 'SQLite', redis && 'Redis'].filter(Boolean).join(', '),
+    tables: migratorDescription,
+    login: login && `POST ${login.signUpRoute.path}, then POST ${login.loginRoute.path}`,
     routes:
       hasStarted &&
       `${routes.filter(isSuccess).length} of ${routes.length} succeeded: ${formatRoutes(routes.filter(isSuccess)) || 'none'}`,

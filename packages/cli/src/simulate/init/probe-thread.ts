@@ -6,15 +6,15 @@ import { stripVTControlCharacters } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
 import { direct, postgres, program, record, redis, scenario, seconds } from '@polder/testing';
 import { messageOf } from '../../exit-code.ts';
-import { type Exploration, Explorer, STARTUP_LIMIT_MS } from './explorer.ts';
+import { type Exploration, Explorer, STARTUP_TIMEOUT_MS } from './explorer.ts';
 import type { ProbeRequest, ProbeResult } from './probe.ts';
-import { REPORT_PREFIX, type Report } from './report.ts';
+import { type AgentReport, REPORT_PREFIX } from './report.ts';
 
 /** The maximum number of runs. Whenever a route crashes the service, another run is needed. */
 const MAX_RUNS = 8;
-const OUTPUT_LINES = 8;
+const OUTPUT_TAIL_LINES = 8;
 /** The whole exploration is one operation, and must end before the simulator's liveness check fails. */
-const EXPLORATION_US = seconds(3_600);
+const EXPLORATION_TIMEOUT_US = seconds(3_600);
 
 async function run(request: ProbeRequest): Promise<ProbeResult> {
   const explorer = new Explorer(request.hints);
@@ -38,7 +38,7 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
         output.push(line.replace(/^.*?member \d+: /, ''));
         return explorer.onPrint(stripVTControlCharacters(line));
       }
-      const report: Report = JSON.parse(line.slice(prefixIndex + REPORT_PREFIX.length));
+      const report: AgentReport = JSON.parse(line.slice(prefixIndex + REPORT_PREFIX.length));
       if (report.type === 'unset') unsetVariables.add(report.name);
       else explorer.onReport(report);
     },
@@ -52,31 +52,31 @@ async function run(request: ProbeRequest): Promise<ProbeResult> {
     replicas,
     clients: 1,
     faultPhaseUs: seconds(0.1),
-    paceUs: EXPLORATION_US / 60,
-    timeoutUs: EXPLORATION_US,
+    paceUs: EXPLORATION_TIMEOUT_US / 60,
+    timeoutUs: EXPLORATION_TIMEOUT_US,
   }).workload(direct('explore', 'none', () => ({ f: 'explore', key: '', value: null })));
-  let failure = `it did not listen on any port within ${STARTUP_LIMIT_MS / 1_000} s of virtual time`;
+  let failure = `it did not listen on any port within ${STARTUP_TIMEOUT_MS / 1_000} s of virtual time`;
   for (let runs = 0; runs < MAX_RUNS; runs++) {
     [explorationTask, output] = [undefined, []];
     const { violation } = await record(probe, 1);
     if (violation === null || exploration !== null) break;
     failure = violation.sentence;
-    if (explorer.currentRouteKey === null || explorer.crashes.has(explorer.currentRouteKey)) break;
-    explorer.crashes.set(explorer.currentRouteKey, failure);
+    if (explorer.currentRouteKey === null || explorer.crashReasons.has(explorer.currentRouteKey)) break;
+    explorer.crashReasons.set(explorer.currentRouteKey, failure);
   }
   const lines = output.flatMap((each) => each.split('\n')).filter((line) => !/^\s*(?:at |$)/.test(line));
   return {
     exploration,
     failure: exploration === null ? failure : null,
-    unset: [...unsetVariables],
-    output: lines.slice(-OUTPUT_LINES),
+    unsetVariables: [...unsetVariables],
+    output: lines.slice(-OUTPUT_TAIL_LINES),
   };
 }
 
 const result = await run(workerData).catch((error) => ({
   exploration: null,
   failure: messageOf(error),
-  unset: [],
+  unsetVariables: [],
   output: [],
 }));
 parentPort?.postMessage(result);

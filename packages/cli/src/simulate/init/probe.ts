@@ -11,7 +11,7 @@ import { Worker } from 'node:worker_threads';
 import { messageOf } from '../../exit-code.ts';
 import type { Variables } from './environment.ts';
 import type { Exploration, Hints } from './explorer.ts';
-import { literal } from './literal.ts';
+import { toLiteral } from './literal.ts';
 import type { Project } from './project.ts';
 
 /** The input of the probe thread. All paths are absolute. */
@@ -31,7 +31,7 @@ export interface ProbeResult {
   /** Why exploration failed, or null if it succeeded. */
   readonly failure: string | null;
   /** The unset environment variables that the service read. */
-  readonly unset: readonly string[];
+  readonly unsetVariables: readonly string[];
   /** The last lines that the service printed. */
   readonly output: readonly string[];
 }
@@ -53,7 +53,7 @@ export async function probe(project: Project, request: ProbeRequest, signal: Abo
   } catch (error) {
     signal.throwIfAborted();
     const failure = timeout.aborted ? `the run took more than ${TIMEOUT_MS / 1_000} s` : messageOf(error);
-    return { exploration: null, failure, unset: [], output: [] };
+    return { exploration: null, failure, unsetVariables: [], output: [] };
   } finally {
     await worker.terminate();
     rmSync(folder, { recursive: true, force: true });
@@ -72,10 +72,10 @@ function generateAgentEntry(project: Project): string {
   const hono = resolveIfInstalled('hono/router/smart-router');
   const honoFiles = hono === null ? [] : [hono, hono.replace(/([\\/]dist)[\\/]cjs/, '$1')];
   return [
-    `import { instrument } from ${literal(siblingPath('agent'))};`,
-    express === null ? 'const express = undefined;' : `import express from ${literal(express)};`,
-    koa === null ? 'const koa = undefined;' : `import koa from ${literal(koa)};`,
-    ...honoFiles.map((file, i) => `import { SmartRouter as hono${i} } from ${literal(file)};`),
+    `import { instrument } from ${toLiteral(siblingPath('agent'))};`,
+    express === null ? 'const express = undefined;' : `import express from ${toLiteral(express)};`,
+    koa === null ? 'const koa = undefined;' : `import koa from ${toLiteral(koa)};`,
+    ...honoFiles.map((file, i) => `import { SmartRouter as hono${i} } from ${toLiteral(file)};`),
     `instrument({ express, koa, hono: [${honoFiles.map((_, i) => `hono${i}`).join(', ')}] });`,
   ].join('\n');
 }

@@ -1,7 +1,7 @@
 /** Tests what `--init` reads from a project's files. */
 import { expect, test } from 'vitest';
 import { findDatabases, readSchema } from './databases.ts';
-import { fillVariables, findEnvironment, redact } from './environment.ts';
+import { findEnvironment, guessVariables, redact } from './environment.ts';
 import { createFolder } from './project.test-support.ts';
 import { Project } from './project.ts';
 import { parseDocument, parseOpenApiRoutes } from './routes.ts';
@@ -48,9 +48,9 @@ test.each([
     'db/seeds/init.sql': 'insert',
     ...Object.fromEntries(files.map((file) => [file, 'create table a ();\n-- migrate:down\ndrop table a'])),
   });
-  const { sql } = findDatabases(project);
-  expect([sql?.glob, sql?.files]).toEqual([glob, files]);
-  expect(sql && readSchema(project, sql)).toEqual(files.map(() => 'create table a ();\n'));
+  const { sqlFiles } = findDatabases(project);
+  expect([sqlFiles?.glob, sqlFiles?.files]).toEqual([glob, files]);
+  expect(sqlFiles && readSchema(project, sqlFiles)).toEqual(files.map(() => 'create table a ();\n'));
 });
 
 test('points addresses at the simulated servers, and copies no value from .env', () => {
@@ -79,7 +79,7 @@ test('references .env if it fills in values that the example leaves empty, and r
 
 test('fills in only those unset variables whose meaning is clear', () => {
   const names = ['DATABASE_URL', 'PGUSER', 'REDIS_URL', 'DEBUG', 'AWS_SECRET_ACCESS_KEY', 'MONGO_DB_URL', 'PORT'];
-  expect(Object.keys(fillVariables(names, BOTH_DATABASES))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
+  expect(Object.keys(guessVariables(names, BOTH_DATABASES))).toEqual(['DATABASE_URL', 'REDIS_URL', 'PORT']);
 });
 
 test('builds requests from an OpenAPI document, even with a recursive schema', () => {

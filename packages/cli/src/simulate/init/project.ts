@@ -32,7 +32,7 @@ export class Project {
 
   /** The service's own files, sorted. */
   get files(): readonly string[] {
-    this.#files ??= this.#list('', 0).sort();
+    this.#files ??= this.#listFiles('', 0).sort();
     return this.#files;
   }
 
@@ -78,7 +78,7 @@ export class Project {
    * Returns the source and the compiled file of a module, if they exist. The source comes first, because a build may be
    * stale. The exception is a project with decorators, whose metadata only its own compiler emits correctly.
    */
-  findVariants(path: string): string[] {
+  findSourceAndCompiled(path: string): string[] {
     const normalizedPath = path.replace(/^\.\//, '').replace(/\/$/, '/index');
     const [, pathInOutput] =
       new RegExp(`^(?:${OUTPUT_FOLDERS.join('|')})/(.*?)(?:\\.[cm]?js)?$`).exec(normalizedPath) ?? [];
@@ -109,14 +109,14 @@ export class Project {
     }
   }
 
-  #list(prefix: string, depth: number): string[] {
+  #listFiles(prefix: string, depth: number): string[] {
     const path = join(this.folder, prefix);
     // A folder with its own package.json is another project, such as a front end.
     if (depth > MAX_DEPTH || (depth > 0 && existsSync(join(path, 'package.json')))) return [];
     try {
       return readdirSync(path, { withFileTypes: true }).flatMap((entry) => {
         if (!entry.isDirectory()) return [prefix + entry.name];
-        return SKIPPED_FOLDERS.test(entry.name) ? [] : this.#list(`${prefix}${entry.name}/`, depth + 1);
+        return SKIPPED_FOLDERS.test(entry.name) ? [] : this.#listFiles(`${prefix}${entry.name}/`, depth + 1);
       });
     } catch {
       // Skip unreadable folders, such as the volume of a database container.

@@ -14,7 +14,7 @@ export interface DeclaredRoute {
   readonly query?: unknown;
 }
 
-export type Report =
+export type AgentReport =
   | { readonly type: 'route'; readonly route: DeclaredRoute }
   /** The service has read an environment variable that is not set. */
   | { readonly type: 'unset'; readonly name: string }

@@ -13,8 +13,8 @@ export interface Route {
 export const METHODS = ['POST', 'GET', 'PUT', 'PATCH', 'DELETE'];
 
 /** Returns null for a route that cannot be requested literally, such as one with a wildcard. */
-export function toRoute({ method, path: declared, body, query }: DeclaredRoute, document?: unknown): Route | null {
-  const path = `/${declared}`
+export function toRoute({ method, path: declaredPath, body, query }: DeclaredRoute, document?: unknown): Route | null {
+  const path = `/${declaredPath}`
     .replace(/(:\w+)(?:\([^/]*\)|\{[^/]*\})?\??/g, '$1')
     .replace(/\{([^/{}]+)\}/g, (_, name: string) => `:${name.replace(/\W/g, '_')}`)
     .replace(/\/+/g, '/')

@@ -1,13 +1,13 @@
 /** Generates the source code of a first scenario. */
 import { type Databases, DOWN_SECTION } from './databases.ts';
 import type { Environment } from './environment.ts';
-import { type Exploration, isSuccess, type Login, type TriedRoute } from './explorer.ts';
-import { literal, literalField } from './literal.ts';
+import { type Exploration, isSuccess, type LoginFlow, type TriedRoute } from './explorer.ts';
+import { toLiteral, toLiteralField } from './literal.ts';
 import type { Route } from './routes.ts';
 import type { StartCommand } from './start.ts';
 
-export interface Plan {
-  readonly start: StartCommand;
+export interface ScenarioPlan {
+  readonly startCommand: StartCommand;
   readonly environment: Environment;
   readonly databases: Databases;
   readonly exploration: Exploration;
@@ -24,12 +24,12 @@ export function isBroken({ status }: TriedRoute): boolean {
 }
 
 /** `toUrlLiteral` turns a project path into a string literal with its URL relative to the scenario. */
-export function generateScenario(plan: Plan, toUrlLiteral: (path: string) => string): string {
+export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
   const names = ['check', 'crash', 'direct', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
-  const readsFiles = databases.sql !== null || environment.files.length > 0;
-  const hasGlob = databases.sql?.glob.includes('*') === true;
+  const readsFiles = databases.sqlFiles !== null || environment.files.length > 0;
+  const hasGlob = databases.sqlFiles?.glob.includes('*') === true;
   const imports = [
     readsFiles && `import { ${hasGlob ? 'globSync, ' : ''}readFileSync } from 'node:fs';`,
     hasGlob && "import { fileURLToPath } from 'node:url';",
@@ -79,7 +79,7 @@ function joinLines(lines: readonly (string | false)[]): string {
 }
 
 function generateRoute({ method, path, body }: Route): string {
-  return literal({ method, path, ...(body !== undefined && { body }) });
+  return toLiteral({ method, path, ...(body !== undefined && { body }) });
 }
 
 function generateRoutes(routes: readonly TriedRoute[]): string {
@@ -95,22 +95,22 @@ ${lines.join('\n')}
 ];`;
 }
 
-function generateSchema({ sql }: Databases): string | false {
-  if (sql === null) return false;
-  if (!sql.glob.includes('*')) return `const schema = read(${literal(sql.glob)});`;
-  return `const schema = globSync(${literal(sql.glob)}, { cwd: fileURLToPath(root) })
+function generateSchema({ sqlFiles }: Databases): string | false {
+  if (sqlFiles === null) return false;
+  if (!sqlFiles.glob.includes('*')) return `const schema = read(${toLiteral(sqlFiles.glob)});`;
+  return `const schema = globSync(${toLiteral(sqlFiles.glob)}, { cwd: fileURLToPath(root) })
   .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-  .map((file) => read(file)${sql.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''});`;
+  .map((file) => read(file)${sqlFiles.hasDownSections ? `.split(${DOWN_SECTION})[0]` : ''});`;
 }
 
 function generateProgram(
-  { start, environment, databases, exploration, setupFile }: Plan,
+  { startCommand, environment, databases, exploration, setupFile }: ScenarioPlan,
   toUrlLiteral: (path: string) => string,
 ): string {
   const url = (path: string): string => `new URL(${toUrlLiteral(path)}, import.meta.url)`;
   const postgresOptions = [
-    ...(databases.sql === null ? [] : ['schema']),
-    ...(databases.extensions.length === 0 ? [] : [literalField('extensions', databases.extensions)]),
+    ...(databases.sqlFiles === null ? [] : ['schema']),
+    ...(databases.extensions.length === 0 ? [] : [toLiteralField('extensions', databases.extensions)]),
     'reliable: true',
   ];
   const hosts = [
@@ -118,19 +118,19 @@ function generateProgram(
     ...(databases.redis ? ['redis: redis({ reliable: true })'] : []),
   ];
   const variables = [
-    ...environment.files.map((file) => `...parseEnv(read(${literal(file)}))`),
-    ...Object.entries(environment.overrides).map(([name, value]) => literalField(name, value)),
+    ...environment.files.map((file) => `...parseEnv(read(${toLiteral(file)}))`),
+    ...Object.entries(environment.overrides).map(([name, value]) => toLiteralField(name, value)),
   ];
   const session = exploration.login === null ? '' : ', await session(fetch)';
   return joinLines([
-    `const replicas = await program(${url(start.file)}, {`,
+    `const replicas = await program(${url(startCommand.file)}, {`,
     '  // With more members, the processes reach each other as member-1, member-2 and so on.',
     '  members: 1,',
-    start.file.includes('node_modules/') && `  cwd: ${url('')},`,
+    startCommand.file.includes('node_modules/') && `  cwd: ${url('')},`,
     hosts.length > 0 && '  // Without `reliable`, faults hit the database, too.',
     hosts.length > 0 && `  hosts: { ${hosts.join(', ')} },`,
     setupFile !== null && `  preload: [${url(setupFile)}],`,
-    start.args.length > 0 && `  args: () => ${literal(start.args)},`,
+    startCommand.args.length > 0 && `  args: () => ${toLiteral(startCommand.args)},`,
     variables.length > 0 && `  env: () => ({\n${variables.map((each) => `    ${each},\n`).join('')}  }),`,
     '  operation: async ({ f: method, key: path, value: body }, { fetch }) => {',
     `    const response = await send(fetch, { method, path, body }${session});`,
@@ -149,18 +149,20 @@ function send(fetch, { method, path, body }, headers = {}) {
 }${login === null ? '' : `\n\n${generateLogin(login)}`}`;
 }
 
-function generateLogin({ register, login, token }: Login): string {
-  const access = token?.path.map((name) => (/^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${literal(name)}]`)).join('');
+function generateLogin({ signUpRoute, loginRoute, token }: LoginFlow): string {
+  const tokenAccessor = token?.path
+    .map((name) => (/^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${toLiteral(name)}]`))
+    .join('');
   const headers =
     token === null
       ? "{ cookie: response.headers.getSetCookie().map((each) => each.split(';')[0]).join('; ') }"
-      : `{ authorization: \`${token.scheme} \${(await response.json())${access}}\` }`;
+      : `{ authorization: \`${token.scheme} \${(await response.json())${tokenAccessor}}\` }`;
   return `async function logIn(fetch) {
   // The account is new each time, because clients may have changed or deleted the previous one.
   const n = Date.now() % 1e8;
   const post = (path, body) => send(fetch, { method: 'POST', path, body: withNumber(body, n) });
-  await (await post(${literal(register.path)}, ${literal(register.body ?? {})})).text();
-  const response = await post(${literal(login.path)}, ${literal(login.body ?? {})});
+  await (await post(${toLiteral(signUpRoute.path)}, ${toLiteral(signUpRoute.body ?? {})})).text();
+  const response = await post(${toLiteral(loginRoute.path)}, ${toLiteral(loginRoute.body ?? {})});
   if (response.status >= 400) throw new Error(\`The login was answered with \${response.status}\`);
   return ${headers};
 }

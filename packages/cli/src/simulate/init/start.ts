@@ -11,7 +11,7 @@ export interface StartCommand {
   readonly origin: string;
 }
 
-const SCRIPTS = ['start', 'start:prod', 'serve', 'dev', 'start:dev'];
+const START_SCRIPT_NAMES = ['start', 'start:prod', 'serve', 'dev', 'start:dev'];
 const COMMON_ENTRY_FILES = ['server', 'src/server', 'index', 'src/index', 'app', 'src/app', 'main', 'src/main'];
 const RUNNERS = /^(?:node|nodemon|tsx|ts-node(?:-dev|-esm)?|babel-node|bun|pm2(?:-runtime)?|nest|fastify)$/;
 /** Flags of these runners whose value is the next word. */
@@ -25,11 +25,11 @@ const MAX_DEPTH = 5;
  */
 export function findStartCommands(project: Project, namedFile?: string): [StartCommand, ...StartCommand[]] {
   const toCommands = (path: string, origin: string): StartCommand[] =>
-    project.findVariants(path).map((file) => ({ file, args: [], env: {}, origin }));
+    project.findSourceAndCompiled(path).map((file) => ({ file, args: [], env: {}, origin }));
   const candidates =
     namedFile === undefined
       ? [
-          ...SCRIPTS.map((name) => findInScript(project, name, 0)),
+          ...START_SCRIPT_NAMES.map((name) => findInScript(project, name, 0)),
           project.main === null ? [] : toCommands(project.main, '"main" of package.json'),
           ...COMMON_ENTRY_FILES.map((path) => toCommands(path, 'guessed by its name')),
         ]
@@ -74,7 +74,7 @@ function parseRunnerArgs(
   words: readonly string[],
 ): Pick<StartCommand, 'file' | 'args'>[] {
   const withArgs = (path: string, args: readonly string[]) =>
-    project.findVariants(path).map((file) => ({ file, args }));
+    project.findSourceAndCompiled(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
   // An application from Fastify's generator is only a plugin, so the Fastify CLI is the program that listens.
   if (runner === 'fastify')

@@ -13,7 +13,7 @@ import type { AnyScenario } from '../scenarios.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
 /** How many timing variations are tried when a trace no longer reproduces its violation. */
-const VARIATIONS = 100;
+const MAX_TIMING_VARIATIONS = 100;
 
 /** Runs the trace. Throws `TraceDoesNotFit` if it belongs to another scenario. */
 export async function replayTrace(
@@ -29,7 +29,7 @@ export async function replayTrace(
   }
   const exactReport = await replay(scenario, trace);
   const report =
-    exactReport.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exactReport;
+    exactReport.violation === null ? await replay(scenario, trace, { variations: MAX_TIMING_VARIATIONS }) : exactReport;
   const varied = report.violation !== null && exactReport.violation === null;
   const effectiveTrace = varied ? (report.trace ?? trace) : trace;
   const shrunk =
@@ -60,12 +60,12 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
 async function findEventTimes(
   scenario: AnyScenario,
   trace: Trace,
-  events: readonly number[],
+  eventCounts: readonly number[],
 ): Promise<(number | null)[]> {
-  const times: (number | null)[] = events.map((event) => (event === 0 ? 0 : null));
+  const times: (number | null)[] = eventCounts.map((event) => (event === 0 ? 0 : null));
   const onBegin = ({ simulation }: Run<ProtocolTypes>): void => {
     simulation.trace = ({ timeUs }) => {
-      const index = events.indexOf(simulation.events);
+      const index = eventCounts.indexOf(simulation.events);
       if (index >= 0) times[index] ??= timeUs;
     };
   };

@@ -54,15 +54,15 @@ export function formatReplay(result: ReplayResult): string {
 
 function formatVerdict(result: ReplayResult): string {
   const { trace, report, path } = result;
-  const recorded = trace.violation?.rule;
+  const recordedRule = trace.violation?.rule;
   switch (classifyOutcome(result)) {
     case 'same':
-      return `${path} still violates "${recorded}"${result.varied ? ', with slightly different timing' : ''}`;
+      return `${path} still violates "${recordedRule}"${result.varied ? ', with slightly different timing' : ''}`;
     case 'other':
-      return `${path} violates "${report.violation?.rule}"${recorded === undefined ? '' : `; when recorded, it violated "${recorded}"`}`;
+      return `${path} violates "${report.violation?.rule}"${recordedRule === undefined ? '' : `; when recorded, it violated "${recordedRule}"`}`;
     default:
       if (report.unplayed.length > 0) return `${path} could not be replayed as recorded, and had no violation`;
-      return `${path} ${recorded === undefined ? 'has no violation' : `no longer violates "${recorded}" or any other invariant`}`;
+      return `${path} ${recordedRule === undefined ? 'has no violation' : `no longer violates "${recordedRule}" or any other invariant`}`;
   }
 }
 

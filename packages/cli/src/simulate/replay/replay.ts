@@ -5,7 +5,7 @@ import { readTextFile } from '../../files/text-file.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatShrinkProgress, writeTrace } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { BUILT_INS, resolveScenarioSource, type ScenarioFlags, type ScenarioSource } from '../scenarios.ts';
+import { BUILT_IN_NAMES, resolveScenarioSource, type ScenarioFlags, type ScenarioSource } from '../scenarios.ts';
 import type { ReplayOutcome } from '../threads/jobs.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
 import { formatReplay, formatReplayJson, type ReplayResult } from './replay-text.ts';
@@ -53,7 +53,7 @@ async function runReplay(
 ): Promise<ReplayOutcome> {
   let progress = '';
   let savedTraceNote = '';
-  const line = new ProgressLine(terminal, () => progress);
+  const progressLine = new ProgressLine(terminal, () => progress);
   try {
     return await withThreads(1, signal, ([thread]) =>
       (thread as NonNullable<typeof thread>).run<'replay'>(
@@ -71,7 +71,7 @@ async function runReplay(
     const savedNote = error instanceof Interrupted && savedTraceNote === '' ? ` ${path} is unchanged.` : savedTraceNote;
     throw new CommandError(ExitCode.unknown, reason + savedNote, { cause: error });
   } finally {
-    line.end();
+    progressLine.end();
   }
 }
 
@@ -86,7 +86,7 @@ function readTrace(path: string): Trace {
 /** Returns the scenario that the flags choose, or else the built-in one that the trace names. */
 function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
   if (flags.scenario !== undefined || flags.export !== undefined) return resolveScenarioSource(flags);
-  const name = BUILT_INS.find((builtIn) => builtIn === scenario);
+  const name = BUILT_IN_NAMES.find((builtIn) => builtIn === scenario);
   if (name !== undefined) return { type: 'builtIn', name };
   throw new CommandError(
     ExitCode.unknown,

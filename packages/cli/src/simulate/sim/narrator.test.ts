@@ -4,9 +4,9 @@ import type { SimEvent } from './events.ts';
 import { narrate, STATUS_EVERY_US } from './narrator.ts';
 import { formatEvent } from './sim-text.ts';
 
-function runNarration(seed: number, members = 5, forUs = 6_000_000): { events: SimEvent[]; report: RunReport } {
+function runNarration(seed: number, members = 5, faultPhaseUs = 6_000_000): { events: SimEvent[]; report: RunReport } {
   const events: SimEvent[] = [];
-  const report = narrate({ members, forUs, seed }, (event) => events.push(event));
+  const report = narrate({ members, faultPhaseUs, seed }, (event) => events.push(event));
   return { events, report };
 }
 

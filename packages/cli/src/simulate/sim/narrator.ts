@@ -8,7 +8,7 @@ import {
   type Simulation,
   searchOf,
 } from '@polder/core/simulation';
-import type { BuiltIn } from '../scenarios.ts';
+import type { BuiltInName } from '../scenarios.ts';
 import type { MemberStatusRow, SimEvent, SimReport } from './events.ts';
 
 export const STATUS_EVERY_US = 5_000_000;
@@ -16,10 +16,10 @@ export const STATUS_EVERY_US = 5_000_000;
 export interface NarrateOptions {
   readonly members: number;
   /** Simulated time during which faults occur. */
-  readonly forUs: number;
+  readonly faultPhaseUs: number;
   readonly seed: number;
   /** A built-in scenario. Default: Raft under random faults. */
-  readonly protocol?: BuiltIn;
+  readonly protocol?: BuiltInName;
 }
 
 /**
@@ -27,18 +27,18 @@ export interface NarrateOptions {
  * when it ends.
  */
 export function narrate(
-  { members, forUs, seed, protocol = 'raft' }: NarrateOptions,
+  { members, faultPhaseUs, seed, protocol = 'raft' }: NarrateOptions,
   emit: (event: SimEvent) => void,
 ): RunReport {
-  const run = new Run(buildScenario(protocol, members, forUs).spec, seed);
-  const narrator = new Narrator(run.simulation);
-  run.simulation.trace = ({ timeUs }) => narrator.onEvent(timeUs);
+  const run = new Run(buildScenario(protocol, members, faultPhaseUs).spec, seed);
+  const collector = new EventCollector(run.simulation);
+  run.simulation.trace = ({ timeUs }) => collector.onEvent(timeUs);
   const report = run.play();
   const faults = report.faultTimes.map(
     ({ atUs, fault }): SimEvent => ({ type: 'fault', atUs, fault, words: describeFault(fault) }),
   );
-  emit({ type: 'begin', atUs: 0, seed, members, forUs });
-  for (const event of sortByTime([...faults, ...healedEvents(report, forUs), ...narrator.events])) emit(event);
+  emit({ type: 'begin', atUs: 0, seed, members, forUs: faultPhaseUs });
+  for (const event of sortByTime([...faults, ...healedEvents(report, faultPhaseUs), ...collector.events])) emit(event);
   const { violation } = report;
   if (violation !== null) emit({ type: 'violation', ...violation });
   emit({ type: 'end', atUs: report.simulatedUs, report: summarize(report) });
@@ -53,19 +53,19 @@ function summarize(report: RunReport): SimReport {
 }
 
 /** Returns the built-in scenario with this cluster size and fault phase duration. */
-function buildScenario(protocol: BuiltIn, members: number, forUs: number): Scenario<RaftTypes> {
+function buildScenario(protocol: BuiltInName, members: number, faultPhaseUs: number): Scenario<RaftTypes> {
   const { spec } = searchOf(protocol) as unknown as Scenario<RaftTypes>;
   const { replicas } = spec.options;
   const sizedReplicas =
     typeof replicas === 'function'
       ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
       : replicas;
-  return new Scenario({ ...spec, options: { ...spec.options, replicas: sizedReplicas, faultPhaseUs: forUs } });
+  return new Scenario({ ...spec, options: { ...spec.options, replicas: sizedReplicas, faultPhaseUs } });
 }
 
-function healedEvents({ violation, simulatedUs }: RunReport, forUs: number): SimEvent[] {
+function healedEvents({ violation, simulatedUs }: RunReport, faultPhaseUs: number): SimEvent[] {
   const endUs = violation === null ? simulatedUs : violation.atUs;
-  return endUs >= forUs ? [{ type: 'healed', atUs: forUs }] : [];
+  return endUs >= faultPhaseUs ? [{ type: 'healed', atUs: faultPhaseUs }] : [];
 }
 
 /** Sorts by time, and keeps the order of events at the same time. */
@@ -73,11 +73,11 @@ function sortByTime(events: readonly SimEvent[]): SimEvent[] {
   return events.toSorted((a, b) => a.atUs - b.atUs);
 }
 
-class Narrator {
+class EventCollector {
   readonly events: SimEvent[] = [];
   readonly #simulation: Simulation<RaftTypes>;
   readonly #reportedStops = new Map<number, Error>();
-  #elections = 0;
+  #electionCount = 0;
   #nextStatusUs = STATUS_EVERY_US;
 
   constructor(simulation: Simulation<RaftTypes>) {
@@ -97,8 +97,8 @@ class Narrator {
 
   #detectLeader(atUs: number): void {
     const elections = this.#simulation.protocolRun.counts()['elections'] ?? 0;
-    if (elections === this.#elections) return;
-    this.#elections = elections;
+    if (elections === this.#electionCount) return;
+    this.#electionCount = elections;
     const leaders = this.#simulation.status().filter((status) => status?.leads === true);
     const newestLeader = leaders.toSorted((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
     if (newestLeader != null)

@@ -5,7 +5,7 @@ import { polderCommand } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatDuration } from '../duration.ts';
 import { drawRun } from '../picture.ts';
-import type { BuiltIn } from '../scenarios.ts';
+import type { BuiltInName } from '../scenarios.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
 import type { SimEvent } from './events.ts';
 import { formatEvent } from './sim-text.ts';
@@ -16,7 +16,7 @@ export interface SimFlags {
   readonly for: number;
   readonly seed?: number;
   readonly json?: boolean;
-  readonly protocol?: BuiltIn;
+  readonly protocol?: BuiltInName;
 }
 
 /** Returns 0, or 1 for a violation. */
@@ -32,7 +32,7 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
   try {
     const report = await withThreads(1, signal, ([thread]) =>
       (thread as NonNullable<typeof thread>).run<'narrate'>(
-        { type: 'narrate', members, forUs: forMs * 1_000, seed, ...protocolOption },
+        { type: 'narrate', members, faultPhaseUs: forMs * 1_000, seed, ...protocolOption },
         printEvent,
       ),
     );

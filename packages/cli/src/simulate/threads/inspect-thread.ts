@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import type { Session } from 'node:inspector';
 import { setTimeout } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
-import { findDrivenSimulation, mapSourceLocation, readDrivenPosition, readFramePosition } from './probes.ts';
+import { findGlobalSimulation, mapSourceLocation, readFramePosition, readSimulationPosition } from './probes.ts';
 
 /** What a thread was doing when it was interrupted. */
 export interface ThreadSample {
@@ -30,15 +30,15 @@ interface Frame {
 /** Polder's and Node's files. Any other file on the stack belongs to the user. */
 const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
 /** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. */
-const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
-const DRIVEN_SIMULATION = callExpression(findDrivenSimulation);
+const CHECKER_FILES = /\/core\/(?:dist|src)\/verification\/checkers\//;
+const GLOBAL_SIMULATION = callExpression(findGlobalSimulation);
 
 /**
  * Pauses a thread briefly. Returns null if it is running no user code, is inside one of Polder's checkers, or does not
  * respond within the limit. Do not terminate the thread before this returns: a paused thread never exits.
  */
-export function sampleThread(worker: Worker, limitMs: number): Promise<ThreadSample | null> {
-  const sample = previousSample.then(() => sampleNow(worker, limitMs));
+export function sampleThread(worker: Worker, timeoutMs: number): Promise<ThreadSample | null> {
+  const sample = previousSample.then(() => sampleNow(worker, timeoutMs));
   previousSample = sample.then(
     () => {},
     () => {},
@@ -52,7 +52,7 @@ export function sampleThread(worker: Worker, limitMs: number): Promise<ThreadSam
  */
 let previousSample: Promise<void> = Promise.resolve();
 
-async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample | null> {
+async function sampleNow(worker: Worker, timeoutMs: number): Promise<ThreadSample | null> {
   const { Session } = await import('node:inspector');
   const session = new Session();
   session.connect();
@@ -62,7 +62,7 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
     () => null,
   );
   try {
-    const timedOut = setTimeout(limitMs, null, { ref: false });
+    const timedOut = setTimeout(timeoutMs, null, { ref: false });
     const sessionId = await Promise.race([attach(session, worker.threadId), timedOut, exited]);
     if (sessionId === null) return null;
     const thread = new ThreadDebugger(session, sessionId);
@@ -79,7 +79,7 @@ async function sampleNow(worker: Worker, limitMs: number): Promise<ThreadSample 
 async function pauseAndDescribe(thread: ThreadDebugger): Promise<ThreadSample | null> {
   await thread.request('Debugger.enable');
   void thread.request('Debugger.pause');
-  return describeStack(thread, await thread.paused);
+  return describeStack(thread, await thread.pausedStack);
 }
 
 /** Returns the ID of a debugging session with this thread. */
@@ -97,25 +97,25 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
   const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.scriptUrl(location.scriptId));
   const userFrame = frames.find((frame) => !isInternal(frame));
   const innerFrames = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
-  if (innerFrames.some(({ location }) => CHECKERS.test(thread.scriptUrl(location.scriptId)))) return null;
-  const location = userFrame === undefined ? '' : await locate(thread, userFrame);
+  if (innerFrames.some(({ location }) => CHECKER_FILES.test(thread.scriptUrl(location.scriptId)))) return null;
+  const location = userFrame === undefined ? '' : await resolveSourceLocation(thread, userFrame);
   for (const frame of userFrame === undefined ? [] : frames.filter(isInternal)) {
     const position = await thread.evaluate(frame, callExpression(readFramePosition, { source: 'this' }));
     if (typeof position?.step === 'number') return { ...position, location };
   }
   // Asynchronous code may be between two steps, with none of its functions on the stack.
-  const position = await thread.evaluate(null, callExpression(readDrivenPosition, DRIVEN_SIMULATION));
+  const position = await thread.evaluate(null, callExpression(readSimulationPosition, GLOBAL_SIMULATION));
   if (typeof position?.step === 'number') return { ...position, location };
   // Checks also run after a run has ended, for example to explain it.
   return userFrame === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
 }
 
 /** Returns a frame's `file:line`, source-mapped if possible. */
-async function locate(thread: ThreadDebugger, { location }: Frame): Promise<string> {
+async function resolveSourceLocation(thread: ThreadDebugger, { location }: Frame): Promise<string> {
   const file = thread.scriptUrl(location.scriptId);
   const line = location.lineNumber + 1;
   const generated = literal(`${file}:${line}:${location.columnNumber + 1}`);
-  const original = await thread.evaluate(null, callExpression(mapSourceLocation, DRIVEN_SIMULATION, generated));
+  const original = await thread.evaluate(null, callExpression(mapSourceLocation, GLOBAL_SIMULATION, generated));
   return original ?? `${file.slice(file.lastIndexOf('/') + 1)}:${line}`;
 }
 
@@ -141,7 +141,7 @@ function literal(value: string): Expression<string> {
 /** A client of the inspector protocol for one thread. */
 class ThreadDebugger {
   /** The call stack, innermost first, once the thread is paused. */
-  readonly paused: Promise<readonly Frame[]>;
+  readonly pausedStack: Promise<readonly Frame[]>;
   readonly #session: Session;
   readonly #sessionId: string;
   readonly #scriptUrls = new Map<string, string>();
@@ -151,7 +151,7 @@ class ThreadDebugger {
   constructor(session: Session, sessionId: string) {
     this.#session = session;
     this.#sessionId = sessionId;
-    this.paused = new Promise((resolve) => {
+    this.pausedStack = new Promise((resolve) => {
       session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
         if (params.sessionId !== sessionId) return;
         const message = JSON.parse(params.message);

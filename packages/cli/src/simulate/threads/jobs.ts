@@ -8,7 +8,7 @@ import type {
   TracedViolation,
 } from '@polder/core/simulation';
 import type { Finding } from '@polder/testing';
-import type { BuiltIn, ScenarioSource } from '../scenarios.ts';
+import type { BuiltInName, ScenarioSource } from '../scenarios.ts';
 import type { SimEvent } from '../sim/events.ts';
 
 /** For each type of job: the request, the progress reports and the result. */
@@ -69,9 +69,9 @@ interface Jobs {
   readonly narrate: {
     readonly request: {
       readonly members: number;
-      readonly forUs: number;
+      readonly faultPhaseUs: number;
       readonly seed: number;
-      readonly protocol?: BuiltIn;
+      readonly protocol?: BuiltInName;
     };
     readonly updates: SimEvent;
     readonly result: RunReport;

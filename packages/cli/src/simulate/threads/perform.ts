@@ -22,7 +22,7 @@ export async function performJob(job: Job, emit: (update: Update<JobType>) => vo
     case 'replay':
       return replayTrace(await loadScenario(job.source), job.trace, job.shrink, emit);
     case 'detect':
-      return tryBug(job, emit);
+      return detectBug(job, emit);
     case 'explain':
       return explainBug(job, emit);
     case 'narrate':
@@ -86,7 +86,7 @@ async function explainBug(
   return { type: 'search', ...finding };
 }
 
-function tryBug(
+function detectBug(
   { bug: id, from, seeds: count }: Job<'detect'>,
   emit: (update: Update<'detect'>) => void,
 ): DetectionResult {

@@ -21,11 +21,11 @@ export function readFramePosition(
 }
 
 /** Asynchronous code runs outside the simulation's stack frames, so `@polder/testing` keeps the simulation in a global. */
-export function findDrivenSimulation(): DrivenSimulation | undefined {
+export function findGlobalSimulation(): DrivenSimulation | undefined {
   return Reflect.get(globalThis, Symbol.for('polder.simulation'));
 }
 
-export function readDrivenPosition(simulation: DrivenSimulation | undefined): Position | undefined {
+export function readSimulationPosition(simulation: DrivenSimulation | undefined): Position | undefined {
   return simulation?.present;
 }
 

@@ -21,7 +21,7 @@ export class WorkerThread {
   readonly #worker: Worker;
   readonly #stepCounter = new Int32Array(new SharedArrayBuffer(4));
   #lastId = 0;
-  #pending: PendingJob | null = null;
+  #pendingJob: PendingJob | null = null;
   #endReason: Error | null = null;
   #hangDetection: Promise<void> = Promise.resolve();
 
@@ -40,13 +40,13 @@ export class WorkerThread {
     job: Job<Type>,
     onUpdate: (update: Update<Type>) => void = () => {},
   ): Promise<Result<Type>> {
-    assert(this.#pending === null, 'a worker thread does one job at a time');
+    assert(this.#pendingJob === null, 'a worker thread does one job at a time');
     if (this.#endReason !== null) return Promise.reject(this.#endReason);
     const id = ++this.#lastId;
     const jobFinished = new AbortController();
     if ('source' in job && job.source.type === 'file') this.#hangDetection = this.#watchForHang(jobFinished.signal);
     return new Promise<Result<Type>>((resolve, reject) => {
-      this.#pending = { id, onUpdate, resolve, reject };
+      this.#pendingJob = { id, onUpdate, resolve, reject };
       this.#worker.postMessage({ id, job: job as Job } satisfies ToWorker);
     }).finally(() => jobFinished.abort());
   }
@@ -71,10 +71,10 @@ export class WorkerThread {
   }
 
   #onMessage(message: FromWorker): void {
-    const pending = this.#pending;
+    const pending = this.#pendingJob;
     if (pending === null || pending.id !== message.id) return;
     if (message.type === 'update') return this.#reportProgress(pending, message.update);
-    this.#pending = null;
+    this.#pendingJob = null;
     if (message.type === 'answer') pending.resolve(message.answer as never);
     else pending.reject(threadError(message.message));
   }
@@ -90,8 +90,8 @@ export class WorkerThread {
 
   #end(error: Error): void {
     this.#endReason ??= error;
-    this.#pending?.reject(this.#endReason);
-    this.#pending = null;
+    this.#pendingJob?.reject(this.#endReason);
+    this.#pendingJob = null;
   }
 }
 

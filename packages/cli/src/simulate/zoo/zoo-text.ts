@@ -33,11 +33,11 @@ export interface Tally {
   readonly seed: number | null;
 }
 
-export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
+export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], requestedTrials: number): Tally {
   const successfulTrials = trials.filter((trial) => trial.caught);
   const emptyTally = {
     bug,
-    starts,
+    starts: requestedTrials,
     tried: trials.length,
     caught: successfulTrials.length,
     seedsToDetection: null,
@@ -139,13 +139,19 @@ function computeScore(tallies: readonly Tally[]): Score {
 }
 
 function formatScore(tallies: readonly Tally[]): string {
-  const { bugs, caught, ofSeed, byGeneral, notTried } = computeScore(tallies);
+  const {
+    bugs,
+    caught,
+    ofSeed: tutorialBugCount,
+    byGeneral: randomSearchCount,
+    notTried: incompleteCount,
+  } = computeScore(tallies);
   const percent = (count: number, total: number): string => `${Math.round((count / total) * 100)} %`;
-  const unfinished = notTried === 0 ? '' : `; ${notTried} incomplete`;
+  const unfinished = incompleteCount === 0 ? '' : `; ${incompleteCount} incomplete`;
   const generalScore =
-    bugs === ofSeed
+    bugs === tutorialBugCount
       ? ''
-      : `; the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;
+      : `; the general campaign caught ${randomSearchCount} of the ${bugs - tutorialBugCount} in production code (${percent(randomSearchCount, bugs - tutorialBugCount)})`;
   return `${caught} of ${bugs} caught (${percent(caught, bugs)})${generalScore}${unfinished}`;
 }
 

@@ -4,8 +4,8 @@ import { startPolder } from '../../processes.test-support.ts';
 
 async function runZoo(...args: string[]): Promise<string> {
   const run = startPolder(['zoo', '--bug', ...args]);
-  expect(await run.closed, run.err).toBe(0);
-  return run.out.replace(/\s+/g, ' ');
+  expect(await run.closed, run.stderr).toBe(0);
+  return run.stdout.replace(/\s+/g, ' ');
 }
 
 test('the report for r1-commits-by-counting has the phases of Figure 8 of the Raft paper, in order', async () => {

@@ -31,9 +31,9 @@ export interface ZooFlags {
 /** The distance between the first seeds of two trials, so that they share no seeds. */
 const SEEDS_BETWEEN_TRIALS = 1_000_000;
 
-interface Task {
+interface TrialTask {
   readonly bug: string;
-  readonly from: number;
+  readonly firstSeed: number;
 }
 
 /** Returns 0 if every bug was caught, and 1 otherwise. Throws a `CommandError` if the trials cannot run. */
@@ -46,7 +46,7 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
     );
   }
   const firstSeeds = Array.from({ length: flags.trials }, (_, trial) => 1 + trial * SEEDS_BETWEEN_TRIALS);
-  const tasks = bugs.flatMap(({ id }) => firstSeeds.map((from): Task => ({ bug: id, from })));
+  const tasks = bugs.flatMap(({ id }) => firstSeeds.map((firstSeed): TrialTask => ({ bug: id, firstSeed })));
   const threadCount = Math.min(flags.threads ?? availableParallelism(), tasks.length);
   const trials = await withThreads(threadCount, signal, (threads) => runTrials(tasks, flags.seeds, threads, terminal));
   const tallies = bugs.map((bug) => tallyTrials(bug, trials.get(bug.id) ?? [], firstSeeds.length));
@@ -62,31 +62,34 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
 /** Reruns the seed that caught the bug, to explain it. Returns null if there is no such seed, or after Ctrl-C. */
 async function explain(
   { bug, seed }: Tally,
-  forMs: number,
+  shrinkLimitMs: number,
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<BugExplanation | null> {
   if (seed === null || signal.aborted) return null;
   let progress = `running seed ${seed} again`;
-  const line = new ProgressLine(terminal, () => progress);
+  const progressLine = new ProgressLine(terminal, () => progress);
   try {
     return await withThreads(1, signal, ([thread]) =>
-      (thread as WorkerThread).run<'explain'>({ type: 'explain', bug: bug.id, seed, forMs }, (update) => {
-        progress = formatShrinkProgress(update);
-      }),
+      (thread as WorkerThread).run<'explain'>(
+        { type: 'explain', bug: bug.id, seed, forMs: shrinkLimitMs },
+        (update) => {
+          progress = formatShrinkProgress(update);
+        },
+      ),
     );
   } catch (error) {
     if (error instanceof Interrupted) return null;
     throw error;
   } finally {
-    line.end();
+    progressLine.end();
   }
 }
 
 /** Returns the completed trials by bug. Some are missing if the threads were terminated. */
 async function runTrials(
-  tasks: readonly Task[],
-  seeds: number,
+  tasks: readonly TrialTask[],
+  maxSeeds: number,
   threads: readonly WorkerThread[],
   terminal: Terminal,
 ): Promise<ReadonlyMap<string, readonly Trial[]>> {
@@ -94,16 +97,19 @@ async function runTrials(
   const statusByThread = new Map<WorkerThread, string>();
   const pendingTasks = [...tasks];
   let completedCount = 0;
-  const line = new ProgressLine(terminal, () => {
+  const progressLine = new ProgressLine(terminal, () => {
     return [`${completedCount} of ${pluralize(tasks.length, 'trial')}`, ...statusByThread.values()].join('  ');
   });
   const runOnThread = async (thread: WorkerThread): Promise<void> => {
     for (let task = pendingTasks.shift(); task !== undefined; task = pendingTasks.shift()) {
-      const { bug, from } = task;
+      const { bug, firstSeed } = task;
       statusByThread.set(thread, bug);
-      const trial = await thread.run<'detect'>({ type: 'detect', bug, from, seeds }, ({ seedsTried }) => {
-        statusByThread.set(thread, `${bug}: seed ${seedsTried} of ${seeds}`);
-      });
+      const trial = await thread.run<'detect'>(
+        { type: 'detect', bug, from: firstSeed, seeds: maxSeeds },
+        ({ seedsTried }) => {
+          statusByThread.set(thread, `${bug}: seed ${seedsTried} of ${maxSeeds}`);
+        },
+      );
       trials.set(bug, [...(trials.get(bug) ?? []), trial]);
       completedCount++;
     }
@@ -114,7 +120,7 @@ async function runTrials(
   } catch (error) {
     if (!(error instanceof Interrupted)) throw error;
   } finally {
-    line.end();
+    progressLine.end();
   }
   return trials;
 }

@@ -15,12 +15,12 @@ import { folderEnd } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
 import { extractSortKey, ownerRank, parseDueMs, parseTimestamp } from '../sort-keys.ts';
-import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
+import { isUnchanged, MAX_BATCH_BYTES, packOperations, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
 import { startLegacyAdmission } from './groups.ts';
 
-const MAX_PAGE = 256;
+const MAX_PAGE_SIZE = 256;
 /** How far ahead a read looks, which is also an idle worker's polling interval. */
 const LOOKAHEAD_MS = 60_000;
 /** The priority rank (0 is the highest) of each folder in `LegacyKeys.lanes`. */
@@ -45,7 +45,7 @@ export class LegacyConverter {
   /** When the second layout may have a ready job, by the wall clock. */
   #nextReadyAtMs = 0;
   /** Timestamp of the second layout's oldest ready job of normal priority. */
-  #oldestMs = Number.POSITIVE_INFINITY;
+  #oldestReadyMs = Number.POSITIVE_INFINITY;
   /**
    * For each legacy layout that has more ready jobs, the position of its last converted job. Index entries beyond that
    * position must wait until the layout's remaining jobs are converted.
@@ -78,15 +78,15 @@ export class LegacyConverter {
     const { clock } = this.#scope.context;
     this.#barriers = [];
     if (this.#nextReadyAtMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
-    await this.#firstLayout.loaded;
+    await this.#firstLayout.initialLoad;
     if (this.#firstLayout.hasJobs) {
       const firstSortKey = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
-      const frontMs = Math.min(
+      const queueHeadMs = Math.min(
         clock.wallMs(),
-        this.#oldestMs,
+        this.#oldestReadyMs,
         firstSortKey === undefined ? Number.POSITIVE_INFINITY : parseTimestamp(firstSortKey),
       );
-      const batch = this.#firstLayout.take(count, frontMs);
+      const batch = this.#firstLayout.take(count, queueHeadMs);
       const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
       if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
       await this.#write(batch);
@@ -95,7 +95,7 @@ export class LegacyConverter {
   }
 
   /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
-  filterBeforeUnconverted(lanes: Lanes): Lanes {
+  excludeOvertakingJobs(lanes: Lanes): Lanes {
     if (this.#barriers.length === 0) return lanes;
     return lanes.map((lane, rank) =>
       lane.filter(({ entry }) => this.#barriers.every((barrier) => toOrderKey(rank, entry.sortKey) <= barrier)),
@@ -112,7 +112,7 @@ export class LegacyConverter {
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     // This is set before the read, so that a concurrent put is not missed.
     this.#nextReadyAtMs = toMs;
-    const limit = Math.min(MAX_PAGE, count * registration.workerCount);
+    const limit = Math.min(MAX_PAGE_SIZE, count * registration.workerCount);
     const pages = await readPages(
       context,
       signal,
@@ -124,7 +124,7 @@ export class LegacyConverter {
     );
     this.#nextReadyAtMs = Math.min(this.#nextReadyAtMs, ...candidates.map(({ sortKey }) => parseDueMs(sortKey)));
     const readyJobs = candidates.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
-    this.#oldestMs = Math.min(
+    this.#oldestReadyMs = Math.min(
       ...readyJobs.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
@@ -151,7 +151,7 @@ export class LegacyConverter {
     const { context, keys, signal } = this.#scope;
     while (jobs.length > 0) {
       const batch = takeBatch(jobs, ({ bytes }) => bytes).map((job) => this.#convert(job));
-      const operations = pack(batch.map(({ operation }) => operation));
+      const operations = packOperations(batch.map(({ operation }) => operation));
       const { revision } = await retryUntilAnswered(context, signal, (limits) =>
         context.store.txn([], operations, [], limits),
       );

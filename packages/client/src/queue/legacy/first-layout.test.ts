@@ -32,8 +32,8 @@ test('workers run legacy jobs when they are due, even while a legacy worker runs
   const [store] = stores as [(typeof stores)[0]];
   const started = new Map<unknown, { readonly atMs: number; readonly attempt: number }>();
   const startedMs = clock.monotonicMs();
-  for (const each of stores) {
-    void each.queue('mail').work(({ id, value, attempt }) => {
+  for (const workerStore of stores) {
+    void workerStore.queue('mail').work(({ id, value, attempt }) => {
       expect(started.has(value), `${id} starts only once`).toBe(false);
       started.set(value, { atMs: clock.monotonicMs() - startedMs, attempt });
     });

@@ -8,7 +8,7 @@
  * - `tick`: attached to a lease that expires when the current step of a long delay has elapsed.
  */
 
-import { listAndWatch, type State } from '../../recipes/shared/list-and-watch.ts';
+import { listAndWatch, type RangeState } from '../../recipes/shared/list-and-watch.ts';
 import { type Condition, del } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { WorkerScope } from '../duty.ts';
@@ -31,7 +31,7 @@ interface Progress {
 export interface FirstLayoutJob {
   readonly job: LegacyJob;
   readonly prefix: string;
-  readonly value: Entry;
+  readonly valueEntry: Entry;
   readonly isClaimed: boolean;
   /** The remaining delay, or null for a short delay that is stored only as a lease TTL. */
   readonly waitMs: number | null;
@@ -40,15 +40,15 @@ export interface FirstLayoutJob {
 }
 
 /** Returns null if the job does not exist. `prefix` is `queues/NAME/jobs/ID/`. */
-export function parseFirstLayoutJob(folder: string, prefix: string, state: State): FirstLayoutJob | null {
-  const [value, progress, claim, delay] = PARTS.map((part) => state.get(`${prefix}${part}`));
-  if (value === undefined) return null;
+export function parseFirstLayoutJob(folder: string, prefix: string, state: RangeState): FirstLayoutJob | null {
+  const [valueEntry, progress, claim, delay] = PARTS.map((part) => state.get(`${prefix}${part}`));
+  if (valueEntry === undefined) return null;
   const { attempt, error, leftMs } = (progress && parseObject<Progress>(progress)) ?? {};
   const tickMs = state.has(`${prefix}tick`) ? TICK_MS : 0;
   return {
-    job: { id: decodeURIComponent(prefix.slice(folder.length, -1)), attempt, error, value: parseValue(value) },
+    job: { id: decodeURIComponent(prefix.slice(folder.length, -1)), attempt, error, value: parseValue(valueEntry) },
     prefix,
-    value,
+    valueEntry,
     isClaimed: claim !== undefined,
     waitMs: delay === undefined ? 0 : leftMs === undefined ? null : leftMs + tickMs,
     conditions: PARTS.map((part) => isUnchanged(`${prefix}${part}`, state.get(`${prefix}${part}`))),
@@ -66,9 +66,9 @@ export function firstLayoutPrefixes(folder: string, entries: Iterable<Entry>): s
 /** Caches all jobs of the first layout in memory, as the workers of that layout did. */
 export class FirstLayout {
   /** Resolves when the initial read has finished or failed. */
-  readonly loaded: Promise<void>;
+  readonly initialLoad: Promise<void>;
   readonly #scope: WorkerScope;
-  #state: State = new Map();
+  #state: RangeState = new Map();
   /** Prefixes of the jobs not yet visited since the last listing, newest first. */
   #unvisitedPrefixes: string[] = [];
   #hasChanged = false;
@@ -77,7 +77,7 @@ export class FirstLayout {
     const { context, keys, signal } = scope;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#scope = scope;
-    this.loaded = promise;
+    this.initialLoad = promise;
     void listAndWatch(context, { prefix: keys.legacy.firstLayoutJobs }, { signal, isBackground: true }, (state) => {
       this.#state = state;
       this.#hasChanged = true;
@@ -91,7 +91,7 @@ export class FirstLayout {
   }
 
   /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `queueHeadMs` or later. */
-  take(count: number, frontMs: number): ConvertibleJob[] {
+  take(count: number, queueHeadMs: number): ConvertibleJob[] {
     const { context, keys, sortKeys } = this.#scope;
     const batch: ConvertibleJob[] = [];
     while (batch.length < count) {
@@ -103,15 +103,15 @@ export class FirstLayout {
       if (prefix === undefined) break;
       const parsedJob = parseFirstLayoutJob(keys.legacy.firstLayoutJobs, prefix, this.#state);
       if (parsedJob === null || parsedJob.isClaimed || parsedJob.waitMs === null) continue;
-      const { job, value, waitMs, conditions } = parsedJob;
+      const { job, valueEntry, waitMs, conditions } = parsedJob;
       // `+` sorts before the separators of all other sort keys.
-      const readySortKey = `${formatTime(frontMs)}+${formatTime(value.createRevision)}${sortKeys.nextSuffix()}`;
+      const readySortKey = `${formatTime(queueHeadMs)}+${formatTime(valueEntry.createRevision)}${sortKeys.nextSuffix()}`;
       const sortKey =
         waitMs > 0 ? `${formatTime(context.clock.wallMs() + waitMs)}_${sortKeys.nextSuffix()}` : readySortKey;
       batch.push({
         job,
         sortKey,
-        bytes: value.bytes.length + 16 * prefix.length,
+        bytes: valueEntry.bytes.length + 16 * prefix.length,
         conditions,
         removal: del({ prefix }),
       });

@@ -15,9 +15,9 @@ let sortKeys: SortKeyGenerator;
 
 beforeEach(() => {
   clock = new VirtualClock();
-  const process = new VirtualServer(clock).connect();
-  process.maxLatencyMs = 10;
-  store = withRecipes(embeddedStore(process, { clock }), clock);
+  const connection = new VirtualServer(clock).connect();
+  connection.maxLatencyMs = 10;
+  store = withRecipes(embeddedStore(connection, { clock }), clock);
   sortKeys = new SortKeyGenerator(clock);
 });
 afterEach(() => clock.stop());

@@ -44,7 +44,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     `${keys.slots}${group}`,
     `${legacy.wakeups}${group}/`,
   ];
-  const markerKey = `${keys.backlogged}${group}`;
+  const markerKey = `${keys.backlogMarkers}${group}`;
   const [slots, marker, backlogPage] = await Promise.all([
     get(scope, slotsKey),
     get(scope, markerKey),
@@ -56,9 +56,9 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const previousSlots = slots?.text.split(',') ?? [];
   const completionWakeUps = await Promise.all(previousSlots.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
-  const inUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
+  const slotsInUse = previousSlots.filter((_, index) => completionWakeUps[index] === null);
   // Each job that holds a slot writes another wake-up when it finishes.
-  conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
+  conditions.push(...slotsInUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [nextEntry] = backlogPage.entries;
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, backlogPage.revision);
@@ -69,18 +69,18 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     const sortKey = extractSortKey(nextEntry.key);
     const job = { ...parseLegacyJob(nextEntry), turn: sortKey };
     const { atOnce = 1 } = job;
-    if (inUse.length < atOnce) {
-      hasFreeSlot = inUse.push(sortKey) < atOnce && backlogPage.more;
+    if (slotsInUse.length < atOnce) {
+      hasFreeSlot = slotsInUse.push(sortKey) < atOnce && backlogPage.more;
       conditions.push(isUnchanged(nextEntry.key, nextEntry));
       operations.push(del(nextEntry.key), put(legacy.waitingKey(job, sortKey), JSON.stringify(job)));
       // Delete the wake-up that was written when the job was added, or it would be mistaken for the job's completion.
       if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Without this condition, the wake-up of a concurrently added job would be deleted although a slot is free.
-      else if (inUse.length < atOnce) conditions.push(isBacklogUnchanged);
+      else if (slotsInUse.length < atOnce) conditions.push(isBacklogUnchanged);
     }
   }
   if (!hasFreeSlot) operations.push(del({ prefix: wakeups }));
-  const text = inUse.join();
+  const text = slotsInUse.join();
   if (text !== (slots?.text ?? '')) operations.push(text === '' ? del(slotsKey) : put(slotsKey, text));
   return commit(scope, conditions, operations);
 }

@@ -26,7 +26,7 @@ export class LegacyLookup {
 
   /** May read all waiting jobs of the second layout, which has no index by id. */
   async findWaiting(id: string, nowMs: number): Promise<WaitingJob | null> {
-    const { ids, legacy } = this.#keys;
+    const { idDedup, legacy } = this.#keys;
     const [firstLayoutJob] = await this.#readFirstLayout(`${legacy.firstLayoutJobs}${encodeURIComponent(id)}/`);
     if (firstLayoutJob !== undefined && !firstLayoutJob.isClaimed) {
       return this.#toWaitingJob(firstLayoutView(firstLayoutJob, nowMs), firstLayoutJob.job, {
@@ -35,7 +35,7 @@ export class LegacyLookup {
       });
     }
     // Fast path: most jobs are still under the key at which they were added.
-    const dedupRead = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
+    const dedupRead = await this.#store.get(`${idDedup}${encodeURIComponent(id)}`);
     const directReads = await Promise.all(
       legacy.lanes.map((lane) => this.#store.get(`${lane}${dedupRead.entry?.text ?? id}`)),
     );
@@ -60,8 +60,11 @@ export class LegacyLookup {
   }
 
   /** Returns the first waiting jobs. The jobs in `backlog` are waiting for a slot of their group. */
-  async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
-    const { lanes, backlog: backlogFolder, firstLayoutJobs: first } = this.#keys.legacy;
+  async listWaiting(
+    limit: number,
+    nowMs: number,
+  ): Promise<{ readonly readyOrDelayed: JobView[]; readonly backlog: JobView[] }> {
+    const { lanes, backlog: backlogFolder, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
     const list = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
@@ -69,20 +72,20 @@ export class LegacyLookup {
       }
       return views;
     };
-    const [firstLayoutJobs, backlog, ...fronts] = await Promise.all([
-      this.#readFirstLayout(first),
+    const [firstLayoutJobs, backlog, ...laneJobs] = await Promise.all([
+      this.#readFirstLayout(firstLayoutFolder),
       list(backlogFolder),
       ...lanes.map(list),
     ]);
     const unclaimed = firstLayoutJobs.filter(({ isClaimed }) => !isClaimed).map((job) => firstLayoutView(job, nowMs));
-    return { front: [...unclaimed, ...fronts.flat()], backlog };
+    return { readyOrDelayed: [...unclaimed, ...laneJobs.flat()], backlog };
   }
 
-  async running(): Promise<JobView[]> {
-    const { claims, firstLayoutJobs: first } = this.#keys.legacy;
+  async listRunning(): Promise<JobView[]> {
+    const { claims, firstLayoutJobs: firstLayoutFolder } = this.#keys.legacy;
     const [{ entries }, firstLayoutJobs] = await Promise.all([
       this.#store.range({ prefix: claims }),
-      this.#readFirstLayout(first),
+      this.#readFirstLayout(firstLayoutFolder),
     ]);
     // The first layout counts an attempt when it starts.
     const claimed = firstLayoutJobs
@@ -110,7 +113,7 @@ export class LegacyLookup {
     const state = new Map<string, Entry>();
     for await (const stored of this.#scan(prefix)) state.set(stored.key, stored);
     return firstLayoutPrefixes(folder, state.values()).flatMap(
-      (each) => parseFirstLayoutJob(folder, each, state) ?? [],
+      (jobPrefix) => parseFirstLayoutJob(folder, jobPrefix, state) ?? [],
     );
   }
 
@@ -120,9 +123,9 @@ export class LegacyLookup {
 }
 
 /** `entries` must contain all keys of the second layout's claim lists. */
-export function parseLegacyClaims(stored: readonly Entry[]): JobView[] {
-  const byKey = new Map(stored.map((entry) => [entry.key, entry]));
-  return stored
+export function parseLegacyClaims(entries: readonly Entry[]): JobView[] {
+  const byKey = new Map(entries.map((entry) => [entry.key, entry]));
+  return entries
     .filter(({ key }) => key.endsWith('/'))
     .flatMap((list) =>
       list.json<LegacyClaimList>().flatMap(([sortKey, job], position) => {
@@ -137,7 +140,7 @@ function toJobView({ id, key, priority, value, attempt = 0, error }: LegacyJob, 
 }
 
 /** The first layout stores no timestamps, so its ready jobs are listed as due now, and before all others. */
-function firstLayoutView({ job, value, waitMs }: FirstLayoutJob, nowMs: number): JobView {
+function firstLayoutView({ job, valueEntry, waitMs }: FirstLayoutJob, nowMs: number): JobView {
   const sortKey = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
-  return { ...toJobView(job, sortKey), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };
+  return { ...toJobView(job, sortKey), order: waitMs === 0 ? `+${formatTime(valueEntry.createRevision)}` : undefined };
 }

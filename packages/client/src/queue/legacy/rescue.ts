@@ -48,7 +48,7 @@ async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: numbe
   if (slots?.text.split(',').includes(turn) !== true) return false;
   const readPage = (span: Span, limit: number): Promise<RangeResult> =>
     retryUntilAnswered(context, signal, () => context.store.range(span, { signal, revision, limit }));
-  for (const folder of [`${keys.data}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
+  for (const folder of [`${keys.payloads}${encodeName(id)}/`, keys.legacy.waitingKey(job, '')]) {
     for await (const stored of scanFolder(readPage, folder))
       if (parseObject<LegacyJob>(stored)?.turn === turn) return false;
   }

@@ -6,18 +6,18 @@ import { folderEnd } from '../keys.ts';
  * The size of the first page. Later pages grow as far as the job sizes allow, because the store counts all keys of the
  * prefix on every read.
  */
-const FIRST_PAGE = 100;
+const FIRST_PAGE_SIZE = 100;
 const PAGE_BYTES = 2_000_000;
 
 /** Yields the entries under the key prefix `folder` in order. The caller will consume at most `maxNeeded` entries. */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,
-  maxNeeded = FIRST_PAGE,
+  maxNeeded = FIRST_PAGE_SIZE,
 ): AsyncGenerator<Entry, void, void> {
   const to = folderEnd(folder);
   let from = folder;
-  for (let limit = Math.min(maxNeeded, FIRST_PAGE); ; ) {
+  for (let limit = Math.min(maxNeeded, FIRST_PAGE_SIZE); ; ) {
     const { entries, more } = await readPage({ from, to }, limit);
     yield* entries;
     const last = entries.at(-1);

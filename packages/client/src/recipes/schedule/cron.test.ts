@@ -17,10 +17,10 @@ function scheduleAt(now: string, times: ScheduleTimes) {
   const server = new VirtualServer(clock);
   const runs: string[] = [];
   const dueTimes: string[] = [];
-  const start = (aheadMs = 0, ownTimes = times, failures = 0) => {
+  const start = (clockSkewMs = 0, processTimes = times, failures = 0) => {
     const process = server.connect();
     const skewedClock = Object.create(null, {
-      wallMs: { value: () => process.clock.wallMs() + aheadMs },
+      wallMs: { value: () => process.clock.wallMs() + clockSkewMs },
       monotonicMs: { value: () => process.clock.monotonicMs() },
       sleep: { value: (ms: number, signal?: AbortSignal) => process.clock.sleep(ms, signal) },
       random: { value: () => process.clock.random() },
@@ -30,7 +30,10 @@ function scheduleAt(now: string, times: ScheduleTimes) {
       dueTimes.push(new Date(dueMs).toISOString().slice(5, 19));
       if (runs.push(new Date(clock.wallMs()).toISOString().slice(5, 16)) <= failures) throw new Error('unavailable');
     };
-    return { store, running: store.schedule('report', run, { ...ownTimes, ttl: '1h', onError: () => undefined }) };
+    return {
+      store,
+      completion: store.schedule('report', run, { ...processTimes, ttl: '1h', onError: () => undefined }),
+    };
   };
   return { start, runs, dueTimes };
 }
@@ -83,8 +86,8 @@ test.each<ScheduleTimes>([
 
 test('a schedule that an older version has stored catches up on its missed run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });
-  const { store, running } = start(0, {} as ScheduleTimes);
-  await running.catch(() => store.put('schedules/report', String(Date.parse('2029-12-31T08:00Z'))));
+  const { store, completion } = start(0, {} as ScheduleTimes);
+  await completion.catch(() => store.put('schedules/report', String(Date.parse('2029-12-31T08:00Z'))));
   start();
   await clock.sleep(HOUR);
   expect(runs).toEqual(['01-01T09:00']);
@@ -134,6 +137,6 @@ test.each([
   [{ every: '1h', timeZone: 'UTC' }, /either the option every, or the option cron/],
   [{}, /either the option every, or the option cron/],
 ])('a schedule with the times %j is rejected', async (times, message) => {
-  const { running } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
-  await expect(running).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });
+  const { completion } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
+  await expect(completion).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });
 });

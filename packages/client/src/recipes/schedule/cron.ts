@@ -1,6 +1,6 @@
 /** The timetable of a cron schedule. It is loaded on demand. */
 import { Cron } from 'croner';
-import { misused } from '../../support/error.ts';
+import { misuseError } from '../../support/error.ts';
 import { errorText } from '../shared/error-text.ts';
 import type { Timetable } from './schedule.ts';
 import { TimeZone } from './time-zone.ts';
@@ -14,15 +14,15 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
   // Croner's own time zone support handles daylight saving time only for patterns with one run a day.
   const nextRunAfter = (ms: number): number => {
-    const localMs = localTimeAfter(cron, zone.latestLocalTime(ms));
+    const localMs = nextLocalOccurrence(cron, zone.latestLocalTime(ms));
     return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
   };
   return {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,
     startsImmediately: false,
-    nextInMs: (nowMs) => nextRunAfter(nowMs) - nowMs,
-    waitUntilDue: async (lastMs, clock, signal) => {
-      const dueMs = nextRunAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
+    msUntilNextRun: (nowMs) => nextRunAfter(nowMs) - nowMs,
+    waitUntilDue: async (lastRunMs, clock, signal) => {
+      const dueMs = nextRunAfter(lastRunMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastRunMs);
       // Keep sleeping until the due time has passed, because a run that started slightly early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
         await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);
@@ -33,7 +33,7 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
 }
 
 /** Returns infinity if the pattern has no further occurrence, which can happen if it names a year. */
-function localTimeAfter(cron: Cron, ms: number): number {
+function nextLocalOccurrence(cron: Cron, ms: number): number {
   // oxlint-disable-next-line no-restricted-globals -- The library takes a Date. No clock is read.
   return cron.nextRun(new Date(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
 }
@@ -42,7 +42,7 @@ function parseZone(timeZone: string): TimeZone {
   try {
     return new TimeZone(timeZone);
   } catch {
-    throw misused(`The option timeZone of schedule is "${timeZone}". Use an IANA name such as Europe/Amsterdam.`);
+    throw misuseError(`The option timeZone of schedule is "${timeZone}". Use an IANA name such as Europe/Amsterdam.`);
   }
 }
 
@@ -51,9 +51,9 @@ function parsePattern(pattern: string): Cron {
   try {
     const cron = new Cron(pattern, { utcOffset: 0 });
     // Reject patterns with a colon, which Croner would parse as a single date.
-    if (!pattern.includes(':') && Number.isFinite(localTimeAfter(cron, 0))) return cron;
+    if (!pattern.includes(':') && Number.isFinite(nextLocalOccurrence(cron, 0))) return cron;
   } catch (error) {
     reason = `${errorText(error).replace(/^CronPattern: |\.$/g, '')}.`;
   }
-  throw misused(`The option cron of schedule is "${pattern}". ${reason} Use a pattern such as "30 8 * * MON-FRI".`);
+  throw misuseError(`The option cron of schedule is "${pattern}". ${reason} Use a pattern such as "30 8 * * MON-FRI".`);
 }

@@ -2,8 +2,8 @@ import { get, put } from '../../store/operations.ts';
 import type { ScheduledRun, Store } from '../../store/types.ts';
 import { backoffDelayMs } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { milliseconds } from '../../support/duration.ts';
-import { misused } from '../../support/error.ts';
+import { toMilliseconds } from '../../support/duration.ts';
+import { misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkFunction, checkOptions, requireType } from '../../support/options.ts';
 import { campaign } from '../election.ts';
@@ -44,8 +44,8 @@ export async function schedule(
     cron: requireType('string'),
     timeZone: requireType('string'),
   });
-  const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warn(name, error) } = options;
-  const ttlMs = milliseconds(ttl, 'The option ttl of schedule');
+  const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
+  const ttlMs = toMilliseconds(ttl, 'The option ttl of schedule');
   const timetable = await createTimetable(options);
   const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work);
   const stopController = new LinkedController(context.closing, signal);
@@ -71,28 +71,28 @@ export interface Timetable {
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
   /** Given the start of the last run, waits until the next run is due, and resolves with its due time. */
-  waitUntilDue(lastMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
+  waitUntilDue(lastRunMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
   /** Returns the time until the next run, assuming that a run starts now. */
-  nextInMs(nowMs: number): number;
+  msUntilNextRun(nowMs: number): number;
 }
 
 async function createTimetable({ every, cron, timeZone }: Options): Promise<Timetable> {
   if (cron !== undefined && every === undefined) return (await import('./cron.ts')).cronTimetable(cron, timeZone);
   if (every === undefined || (cron ?? timeZone) !== undefined) {
-    throw misused('A schedule needs either the option every, or the option cron with an optional timeZone.');
+    throw misuseError('A schedule needs either the option every, or the option cron with an optional timeZone.');
   }
-  const everyMs = milliseconds(every, 'The option every of schedule');
-  if (everyMs === 0) throw misused('The option every of schedule is 0. It must be the interval between two runs.');
+  const everyMs = toMilliseconds(every, 'The option every of schedule');
+  if (everyMs === 0) throw misuseError('The option every of schedule is 0. It must be the interval between two runs.');
   return {
     definition: String(everyMs),
     startsImmediately: true,
-    waitUntilDue: async (lastMs, clock, signal) => {
+    waitUntilDue: async (lastRunMs, clock, signal) => {
       // Cap the last run's time at the present, because the previous leader's clock may have been ahead.
-      const dueMs = Math.min(lastMs, clock.wallMs()) + everyMs;
+      const dueMs = Math.min(lastRunMs, clock.wallMs()) + everyMs;
       await clock.sleep(dueMs - clock.wallMs(), signal);
       return dueMs;
     },
-    nextInMs: () => everyMs,
+    msUntilNextRun: () => everyMs,
   };
 }
 
@@ -104,7 +104,7 @@ class ScheduleRunner {
   readonly #context: RecipeContext;
   readonly #timetable: Timetable;
   readonly #work: (run: ScheduledRun) => unknown;
-  #retries = 0;
+  #retryCount = 0;
 
   constructor(context: RecipeContext, key: string, timetable: Timetable, work: (run: ScheduledRun) => unknown) {
     this.key = key;
@@ -121,45 +121,45 @@ class ScheduleRunner {
     const { definition, startsImmediately } = this.#timetable;
     this.failure = null;
     while (!signal.aborted) {
-      const { lastMs, details } = await this.#read(signal);
-      if (lastMs === null ? !startsImmediately : details?.definition !== definition) {
+      const { lastRunMs, details } = await this.#readState(signal);
+      if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
         // A new or changed pattern starts now, so its earlier times do not count as missed.
-        const isChanged = details !== null && lastMs !== UNFINISHED && !startsImmediately;
-        const fromMs = lastMs === null || isChanged ? clock.wallMs() : lastMs;
-        if (!(await this.#write(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
+        const isChanged = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
+        const fromMs = lastRunMs === null || isChanged ? clock.wallMs() : lastRunMs;
+        if (!(await this.#writeState(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
         continue;
       }
-      const isUnfinished = lastMs === null || !(lastMs > UNFINISHED);
+      const isUnfinished = lastRunMs === null || !(lastRunMs > UNFINISHED);
       const dueMs = isUnfinished
         ? (details?.dueMs ?? clock.wallMs())
-        : await this.#timetable.waitUntilDue(lastMs, clock, signal);
+        : await this.#timetable.waitUntilDue(lastRunMs, clock, signal);
       const startedMs = clock.wallMs();
-      if (!(await this.#write(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
+      if (!(await this.#writeState(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
       else if (!(await this.#run(term, dueMs))) return;
       // A completed run is recorded even if the program stopped the schedule meanwhile.
-      else await this.#write(term, startedMs, undefined, term.leaseLost);
+      else await this.#writeState(term, startedMs, undefined, term.leaseLostSignal);
     }
   }
 
-  async #read(
+  async #readState(
     signal: AbortSignal,
-  ): Promise<{ readonly lastMs: number | null; readonly details: ScheduleDetails | null }> {
+  ): Promise<{ readonly lastRunMs: number | null; readonly details: ScheduleDetails | null }> {
     const reads = [get(this.key), get(this.#detailsKey)];
     const { read } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([], reads, [], limits),
     );
     const [lastRunEntry, details] = read.map(({ entries }) => entries[0]);
     return {
-      lastMs: lastRunEntry === undefined ? null : Number(lastRunEntry.text),
+      lastRunMs: lastRunEntry === undefined ? null : Number(lastRunEntry.text),
       details: details?.json<ScheduleDetails>() ?? null,
     };
   }
 
   async backOff(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
-    const maxMs = this.#timetable.nextInMs(clock.wallMs());
+    const maxMs = this.#timetable.msUntilNextRun(clock.wallMs());
     const policy = { initialMs: FIRST_RETRY_MS, maxMs, jitter: [0.75, 1.25] } as const;
-    await clock.sleep(backoffDelayMs(policy, this.#retries++, clock.random()), signal);
+    await clock.sleep(backoffDelayMs(policy, this.#retryCount++, clock.random()), signal);
   }
 
   /**
@@ -184,7 +184,7 @@ class ScheduleRunner {
     };
     try {
       await this.#work(run);
-      this.#retries = 0;
+      this.#retryCount = 0;
       return !trackedSignal.mayHaveInterrupted;
     } catch (error) {
       // An error after an interruption does not count as a failure.
@@ -193,9 +193,14 @@ class ScheduleRunner {
     }
   }
 
-  async #write(term: Ownership, lastMs: number, dueMs: number | undefined, signal = term.signal): Promise<boolean> {
+  async #writeState(
+    term: Ownership,
+    lastRunMs: number,
+    dueMs: number | undefined,
+    signal = term.signal,
+  ): Promise<boolean> {
     const details: ScheduleDetails = { definition: this.#timetable.definition, dueMs };
-    const changes = [put(this.key, String(lastMs)), put(this.#detailsKey, JSON.stringify(details))];
+    const changes = [put(this.key, String(lastRunMs)), put(this.#detailsKey, JSON.stringify(details))];
     const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([term.held], changes, [], limits),
     );
@@ -203,6 +208,6 @@ class ScheduleRunner {
   }
 }
 
-function warn(name: string, error: unknown): void {
+function warnRunFailed(name: string, error: unknown): void {
   process.emitWarning(`The schedule ${name} failed and will be retried: ${errorText(error)}`);
 }

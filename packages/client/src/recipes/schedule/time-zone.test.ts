@@ -33,19 +33,19 @@ test.each([
     const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP);
     const localTimes = instants.map((ms) => Date.parse(`${format.format(ms)}Z`));
     for (const [pattern, matches] of PATTERNS) {
-      let reachedMs = localTimes[0] ?? 0;
+      let maxLocalMs = localTimes[0] ?? 0;
       const dueTimes = instants.filter((_, index) => {
         let isDue = false;
-        while (reachedMs < (localTimes[index] ?? 0)) {
-          reachedMs += STEP;
-          isDue ||= matches(new Date(reachedMs).getUTCHours(), new Date(reachedMs).getUTCMinutes());
+        while (maxLocalMs < (localTimes[index] ?? 0)) {
+          maxLocalMs += STEP;
+          isDue ||= matches(new Date(maxLocalMs).getUTCHours(), new Date(maxLocalMs).getUTCMinutes());
         }
         return isDue;
       });
-      const { nextInMs } = cronTimetable(pattern, timeZone);
+      const { msUntilNextRun } = cronTimetable(pattern, timeZone);
       const queryTimes = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (dueTimes.at(-1) ?? 0));
       expect(
-        queryTimes.map((ms) => ms + nextInMs(ms)),
+        queryTimes.map((ms) => ms + msUntilNextRun(ms)),
         pattern,
       ).toEqual(queryTimes.map((ms) => dueTimes.find((dueMs) => dueMs > ms)));
     }

@@ -8,7 +8,7 @@
  * within two windows.
  */
 const WINDOW_MS = 24 * 3_600_000;
-const OFFSET = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
+const OFFSET_PATTERN = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
 
 /** A change of the UTC offset, as for daylight saving time. If there is no change, both offsets are equal. */
 interface Transition {
@@ -55,7 +55,7 @@ export class TimeZone {
   }
 
   #offsetAt(instantMs: number): number {
-    const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET.exec(this.#format.format(instantMs)) ?? [];
+    const [, sign, hours = 0, minutes = 0, seconds = 0] = OFFSET_PATTERN.exec(this.#format.format(instantMs)) ?? [];
     return (sign === '-' ? -1_000 : 1_000) * (Number(hours) * 3_600 + Number(minutes) * 60 + Number(seconds));
   }
 }

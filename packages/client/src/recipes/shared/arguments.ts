@@ -1,11 +1,11 @@
 /** Checks the names and values that programs pass to recipes. */
-import { misused, typeOf } from '../../support/error.ts';
+import { describeType, misuseError } from '../../support/error.ts';
 
 export function checkName(name: string, subject: string): void {
   if (typeof name !== 'string' || name === '')
-    throw misused(`${subject} needs a name, but the argument is ${typeOf(name)}. Use a non-empty string.`);
+    throw misuseError(`${subject} needs a name, but the argument is ${describeType(name)}. Use a non-empty string.`);
   if (!name.isWellFormed())
-    throw misused(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
+    throw misuseError(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }
 
 export function toJson(value: unknown): string {
@@ -13,11 +13,11 @@ export function toJson(value: unknown): string {
   try {
     json = JSON.stringify(value);
   } catch (error) {
-    throw misused(`The value is not JSON-serializable: ${(error as Error).message}`);
+    throw misuseError(`The value is not JSON-serializable: ${(error as Error).message}`);
   }
   if (json === undefined)
-    throw misused(
-      `The value is ${typeOf(value)}, which is not JSON-serializable. Use an object, an array, a string, a number, a boolean or null.`,
+    throw misuseError(
+      `The value is ${describeType(value)}, which is not JSON-serializable. Use an object, an array, a string, a number, a boolean or null.`,
     );
   return json;
 }

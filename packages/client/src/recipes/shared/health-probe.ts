@@ -4,7 +4,7 @@ import type { RecipeContext } from './context.ts';
 const PROBE_INTERVAL_MS = 3_000;
 const STALE_AFTER_MS = 10_000;
 /** After this long without a response, the leases of healthy processes may have expired. */
-const OUTAGE_MS = 4_000;
+const OUTAGE_THRESHOLD_MS = 4_000;
 /**
  * How long services get to register again after an outage. They retry every 2 s, and a leader may have to be elected
  * first.
@@ -35,7 +35,7 @@ export class HealthProbe {
   /** Whether keys may be missing only because their owners could not reach the store. */
   get isRecovering(): boolean {
     return (
-      this.#lastResponse.elapsedMs() > OUTAGE_MS ||
+      this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS ||
       (this.#recoveredAt !== null && this.#recoveredAt.elapsedMs() < RECOVERY_MS)
     );
   }
@@ -61,7 +61,7 @@ export class HealthProbe {
       const sentAt = new Moment(clock);
       try {
         await store.get(key, { timeout: PROBE_INTERVAL_MS });
-        if (this.#lastResponse.elapsedMs() > OUTAGE_MS) this.#recoveredAt = new Moment(clock);
+        if (this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS) this.#recoveredAt = new Moment(clock);
         this.#lastResponse = sentAt;
       } catch {
         // Values count as stale until a member responds.

@@ -41,7 +41,7 @@ export class HeldKey {
   /**
    * Aborted only when the lease is lost. Unlike `signal`, it ignores the caller's signal and the closing of the store.
    */
-  get leaseLost(): AbortSignal {
+  get leaseLostSignal(): AbortSignal {
     return this.#lease.lost;
   }
 

@@ -2,7 +2,7 @@
  * The list-and-watch pattern: reads a key range (a span) once, and keeps the copy current by watching from that
  * revision on.
  */
-import { afterKey, spanOf } from '../../store/operations.ts';
+import { spanOf, successorKey } from '../../store/operations.ts';
 import type { Bytes, Change, Entry, RangeResult, Span } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import { ClientError } from '../../support/error.ts';
@@ -11,10 +11,10 @@ import { isRetryable, type RecipeContext, retryUntilAnswered } from './context.t
 /** Entries per read. */
 const PAGE_SIZE = 1_000;
 
-export type State = ReadonlyMap<string, Entry>;
+export type RangeState = ReadonlyMap<string, Entry>;
 
 /** `changedKeys` lists the keys that differ from the previous state. It is null after a full read. */
-export type OnState = (state: State, revision: number, changedKeys: readonly string[] | null) => void;
+export type StateListener = (state: RangeState, revision: number, changedKeys: readonly string[] | null) => void;
 
 interface KnownState {
   readonly state: Map<string, Entry>;
@@ -37,7 +37,7 @@ export async function listAndWatch(
   context: RecipeContext,
   span: Span,
   { signal, isBackground, initialState }: ListAndWatchOptions,
-  onState: OnState,
+  onState: StateListener,
 ): Promise<void> {
   const { store, clock } = context;
   const backoff = new Backoff(clock);
@@ -51,9 +51,9 @@ export async function listAndWatch(
       for await (const change of store.watch(span, { from: revision + 1, signal, isBackground })) {
         changes.push(change);
         if (!change.isLast) continue;
-        for (const each of changes) {
-          if (each.type === 'put') state.set(each.key, each.entry);
-          else state.delete(each.key);
+        for (const batchedChange of changes) {
+          if (batchedChange.type === 'put') state.set(batchedChange.key, batchedChange.entry);
+          else state.delete(batchedChange.key);
         }
         const changedKeys = changes.map(({ key }) => key);
         changes = [];
@@ -83,7 +83,7 @@ async function readAll(context: RecipeContext, span: Span, signal: AbortSignal):
     for (const entry of page.entries) state.set(entry.key, entry);
     const last = page.entries.at(-1);
     if (!page.more || last === undefined) return { state, revision };
-    from = afterKey(last.keyBytes);
+    from = successorKey(last.keyBytes);
   }
 }
 

@@ -51,10 +51,10 @@ test.each([
       runs++;
       await clock.sleep(1_000, accessesSignal ? context.signal : undefined);
     };
-    const running = start(first, work, stop.signal).catch(() => undefined);
+    const completion = start(first, work, stop.signal).catch(() => undefined);
     await clock.sleep(500);
     await (cause === 'close' ? first.close() : stop.abort());
-    await running;
+    await completion;
     void start(second, work, new AbortController().signal).catch(() => undefined);
     await clock.sleep(MINUTE);
     expect(runs).toBe(accessesSignal ? 2 : 1);

@@ -6,12 +6,12 @@
 
 import { get, key, put } from '../../store/operations.ts';
 import type { Entry, Held, Lease, RangeResult } from '../../store/types.ts';
-import { ClientError, misused } from '../../support/error.ts';
+import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
-import { listAndWatch, type State, singleKeySpan, waitForDeletion } from './list-and-watch.ts';
+import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './list-and-watch.ts';
 
 export interface AcquireOptions {
   readonly ttlMs: number;
@@ -33,7 +33,7 @@ export interface AcquireOptions {
 }
 
 /**
- * Resolves when this waiter is among the first `maxHolders` waiters. If its lease expires first, it rejoins at the back of
+ * Resolves when this waiter is among the first `holders` waiters. If its lease expires first, it rejoins at the back of
  * the queue.
  */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
@@ -42,7 +42,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     const lease = await grantLease(context, options);
     const waitController = new LinkedController(signal, lease.lost);
     try {
-      const waiterEntry = await new Waiter(context, name, lease, options).waitUntilFirst(waitController.signal);
+      const waiterEntry = await new Waiter(context, name, lease, options).waitUntilAcquired(waitController.signal);
       // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
       if (waiterEntry !== null && !lease.lost.aborted)
         return new Ownership(context, waiterEntry, lease, options.ownershipSignal);
@@ -81,7 +81,7 @@ class Waiter {
   }
 
   /** Resolves with this waiter's entry when it may hold the lock, or with null if its key was deleted. */
-  async waitUntilFirst(signal: AbortSignal): Promise<WaiterEntry | null> {
+  async waitUntilAcquired(signal: AbortSignal): Promise<WaiterEntry | null> {
     const { store } = this.#context;
     const span = { prefix: `${this.#name}/` };
     let result = await this.#join(signal);
@@ -115,7 +115,7 @@ class Waiter {
     const keyWithoutLease = entries.find(({ lease }) => lease === 0n);
     if (keyWithoutLease !== undefined && this.#options.sharesPrefix !== true) {
       const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete this key.`;
-      throw misused(message);
+      throw misuseError(message);
     }
     return entries
       .filter(({ key, lease, createRevision }) => {
@@ -158,8 +158,8 @@ export class Ownership extends HeldKey implements Held {
   /** Detects that another client has deleted the key or revoked the lease. */
   async #watch({ entry, revision }: WaiterEntry): Promise<void> {
     const { key } = entry;
-    const isStillOwned = (state: State): boolean => state.get(key)?.createRevision === this.token;
-    const onState = (state: State): void => {
+    const isStillOwned = (state: RangeState): boolean => state.get(key)?.createRevision === this.token;
+    const onState = (state: RangeState): void => {
       if (!isStillOwned(state)) this.onDeleted();
     };
     const initialState = { state: new Map([[key, entry]]), revision };

@@ -6,7 +6,7 @@
 import { key, put } from '../../store/operations.ts';
 import type { BasicStore, Change, Entry, GetResult, Held, Lease, Store } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
-import { milliseconds } from '../../support/duration.ts';
+import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 import type { BugInjection } from './world.ts';
@@ -31,27 +31,33 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     breaks: 'a program writes under a lock without fencing the write on still holding the lock',
     source: 'bsm/redislock#93, wolph/portalocker#146',
     injection: {
-      store: (store) => ({ lock: async (...input) => overrideHeld(await store.lock(...input), { held: ALWAYS }) }),
+      overrideStore: (store) => ({
+        lock: async (...input) => overrideHeld(await store.lock(...input), { held: ALWAYS }),
+      }),
     },
   },
   {
     id: 'client-watch-resumes-inside-a-revision',
     breaks: 'a program resumes a watch at the next revision before it has seen all changes of the current revision',
     source: 'docs/CLIENT.md, `isLast`',
-    injection: { store: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
+    injection: { overrideStore: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
   {
     id: 'client-release-deletes-any-key',
     breaks: 'a release deletes the first key of the lock, which may be that of the next holder',
     source: 'Redis, "Distributed Locks": the random value',
-    injection: { store: (store, basic) => ({ lock: (...input) => lockWithUnsafeRelease(basic, store, input) }) },
+    injection: {
+      overrideStore: (store, basic) => ({ lock: (...input) => lockWithUnsafeRelease(basic, store, input) }),
+    },
   },
   {
     id: 'client-lock-on-an-expired-lease',
     breaks: 'a waiter takes the lock when it has no predecessor, although its own key has expired with its lease',
     source: 'etcd-io/etcd#9921',
     injection: {
-      store: (_, basic, clock) => ({ lock: async (name) => acquireNaively(basic, clock, name, hasNoPredecessor) }),
+      overrideStore: (_, basic, clock) => ({
+        lock: async (name) => acquireNaively(basic, clock, name, hasNoPredecessor),
+      }),
     },
   },
   {
@@ -59,7 +65,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     breaks: 'a candidate whose lease has expired keeps waiting, although it no longer has a key in the queue',
     source: 'etcd-io/etcd#21128',
     injection: {
-      store: (_, basic, clock) => ({
+      overrideStore: (_, basic, clock) => ({
         lead: async (name, work) => {
           const term = await acquireNaively(basic, clock, name, isFirst);
           if (!term.signal.aborted) await work(term);
@@ -72,14 +78,16 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     id: 'client-lease-counts-from-the-answer',
     breaks: 'a lease is timed from the keep-alive response, not from the request',
     source: 'Gray and Cheriton, "Leases", 1989, section 2',
-    injection: { basic: (store, process) => ({ lease: (options) => leaseTimedFromResponse(store, process, options) }) },
+    injection: {
+      overrideBasicStore: (store, process) => ({ lease: (options) => leaseTimedFromResponse(store, process, options) }),
+    },
   },
   {
     id: 'client-lease-not-renewed',
     breaks: 'a lock is silently lost when its TTL expires, because nobody renews the lease',
     source: 'shubhamranjan/dotnet-etcd#321',
     injection: {
-      basic: (store) => ({
+      overrideBasicStore: (store) => ({
         lease: async (options) =>
           overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER_ABORTED }),
       }),
@@ -89,25 +97,27 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     id: 'client-one-lease-for-all-locks',
     breaks: 'two locks of one process share a lease and so a key, and both succeed',
     source: 'etcd-io/etcd#11364, shubhamranjan/dotnet-etcd#201',
-    injection: { basic: (store) => ({ lease: sharedLease(store) }) },
+    injection: { overrideBasicStore: (store) => ({ lease: sharedLease(store) }) },
   },
   {
     id: 'client-repeats-conditional-writes',
     breaks: 'a conditional write is retried after a lost response, and then reports a failure although it was applied',
     source: 'etcd-io/etcd#18424, etcd-io/jetcd#1444',
-    injection: { basic: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }) },
+    injection: {
+      overrideBasicStore: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }),
+    },
   },
   {
     id: 'client-watch-skips-compacted-changes',
     breaks: 'a watch continues after a compaction without saying that it missed changes',
     source: 'etcd-io/etcd#8668, kragniz/python-etcd3#134',
-    injection: { basic: (store) => ({ watch: (...input) => watchSkippingCompaction(store, ...input) }) },
+    injection: { overrideBasicStore: (store) => ({ watch: (...input) => watchSkippingCompaction(store, ...input) }) },
   },
   {
     id: 'client-dead-services-remain',
     breaks: 'after a reconnect, the current services are merged into the old list, so dead services remain',
     source: 'ai-dynamo/dynamo#11144',
-    injection: { store: (_, basic) => ({ follow: (...input) => followKeepingStaleKeys(basic, ...input) }) },
+    injection: { overrideStore: (_, basic) => ({ follow: (...input) => followKeepingStaleKeys(basic, ...input) }) },
   },
 ];
 
@@ -179,49 +189,49 @@ async function leaseTimedFromResponse(
   if (options.isRenewed === false) return store.lease(options);
   const lease = await store.lease({ ...options, isRenewed: false });
   const { clock } = process;
-  const ttlMs = milliseconds(options.ttl, 'ttl');
+  const ttlMs = toMilliseconds(options.ttl, 'ttl');
   const controller = new AbortController();
   let confirmedMs = clock.monotonicMs();
-  const check = (): void => {
-    if (clock.monotonicMs() - confirmedMs >= 0.9 * ttlMs && !isOver) end();
+  const checkExpiry = (): void => {
+    if (clock.monotonicMs() - confirmedMs >= 0.9 * ttlMs && !hasEnded) markLost();
   };
-  let isOver = false;
-  const end = (): void => {
-    isOver = true;
+  let hasEnded = false;
+  const markLost = (): void => {
+    hasEnded = true;
     controller.abort(new ClientError('LeaseLost', 'notApplied', 'The lease is lost.'));
   };
   const renew = async (): Promise<void> => {
-    while (!isOver) {
+    while (!hasEnded) {
       await clock.sleep(ttlMs / 3);
       const seconds = await process.keepAlive(lease.id, { timeoutMs: ttlMs }).catch(() => null);
-      if (seconds === 0 && !isOver) end();
+      if (seconds === 0 && !hasEnded) markLost();
       // The bug: the response may have been delayed for a long time.
       if (seconds !== null) confirmedMs = clock.monotonicMs();
-      check();
+      checkExpiry();
     }
   };
   void renew();
   const close = (): Promise<void> => {
-    isOver = true;
+    hasEnded = true;
     return lease.close();
   };
-  return overrideLease(lease, { lost: checkedSignal(controller, check), close });
+  return overrideLease(lease, { lost: checkedSignal(controller, checkExpiry), close });
 }
 
 function sharedLease(store: BasicStore): BasicStore['lease'] {
-  let shared: Lease | null = null;
+  let currentLease: Lease | null = null;
   return async (options) => {
     if (options.isRenewed === false) return store.lease(options);
-    if (shared?.lost.aborted === true) shared = null;
-    if (shared === null) {
+    if (currentLease?.lost.aborted === true) currentLease = null;
+    if (currentLease === null) {
       const lease = await store.lease(options);
       const close = (): Promise<void> => {
-        shared = null;
+        currentLease = null;
         return lease.close();
       };
-      shared ??= overrideLease(lease, { close });
+      currentLease ??= overrideLease(lease, { close });
     }
-    return shared;
+    return currentLease;
   };
 }
 

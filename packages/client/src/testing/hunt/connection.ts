@@ -3,7 +3,12 @@
  * a real server.
  */
 import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
-import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from '../../../../../examples/shop/store/wire.ts';
+import {
+  createHeader,
+  decodeRequest,
+  encodeResponse,
+  keyValueToWire,
+} from '../../../../../examples/shop/store/wire.ts';
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -44,10 +49,10 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
   store(): BasicStore {
     const connection = this as unknown as MemberConnection;
     const members = {
-      ready: connection,
-      clusterId: headerAt(0).clusterId,
-      problem: null,
-      connection: async () => connection,
+      usableConnection: connection,
+      clusterId: createHeader(0).clusterId,
+      connectFailure: null,
+      getConnection: async () => connection,
       failOver: () => undefined,
       close: () => undefined,
     } as unknown as Failover;
@@ -88,12 +93,17 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
           const { TTL } = LeaseGrantRequest.decode(message);
           const ID = BigInt(1 + Math.floor(this.#process.clock.random() * 2 ** 48));
           const response = await propose<'leaseGrant'>({ type: 'leaseGrant', id: ID, ttlSeconds: Number(TTL) });
-          return LeaseGrantResponse.encode({ header: headerAt(response.header.revision), ID, TTL, error: '' }).finish();
+          return LeaseGrantResponse.encode({
+            header: createHeader(response.header.revision),
+            ID,
+            TTL,
+            error: '',
+          }).finish();
         }
         case 'LeaseRevoke': {
           const { ID: id } = LeaseRevokeRequest.decode(message);
           const response = await propose<'leaseRevoke'>({ type: 'leaseRevoke', id });
-          return LeaseRevokeResponse.encode({ header: headerAt(response.header.revision) }).finish();
+          return LeaseRevokeResponse.encode({ header: createHeader(response.header.revision) }).finish();
         }
         case 'LeaseKeepAlive': {
           const { ID } = LeaseKeepAliveRequest.decode(message);
@@ -122,14 +132,14 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       for await (const event of this.#process.watch(keyOrSpan, options)) {
         events.push(toWireEvent(event));
         if (!event.isLast) continue;
-        yield encodeWatchResponse({ header: headerAt(event.revision), events });
+        yield encodeWatchResponse({ header: createHeader(event.revision), events });
         events = [];
       }
     } catch (error) {
       const { code, fromRevision = 0 } = error as { readonly code?: string; readonly fromRevision?: number };
       if (code !== 'Compacted') throw error;
       yield encodeWatchResponse({
-        header: headerAt(fromRevision),
+        header: createHeader(fromRevision),
         canceled: true,
         compactRevision: BigInt(fromRevision),
       });

@@ -91,7 +91,7 @@ export class HostClock implements TimerClock {
     return sleepOn(this, ms, signal);
   }
 
-  after(ms: number, wake: () => void): () => void {
+  setTimer(ms: number, wake: () => void): () => void {
     const timer = { dueMs: this.monotonicMs() + Math.max(1, Math.trunc(ms)), wake, cancel: () => {} };
     this.#timers.add(timer);
     this.#schedule(timer);

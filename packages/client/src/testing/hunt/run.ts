@@ -21,22 +21,22 @@ export function recipesScenario(injection: BugInjection = {}): Scenario<ProgramT
 }
 
 async function runWorkloads(world: World): Promise<void> {
-  const running = new Set(Object.keys(WORKLOADS));
-  while (running.size > WORKLOADS_PER_SEED) {
-    running.delete([...running][Math.floor(world.randomBelow(running.size))] as string);
+  const runningWorkloads = new Set(Object.keys(WORKLOADS));
+  while (runningWorkloads.size > WORKLOADS_PER_SEED) {
+    runningWorkloads.delete([...runningWorkloads][Math.floor(world.randomBelow(runningWorkloads.size))] as string);
   }
-  world.clock.after(FAULT_PHASE_MS, () => world.endFaults());
-  world.clock.after(FAULT_PHASE_MS + COMPLETION_TIMEOUT_MS, () => {
-    const names = [...running].join(', ');
+  world.clock.setTimer(FAULT_PHASE_MS, () => world.endFaults());
+  world.clock.setTimer(FAULT_PHASE_MS + COMPLETION_TIMEOUT_MS, () => {
+    const names = [...runningWorkloads].join(', ');
     world.violate(
       'Liveness',
       `${COMPLETION_TIMEOUT_MS / 60_000} minutes after the last fault, these workloads are still waiting: ${names}`,
     );
   });
   await Promise.all(
-    [...running].map(async (name) => {
+    [...runningWorkloads].map(async (name) => {
       await WORKLOADS[name]?.(world);
-      running.delete(name);
+      runningWorkloads.delete(name);
     }),
   );
 }

@@ -60,8 +60,8 @@ export const lock: Workload = async (world) => {
   const checker = new ExclusionChecker(world, 'index');
   const contend = async (client: Client): Promise<void> => {
     // One more round follows the last fault, to detect a lock that nobody can acquire any more.
-    for (let isLast = false; !isLast; ) {
-      isLast = world.haveFaultsEnded;
+    for (let isLastRound = false; !isLastRound; ) {
+      isLastRound = world.haveFaultsEnded;
       const heldLock = await client.store.lock('index', { ttl: '5s' });
       await checker.holdAndWrite(heldLock, client);
       await heldLock.release().catch(ignore);
@@ -85,8 +85,8 @@ export const election: Workload = async (world) => {
   };
   const observerTasks = world.clients.slice(0, 1).map(observe);
   const campaign = async (client: Client): Promise<void> => {
-    for (let isLast = false; !isLast; ) {
-      isLast = world.haveFaultsEnded;
+    for (let isLastRound = false; !isLastRound; ) {
+      isLastRound = world.haveFaultsEnded;
       await client.store.lead('cron', (term) => checker.holdAndWrite(term, client), { ttl: '5s' });
     }
   };
@@ -170,9 +170,9 @@ export const value: Workload = async (world) => {
   };
   const values = await Promise.all(world.clients.map(open));
   await Promise.all(
-    values.map(async (each, clientIndex) => {
+    values.map(async (watchedValue, clientIndex) => {
       while (!world.haveFaultsEnded) {
-        await outcomes.count(each.update((current) => current + 1));
+        await outcomes.count(watchedValue.update((current) => current + 1));
         await world.clients[clientIndex]?.clock.sleep(world.randomBelow(4_000));
       }
     }),
@@ -180,10 +180,10 @@ export const value: Workload = async (world) => {
   await settle(world);
   const count = await readNumber(world, 'config');
   outcomes.check(world, 'config', count);
-  for (const [clientIndex, each] of values.entries()) {
-    if (each.value !== count)
-      world.violate('Newest value', `process ${clientIndex} shows ${each.value} instead of ${count}`);
-    await each.close();
+  for (const [clientIndex, watchedValue] of values.entries()) {
+    if (watchedValue.value !== count)
+      world.violate('Newest value', `process ${clientIndex} shows ${watchedValue.value} instead of ${count}`);
+    await watchedValue.close();
   }
 };
 
@@ -267,7 +267,7 @@ export const watch: Workload = async (world) => {
   }
 };
 
-interface Log {
+interface ObservedLog {
   readonly seenChanges: readonly string[];
   /** Revisions that were compacted before the watch could report them: [first, end). */
   readonly gaps: readonly (readonly [number, number])[];
@@ -277,27 +277,27 @@ interface Log {
  * Follows the log like a program that restarts at random and resumes after the last complete revision. Returns a
  * function that stops following and reports the changes seen.
  */
-function followLog(world: World, { store, clock }: Client, from: number): () => Log {
+function followLog(world: World, { store, clock }: Client, from: number): () => ObservedLog {
   const seenChanges: string[] = [];
   const gaps: [number, number][] = [];
   const stop = new AbortController();
   const run = async (): Promise<void> => {
-    let next = from;
+    let nextRevision = from;
     while (!stop.signal.aborted) {
       let changes: string[] = [];
       try {
-        for await (const change of store.watch({ prefix: 'log/' }, { from: next, signal: stop.signal })) {
+        for await (const change of store.watch({ prefix: 'log/' }, { from: nextRevision, signal: stop.signal })) {
           changes.push(formatChange(change));
           if (change.isLast) {
             seenChanges.push(...changes.splice(0));
-            next = change.revision + 1;
+            nextRevision = change.revision + 1;
           }
           if (!world.haveFaultsEnded && world.randomBelow(1) < 0.1) break;
         }
       } catch (error) {
         if (!(error instanceof ClientError) || error.from === undefined) throw error;
-        gaps.push([next, error.from]);
-        next = error.from;
+        gaps.push([nextRevision, error.from]);
+        nextRevision = error.from;
       }
       changes = [];
       await clock.sleep(world.randomBelow(2_000), stop.signal);

@@ -20,18 +20,18 @@ const MAX_ELECTION_MS = 1_000;
 /** An injected bug, which replaces parts of what production code uses or exposes. */
 export interface BugInjection {
   /** Overrides the basic calls that the recipes are built on. */
-  readonly basic?: (store: BasicStore, process: VirtualProcess) => Partial<BasicStore>;
+  readonly overrideBasicStore?: (store: BasicStore, process: VirtualProcess) => Partial<BasicStore>;
   /** Overrides methods of the store that the workload uses. */
-  readonly store?: (store: Store, basic: BasicStore, clock: Clock) => Partial<Store>;
+  readonly overrideStore?: (store: Store, basic: BasicStore, clock: Clock) => Partial<Store>;
 }
 
 /** Builds a full store from a process's basic calls, with the bug injected. */
 export function storeWithBug(baseStore: BasicStore, process: VirtualProcess, injection: BugInjection): Store {
   const { clock } = process;
-  const overrides = injection.basic?.(baseStore, process);
+  const overrides = injection.overrideBasicStore?.(baseStore, process);
   const basic = overrides === undefined ? baseStore : { ...withRecipes(baseStore, clock), ...overrides };
   const store = withRecipes(basic, clock);
-  return { ...store, ...injection.store?.(store, basic, clock) };
+  return { ...store, ...injection.overrideStore?.(store, basic, clock) };
 }
 
 export interface Client {
@@ -121,15 +121,15 @@ export class World {
       return this.#haveFaultsEnded;
     };
     while (!(await waitForFaultPhaseEnd(2 * FAULT_INTERVAL_MS))) {
-      const kind = this.clock.random();
-      if (kind < 0.3) {
+      const roll = this.clock.random();
+      if (roll < 0.3) {
         process.pause(this.randomBelow(MAX_FAULT_MS));
-      } else if (kind < 0.6) {
-        process.cut();
+      } else if (roll < 0.6) {
+        process.partition();
         await waitForFaultPhaseEnd(MAX_FAULT_MS);
         process.heal();
         connection.break();
-      } else if (kind < 0.7) {
+      } else if (roll < 0.7) {
         connection.break();
       } else {
         // The process stays slow until the next fault of this kind, so that slowness overlaps with pauses and
@@ -144,30 +144,31 @@ export class World {
     for (;;) {
       await Promise.race([this.clock.sleep(this.randomBelow(FAULT_INTERVAL_MS)), this.faultsEnded]);
       if (this.#haveFaultsEnded) return;
-      const kind = this.clock.random();
-      if (kind < 0.3) {
+      const roll = this.clock.random();
+      if (roll < 0.3) {
         this.#leaderlessUntilMs = this.clock.monotonicMs() + this.randomBelow(MAX_ELECTION_MS);
         this.#server.changeLeader();
         for (const connection of connections) connection.break();
-      } else if (kind < 0.8) {
+      } else if (roll < 0.8) {
         // Keeps some of the history, as operators do.
         const revision = this.revision - Math.floor(this.randomBelow(20));
         if (revision > 0) this.#server.execute({ type: 'compact', revision });
       } else {
-        this.#revoke();
+        this.#revokeRandomLease();
       }
     }
   }
 
   /** Revokes the lease of a random key. */
-  #revoke(): void {
+  #revokeRandomLease(): void {
     const result = this.#server.query({ type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) });
     if (result.type === 'error' || result.response.type !== 'range') return;
-    const leased = result.response.kvs.filter(({ lease }) => lease !== 0n);
-    const chosen = leased[Math.floor(this.randomBelow(leased.length))];
-    if (chosen === undefined) return;
-    for (const { lease, createRevision } of leased) if (lease === chosen.lease) this.revokedTokens.add(createRevision);
-    this.#server.execute({ type: 'leaseRevoke', id: chosen.lease });
+    const leasedEntries = result.response.kvs.filter(({ lease }) => lease !== 0n);
+    const victim = leasedEntries[Math.floor(this.randomBelow(leasedEntries.length))];
+    if (victim === undefined) return;
+    for (const { lease, createRevision } of leasedEntries)
+      if (lease === victim.lease) this.revokedTokens.add(createRevision);
+    this.#server.execute({ type: 'leaseRevoke', id: victim.lease });
   }
 
   async #observe(): Promise<void> {

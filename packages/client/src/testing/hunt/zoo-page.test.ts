@@ -22,7 +22,7 @@ const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
 const MEASURED_ON = '2026-12-22';
 /** The README's label for each way of catching a bug. */
 const DETECTION_LABELS = { general: 'general', directed: 'directed', seed: 'own system' };
-const ids = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
+const allRuleIds = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
 
 interface Result {
   readonly id: string;
@@ -35,10 +35,10 @@ interface Result {
  */
 function loadResults(): Map<string, string[]> {
   const file = process.env['POLDER_ZOO'];
-  const listed = [...readRepoFile(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
+  const readmeRows = [...readRepoFile(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
   const { bugs } = file === undefined ? { bugs: [] } : (JSON.parse(readFileSync(file, 'utf8')) as { bugs: Result[] });
   return new Map([
-    ...listed.map(([, id = '', ...cells]): [string, string[]] => [id, cells]),
+    ...readmeRows.map(([, id = '', ...cells]): [string, string[]] => [id, cells]),
     ...bugs.map((bug): [string, string[]] => [bug.id, [`${bug.seedsToDetection}`, bug.rule]]),
   ]);
 }
@@ -69,7 +69,7 @@ test('each family’s rules are numbered consecutively, and bugs refer only to e
   for (const ruleIds of PITFALLS.map(({ rules }) => Object.keys(rules))) {
     expect(ruleIds).toEqual(ruleIds.map((_, index) => `${ruleIds[0]?.[0]}${index + 1}`));
   }
-  expect(BUGS.flatMap(({ pitfalls }) => pitfalls).filter((id) => !ids.includes(id))).toEqual([]);
+  expect(BUGS.flatMap(({ pitfalls }) => pitfalls).filter((id) => !allRuleIds.includes(id))).toEqual([]);
 });
 
 test.each(PITFALLS)('each rule of $title appears in a test title', ({ testedIn, rules }) => {

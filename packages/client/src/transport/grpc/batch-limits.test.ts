@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { PutRequest, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
-import type { Calls } from '../remote/calls.ts';
+import type { RequestSender } from '../remote/calls.ts';
 import { Batcher } from './batcher.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -13,7 +13,7 @@ async function measureBatchSizes(puts: readonly (readonly [key: string, valueByt
     sizes.push(TxnRequest.decode(message).success.length);
     return TxnResponse.encode({ header: HEADER, succeeded: true, responses: [] }).finish();
   };
-  const batcher = new Batcher({ call } as unknown as Calls);
+  const batcher = new Batcher({ call } as unknown as RequestSender);
   await Promise.all(
     puts.map(([key, valueBytes]) => {
       const value = { ...PutRequest.decode(EMPTY), key: Buffer.from(key), value: new Uint8Array(valueBytes) };

@@ -7,7 +7,7 @@ import type { KeyRange } from '../../store/keyspace.ts';
 import type { RequestOptions } from '../../store/types.ts';
 import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../../support/error.ts';
-import { abortError, type Calls, TIMEOUT_MS } from '../remote/calls.ts';
+import { abortError, type RequestSender, TIMEOUT_MS } from '../remote/calls.ts';
 import { revisionOf } from '../remote/wire.ts';
 
 /** etcd's default limit on operations, and a size safely below its limit for requests. */
@@ -41,18 +41,18 @@ interface QueuedCall {
 }
 
 export class Batcher {
-  readonly #calls: Calls;
+  readonly #calls: RequestSender;
   #queue: QueuedCall[] = [];
   readonly #batchesInFlight = new Set<Batch>();
 
-  constructor(calls: Calls) {
+  constructor(calls: RequestSender) {
     this.#calls = calls;
   }
 
   add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: RequestOptions): Promise<BatchedResponse> {
     const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
     return new Promise((resolve, reject) => {
-      const end = (settle: () => void): void => {
+      const settleCall = (settle: () => void): void => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', onAbort);
         call.isSettled = true;
@@ -63,8 +63,8 @@ export class Batcher {
         timeoutMs,
         isSettled: false,
         isSent: false,
-        resolve: (txnResponse) => end(() => resolve(txnResponse)),
-        reject: (error) => end(() => reject(error)),
+        resolve: (txnResponse) => settleCall(() => resolve(txnResponse)),
+        reject: (error) => settleCall(() => reject(error)),
       };
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
@@ -104,7 +104,7 @@ export class Batcher {
       await this.#onFailure(calls, error);
     }
     this.#batchesInFlight.delete(batch);
-    batch.end();
+    batch.markDone();
   }
 
   async #execute(calls: readonly QueuedCall[]): Promise<void> {
@@ -137,14 +137,14 @@ export class Batcher {
 class Batch {
   readonly calls: QueuedCall[] = [];
   readonly done: Promise<void>;
-  end: () => void = () => undefined;
-  readonly #keys = new Set<string>();
-  readonly #ranges: KeyRange[] = [];
+  markDone: () => void = () => undefined;
+  readonly #writtenKeys = new Set<string>();
+  readonly #deletedRanges: KeyRange[] = [];
   #bytes = 0;
 
   constructor() {
     this.done = new Promise((resolve) => {
-      this.end = resolve;
+      this.markDone = resolve;
     });
   }
 
@@ -160,8 +160,8 @@ class Batch {
     this.#bytes += payloadBytes(call);
     if (!isWrite(call)) return;
     const range = keyRange(call);
-    if (range.rangeEnd.length === 0) this.#keys.add(toLatin1(range.key));
-    else this.#ranges.push(range);
+    if (range.rangeEnd.length === 0) this.#writtenKeys.add(toLatin1(range.key));
+    else this.#deletedRanges.push(range);
   }
 
   overlaps({ calls }: Batch): boolean {
@@ -170,10 +170,14 @@ class Batch {
 
   /** Whether a call of this batch writes in `range`. */
   #hasWriteIn(range: KeyRange): boolean {
-    if (this.#ranges.some((batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key)))
+    if (
+      this.#deletedRanges.some(
+        (batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key),
+      )
+    )
       return true;
-    if (range.rangeEnd.length === 0) return this.#keys.has(toLatin1(range.key));
-    return [...this.#keys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
+    if (range.rangeEnd.length === 0) return this.#writtenKeys.has(toLatin1(range.key));
+    return [...this.#writtenKeys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
   }
 }
 

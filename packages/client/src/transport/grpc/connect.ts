@@ -8,7 +8,7 @@ import { waitForFirstConnection } from '../remote/first-connection.ts';
 import { checkSchemes, Endpoints } from './endpoints.ts';
 import { Failover } from './failover.ts';
 import { GrpcTransport } from './grpc-transport.ts';
-import { listMembers, memberStatuses } from './members.ts';
+import { fetchMemberStatuses, listMembers } from './members.ts';
 
 /**
  * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves when a member that has a leader has responded.
@@ -50,7 +50,7 @@ export async function connectBasicStore(
   }
   const cluster: Pick<RemoteStore, 'members' | 'status'> = {
     members: (requestOptions) => listMembers(transport.calls, requestOptions),
-    status: () => memberStatuses(members),
+    status: () => fetchMemberStatuses(members),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);
 }

@@ -58,17 +58,17 @@ test('a raw etcd client gets "no leader" from a partitioned member, and is serve
 test.each(['leader', 'follower'] as const)('no write fails when the connected %s stops gracefully', async (role) => {
   const { [role]: member } = await startThreeMembers();
   await using store = await connect([member.clientUrl ?? '']);
-  const stopped = new AbortController();
+  const stopController = new AbortController();
   const outcomes = new Set<string>();
   const writer = async (key: string): Promise<void> => {
-    for (let writesAfterStop = 0; writesAfterStop < 5; writesAfterStop += stopped.signal.aborted ? 1 : 0) {
+    for (let writesAfterStop = 0; writesAfterStop < 5; writesAfterStop += stopController.signal.aborted ? 1 : 0) {
       const outcome = store.put(key, '', { timeout: LONG_TIMEOUT }).then(() => 'written', String);
       outcomes.add(await outcome);
     }
   };
-  const writing = Promise.all(['a', 'b', 'c', 'd'].map(writer));
+  const writersDone = Promise.all(['a', 'b', 'c', 'd'].map(writer));
   await member.close();
-  stopped.abort();
-  await writing;
+  stopController.abort();
+  await writersDone;
   expect([...outcomes]).toEqual(['written']);
 });

@@ -1,7 +1,7 @@
 /**
  * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
  */
-import { misused, redactAddress } from '../../support/error.ts';
+import { misuseError, redactAddress } from '../../support/error.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -20,20 +20,20 @@ const ADDRESS_PATTERN = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):
 
 export class Endpoints {
   /** Whether addresses without a scheme have TLS. */
-  readonly #isSecure: boolean;
+  readonly #isSecureByDefault: boolean;
   readonly #configured: readonly Endpoint[];
   #discovered: readonly Endpoint[] = [];
   /** For each address, the sequence number of its last failure. */
-  readonly #failures = new Map<string, number>();
+  readonly #lastFailureByAddress = new Map<string, number>();
   #failureCount = 0;
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
     if (!Array.isArray(addresses) || addresses.length === 0) {
-      throw misused('There is no address to connect to. Pass an array such as ["10.0.0.1:2379"].');
+      throw misuseError('There is no address to connect to. Pass an array such as ["10.0.0.1:2379"].');
     }
-    this.#isSecure = hasTls || addresses.some((address) => String(address).startsWith('https:'));
-    const parsed = addresses.map((address) => parse(address, null, this.#isSecure));
+    this.#isSecureByDefault = hasTls || addresses.some((address) => String(address).startsWith('https:'));
+    const parsed = addresses.map((address) => parseEndpoint(address, null, this.#isSecureByDefault));
     // Clients with the same list should not all connect to the same member.
     const start = Math.floor(random() * parsed.length);
     this.#configured = [...parsed.slice(start), ...parsed.slice(0, start)];
@@ -53,7 +53,7 @@ export class Endpoints {
     for (const url of urls) {
       // Members may have addresses that this client cannot use, such as unix sockets.
       if (!ADDRESS_PATTERN.test(url)) continue;
-      const endpoint = parse(url, clusterId, this.#isSecure);
+      const endpoint = parseEndpoint(url, clusterId, this.#isSecureByDefault);
       if (!knownAddresses.has(endpoint.address)) discovered.push(endpoint);
       knownAddresses.add(endpoint.address);
     }
@@ -65,18 +65,18 @@ export class Endpoints {
    * unreachable from this host. Within each group, the least recently failed endpoint comes first.
    */
   inDialOrder(): Endpoint[] {
-    const lastFailureNumber = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
+    const lastFailureNumber = ({ address }: Endpoint): number => this.#lastFailureByAddress.get(address) ?? 0;
     return [this.#configured, this.#discovered].flatMap((group) =>
       group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)),
     );
   }
 
   onFailed({ address }: Endpoint): void {
-    this.#failures.set(address, ++this.#failureCount);
+    this.#lastFailureByAddress.set(address, ++this.#failureCount);
   }
 
   onConnected({ address }: Endpoint): void {
-    this.#failures.delete(address);
+    this.#lastFailureByAddress.delete(address);
   }
 }
 
@@ -84,15 +84,15 @@ export class Endpoints {
 export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
   const secureCount = all.filter(({ isSecure }) => isSecure).length;
   if (secureCount === all.length || (secureCount === 0 && !hasTls)) return;
-  throw misused('Some addresses have TLS and others do not. Use https:// for all of them, or for none.');
+  throw misuseError('Some addresses have TLS and others do not. Use https:// for all of them, or for none.');
 }
 
-function parse(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
+function parseEndpoint(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
   const [, scheme, name = '', digits] = ADDRESS_PATTERN.exec(String(text)) ?? [];
   const port = Number(digits);
   if (name === '' || !(port >= 1 && port <= 65_535)) {
     const advice = 'Use an address such as "10.0.0.1:2379", and pass credentials in the option user.';
-    throw misused(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
+    throw misuseError(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
   }
   // A list that comes from a member must not make the client send a password without TLS.
   const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));

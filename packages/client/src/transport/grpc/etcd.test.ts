@@ -12,13 +12,13 @@ import { watchContract } from '@polder/test-support/contracts/watch-contract';
 import { hasEtcd } from '@polder/test-support/etcd-process';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { describe } from 'vitest';
-import { remoteWorld } from '../../testing/worlds.ts';
+import { createRemoteWorld } from '../../testing/worlds.ts';
 
 etcdctlContract('Polder', startPolder);
 describe.runIf(await hasEtcd())('with etcd installed', () => {
   connectionContract('etcd', startEtcd);
   watchContract('etcd', startEtcd);
-  recipeContract('etcd', () => remoteWorld(startEtcd));
+  recipeContract('etcd', () => createRemoteWorld(startEtcd));
   loginContract('etcd', startEtcd);
   batchContract('etcd', startEtcd);
   etcdctlContract('etcd', startEtcd);

@@ -22,25 +22,25 @@ function run(...args: string[]) {
   program.stdout.on('data', (text: Buffer) => {
     output += text.toString();
   });
-  return { ended: once(program, 'close'), printed: () => output };
+  return { exitStatus: once(program, 'close'), getOutput: () => output };
 }
 
 it('leases and registrations do not keep a process alive', async () => {
-  const { ended, printed } = run();
-  expect(await ended).toEqual([0, null]);
-  expect(printed()).toBe('ready\n');
+  const { exitStatus, getOutput } = run();
+  expect(await exitStatus).toEqual([0, null]);
+  expect(getOutput()).toBe('ready\n');
 });
 
 it('a loop over a watch keeps a process alive', async () => {
-  const { ended, printed } = run('waits');
-  await expect.poll(printed).toBe('ready\n');
+  const { exitStatus, getOutput } = run('waits');
+  await expect.poll(getOutput).toBe('ready\n');
   await using store = await connect([server.proxy.address], { timeout: '60s' });
   // Writes repeatedly, because the first write may precede the watch.
   let hasExited = false;
-  void ended.then(() => {
+  void exitStatus.then(() => {
     hasExited = true;
   });
   while (!hasExited) await store.put('awaited', '', { timeout: '60s' });
-  expect(await ended).toEqual([0, null]);
-  expect(printed()).toBe('ready\nawaited\n');
+  expect(await exitStatus).toEqual([0, null]);
+  expect(getOutput()).toBe('ready\nawaited\n');
 });

@@ -45,7 +45,7 @@ interface DialRound {
   readonly members: readonly Endpoint[];
   readonly attempts: readonly Promise<MemberConnection>[];
   /** Addresses with an attempt in flight. */
-  readonly dialing: ReadonlySet<string>;
+  readonly pendingAddresses: ReadonlySet<string>;
   readonly dial: (endpoint: Endpoint) => Promise<void>;
   /** Aborts when an attempt has succeeded. */
   readonly connectedSignal: AbortSignal;
@@ -82,14 +82,14 @@ export class Failover {
   }
 
   /** The failure that best explains why there is no connection. */
-  get problem(): ClientError | null {
+  get connectFailure(): ClientError | null {
     const failures = [...this.#failures.values()];
     const byRelevance = CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
     return byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
   }
 
   /** The current connection, or null if none is usable. */
-  get ready(): MemberConnection | null {
+  get usableConnection(): MemberConnection | null {
     return this.#current?.isUsable === true ? this.#current : null;
   }
 
@@ -97,11 +97,11 @@ export class Failover {
    * Waits for a connection until `signal` is aborted, and then rejects with its reason. Rejects earlier if the
    * credentials are wrong or TLS fails with every member, because waiting cannot help then.
    */
-  async connection(signal: AbortSignal): Promise<MemberConnection> {
+  async getConnection(signal: AbortSignal): Promise<MemberConnection> {
     for (;;) {
       if (signal.aborted) throw signal.reason;
-      const { ready } = this;
-      if (ready !== null) return ready;
+      const { ready: usableConnection } = this;
+      if (usableConnection !== null) return usableConnection;
       void this.#reconnect();
       await this.#waitForConnection(signal);
     }
@@ -114,7 +114,7 @@ export class Failover {
     this.#current = null;
     connection.retire();
     this.#options.endpoints.onFailed(connection.endpoint);
-    this.#report('down', connection.endpoint, reason);
+    this.#emitConnectionEvent('down', connection.endpoint, reason);
     void this.#reconnect();
   }
 
@@ -165,7 +165,7 @@ export class Failover {
     while (!this.#closeController.signal.aborted) {
       const connection = await this.#dialAny();
       if (connection !== null) {
-        this.#adopt(connection);
+        this.#setCurrent(connection);
         break;
       }
       const permanentError = this.#permanentFailure();
@@ -180,7 +180,7 @@ export class Failover {
     const { endpoints, clock } = this.#options;
     const connectedController = new AbortController();
     const attempts: Promise<MemberConnection>[] = [];
-    const dialing = new Set<string>();
+    const pendingAddresses = new Set<string>();
     /** Resolves when the attempt has succeeded or failed. */
     const dial = async (endpoint: Endpoint): Promise<void> => {
       const attempt = this.#dial(endpoint).then((connection) => {
@@ -189,16 +189,22 @@ export class Failover {
         return connection;
       });
       attempts.push(attempt);
-      dialing.add(endpoint.address);
+      pendingAddresses.add(endpoint.address);
       await attempt.catch(() => undefined);
-      dialing.delete(endpoint.address);
+      pendingAddresses.delete(endpoint.address);
     };
     const members = endpoints.inDialOrder();
     for (const endpoint of members) {
       await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, connectedController.signal, true)]);
       if (connectedController.signal.aborted) break;
     }
-    await this.#redialLeaderless({ members, attempts, dialing, dial, connectedSignal: connectedController.signal });
+    await this.#redialLeaderless({
+      members,
+      attempts,
+      pendingAddresses,
+      dial,
+      connectedSignal: connectedController.signal,
+    });
     return Promise.any(attempts).catch(() => null);
   }
 
@@ -206,11 +212,11 @@ export class Failover {
    * Redials the members that had no leader while other dials are pending. An unresponsive member takes seconds to time
    * out, which a short lease cannot afford, and the others may elect a leader meanwhile.
    */
-  async #redialLeaderless({ members, attempts, dialing, dial, connectedSignal }: DialRound): Promise<void> {
+  async #redialLeaderless({ members, attempts, pendingAddresses, dial, connectedSignal }: DialRound): Promise<void> {
     const isLeaderless = ({ address }: Endpoint): boolean =>
-      !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
+      !pendingAddresses.has(address) && this.#failures.get(address)?.code === 'NoLeader';
     const allSettled = Promise.allSettled(attempts).then(() => true);
-    while (dialing.size > 0 && !connectedSignal.aborted) {
+    while (pendingAddresses.size > 0 && !connectedSignal.aborted) {
       const haveAllSettled = await Promise.race([
         allSettled,
         this.#options.clock.sleep(DIAL_STAGGER_MS, connectedSignal, true),
@@ -246,7 +252,7 @@ export class Failover {
     });
   }
 
-  #adopt(connection: MemberConnection): void {
+  #setCurrent(connection: MemberConnection): void {
     if (this.#closeController.signal.aborted) return connection.close();
     const { endpoints } = this.#options;
     const { endpoint, clusterId } = connection;
@@ -261,7 +267,7 @@ export class Failover {
       this.#connections.delete(connection);
       this.failOver(connection, reason?.message ?? 'the connection was closed');
     });
-    this.#report('up', endpoint);
+    this.#emitConnectionEvent('up', endpoint);
     for (const { resolve } of this.#waiters) resolve();
   }
 
@@ -275,7 +281,9 @@ export class Failover {
     while (this.#current === connection) {
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
       await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closeController.signal, true);
-      await connection.refresh(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
+      await connection
+        .refreshMembers(DISCOVERY_TIMEOUT_MS)
+        .catch((error: Error) => this.failOver(connection, error.message));
     }
   }
 
@@ -286,13 +294,13 @@ export class Failover {
     if (authFailure !== undefined) return authFailure;
     // A member that reports `NoLeader` is reachable, and an election may soon succeed.
     const isAnyMemberReachable = failures.some(({ code }) => code === 'NoLeader');
-    if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.problem;
+    if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.connectFailure;
     const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>
       code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeUntrusted);
     return failures.every(isDefiniteTlsFailure) ? (failures[0] ?? null) : null;
   }
 
-  #report(type: ConnectionEvent['type'], { address }: Endpoint, reason?: string): void {
+  #emitConnectionEvent(type: ConnectionEvent['type'], { address }: Endpoint, reason?: string): void {
     if (this.#closeController.signal.aborted) return;
     this.#options.onConnection?.({ type, endpoint: address, ...(reason === undefined ? {} : { reason }) });
   }

@@ -2,7 +2,7 @@ import { requestLease } from '../../lease.ts';
 import type { LeaseOptions, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
 import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
-import { Calls } from '../remote/calls.ts';
+import { RequestSender } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
 import { protobufMessages, requestToWire, responseFromWire } from '../remote/wire.ts';
 import type { Batcher } from './batcher.ts';
@@ -23,14 +23,14 @@ export class GrpcTransport extends RemoteTransport {
   readonly #clock: Clock;
   readonly #streams: Failover;
   /** Sends lease requests over `streams`. */
-  readonly #streamCalls: Calls;
+  readonly #streamCalls: RequestSender;
   readonly #batcher: Batcher | null;
 
   constructor({ clock, members, streams, batcherClass: BatcherClass }: GrpcTransportOptions) {
     super({ clock, members, streams, messages: protobufMessages });
     this.#clock = clock;
     this.#streams = streams;
-    this.#streamCalls = new Calls(streams, clock, this.closed);
+    this.#streamCalls = new RequestSender(streams, clock, this.closeSignal);
     this.#batcher = BatcherClass === null ? null : new BatcherClass(this.calls);
   }
 
@@ -47,7 +47,7 @@ export class GrpcTransport extends RemoteTransport {
   }
 
   lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
-    return requestLease({ clock: this.#clock, isRenewed, signal: this.closed }, () =>
+    return requestLease({ clock: this.#clock, isRenewed, signal: this.closeSignal }, () =>
       grantLease({ calls: this.#streamCalls, streams: this.#streams }, ttlSeconds),
     );
   }

@@ -7,7 +7,7 @@ import {
 } from '../../generated/etcdserverpb/rpc.ts';
 import type { Grant } from '../../lease.ts';
 import { ClientError } from '../../support/error.ts';
-import type { Calls } from '../remote/calls.ts';
+import type { RequestSender } from '../remote/calls.ts';
 import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
@@ -17,7 +17,7 @@ const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
   /** Sends requests over the connection for watches and leases. */
-  readonly calls: Calls;
+  readonly calls: RequestSender;
   readonly streams: Failover;
 }
 
@@ -48,7 +48,7 @@ class KeepAliveCalls {
   readonly #request: Uint8Array;
   readonly #streams: Failover;
   /** The member that has not answered the last keep-alive. */
-  #waitingFor: MemberConnection | null = null;
+  #awaitedConnection: MemberConnection | null = null;
 
   constructor(id: bigint, streams: Failover) {
     this.#request = LeaseKeepAliveRequest.encode({ ID: id }).finish();
@@ -57,18 +57,18 @@ class KeepAliveCalls {
 
   /** Resolves with the TTL in milliseconds, or 0 if there is no such lease. */
   async send(signal: AbortSignal): Promise<number> {
-    if (this.#waitingFor !== null)
-      this.#streams.failOver(this.#waitingFor, 'the member did not respond to a keep-alive');
-    const connection = await this.#streams.connection(signal);
-    this.#waitingFor = connection;
+    if (this.#awaitedConnection !== null)
+      this.#streams.failOver(this.#awaitedConnection, 'the member did not respond to a keep-alive');
+    const connection = await this.#streams.getConnection(signal);
+    this.#awaitedConnection = connection;
     try {
       const limits = { timeoutMs: KEEP_ALIVE_TIMEOUT_MS, signal };
       const response = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
-      this.#waitingFor = null;
+      this.#awaitedConnection = null;
       return Number(LeaseKeepAliveResponse.decode(response).TTL) * 1_000;
     } catch (error) {
       // The next keep-alive logs in again at the same member, instead of failing over.
-      if (classifyOrRethrow(error).remedy === 'newLogin') this.#waitingFor = null;
+      if (classifyOrRethrow(error).remedy === 'newLogin') this.#awaitedConnection = null;
       throw error;
     }
   }

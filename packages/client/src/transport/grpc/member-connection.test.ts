@@ -23,7 +23,7 @@ describe.for([
       onUnhealthy: () => undefined,
     });
     await server.invalidateTokens();
-    await expect(connection.refresh(60_000)).resolves.toBeUndefined();
+    await expect(connection.refreshMembers(60_000)).resolves.toBeUndefined();
     connection.close();
   });
 });

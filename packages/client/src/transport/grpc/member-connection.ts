@@ -21,7 +21,7 @@ const PROBE_AFTER_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
 /** The metadata that requires a leader. Without it, a leaderless member accepts writes that it can never commit. */
-const NEEDS_LEADER = { hasleader: 'true' };
+const REQUIRE_LEADER_METADATA = { hasleader: 'true' };
 const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
 
@@ -62,7 +62,7 @@ export class MemberConnection {
     this.endpoint = options.endpoint;
     this.#grpc = grpc;
     this.#options = options;
-    this.#anonymousMetadata = options.needsLeader === false ? {} : NEEDS_LEADER;
+    this.#anonymousMetadata = options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA;
     grpc.unref();
   }
 
@@ -75,7 +75,7 @@ export class MemberConnection {
     );
     try {
       if (endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
-      await connection.refresh(CONNECT_TIMEOUT_MS);
+      await connection.refreshMembers(CONNECT_TIMEOUT_MS);
       if (dialOptions.user === undefined) await connection.#checkAccess();
       return connection;
     } catch (error) {
@@ -99,36 +99,36 @@ export class MemberConnection {
     { timeoutMs, signal, metadata: extraMetadata }: CallLimits,
     isRead: boolean,
   ): Promise<Uint8Array> {
-    const login = this.#metadata();
+    const login = this.#getAuthMetadata();
     const metadata = extraMetadata === undefined ? await login : { ...extraMetadata, ...(await login) };
-    const attempt = new LinkedController(signal);
+    const attemptController = new LinkedController(signal);
     let problem: string | null = null;
     let isAnswered = false;
     const checkHealth = async (): Promise<void> => {
       problem = await this.#checkHealth();
-      if (problem !== null && isRead) attempt.abort();
-      if (problem === null && !isAnswered) timer = setTimeout(onSilent, PROBE_AFTER_MS).unref();
+      if (problem !== null && isRead) attemptController.abort();
+      if (problem === null && !isAnswered) timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
     };
-    const onSilent = (): void => void checkHealth();
-    let timer = setTimeout(onSilent, PROBE_AFTER_MS).unref();
+    const onProbeDue = (): void => void checkHealth();
+    let timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
     try {
-      return await this.#grpc.call(method, message, { timeoutMs, signal: attempt.signal, metadata });
+      return await this.#grpc.call(method, message, { timeoutMs, signal: attemptController.signal, metadata });
     } catch (error) {
       // Another call may have logged in again meanwhile.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
         this.invalidateToken();
-      if (problem === null || signal?.aborted === true || !attempt.signal.aborted) throw error;
+      if (problem === null || signal?.aborted === true || !attemptController.signal.aborted) throw error;
       throw new GrpcError(GrpcCode.unavailable, problem, { cause: error });
     } finally {
       isAnswered = true;
       clearTimeout(timer);
-      attempt.release();
+      attemptController.release();
       this.#closeIfDone();
     }
   }
 
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
-    const metadata = await this.#metadata();
+    const metadata = await this.#getAuthMetadata();
     if (this.#grpc.isFull) {
       throw new GrpcError(GrpcCode.unavailable, 'the server accepts no more streams', { neverSent: true });
     }
@@ -148,10 +148,10 @@ export class MemberConnection {
    * Fetches the member list. The request doubles as a health probe, because it succeeds only if the member has a
    * leader.
    */
-  async refresh(timeoutMs: number, isRetry = false): Promise<void> {
+  async refreshMembers(timeoutMs: number, isRetry = false): Promise<void> {
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
-      const metadata = await this.#metadata();
+      const metadata = await this.#getAuthMetadata();
       const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', request, { timeoutMs, metadata });
       const { header, members } = MemberListResponse.decode(response);
       this.clusterId = header?.clusterId ?? 0n;
@@ -164,7 +164,7 @@ export class MemberConnection {
       if (remedy !== 'newLogin' || this.#options.user === undefined || isRetry) throw error;
       // The token has expired, or the user has just been modified.
       this.invalidateToken();
-      await this.refresh(timeoutMs, true);
+      await this.refreshMembers(timeoutMs, true);
     }
   }
 
@@ -237,7 +237,7 @@ export class MemberConnection {
   async #probe(): Promise<string | null> {
     const bytesBeforeProbe = this.#grpc.bytesReceived;
     try {
-      await this.refresh(PROBE_AFTER_MS);
+      await this.refreshMembers(PROBE_AFTER_MS);
       return null;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
@@ -245,14 +245,14 @@ export class MemberConnection {
       await new Promise((resolve) => setImmediate(resolve));
       // A large response to another request may have delayed the probe.
       if (error.code === GrpcCode.deadlineExceeded && this.#grpc.bytesReceived > bytesBeforeProbe) return null;
-      const isSilent = error.code === GrpcCode.deadlineExceeded;
-      const reason = isSilent ? 'the member is unresponsive' : error.message;
+      const isUnresponsive = error.code === GrpcCode.deadlineExceeded;
+      const reason = isUnresponsive ? 'the member is unresponsive' : error.message;
       this.#options.onUnhealthy(this, reason);
       return reason;
     }
   }
 
-  #metadata(): Promise<Metadata> {
+  #getAuthMetadata(): Promise<Metadata> {
     this.#login ??= this.#logIn();
     return this.#login;
   }

@@ -9,12 +9,15 @@ import {
 import type { ClusterMember, MemberStatus, RequestOptions } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import { checkOptions } from '../../support/options.ts';
-import type { Calls } from '../remote/calls.ts';
+import type { RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
 
 const STATUS_TIMEOUT_MS = 2_000;
 
-export async function listMembers(calls: Calls, options: RequestOptions = {}): Promise<readonly ClusterMember[]> {
+export async function listMembers(
+  calls: RequestSender,
+  options: RequestOptions = {},
+): Promise<readonly ClusterMember[]> {
   checkOptions('members', options, ['signal', 'timeout']);
   const request = MemberListRequest.encode({ linearizable: true }).finish();
   const response = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
@@ -23,7 +26,7 @@ export async function listMembers(calls: Calls, options: RequestOptions = {}): P
   });
 }
 
-export async function memberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
+export async function fetchMemberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
   const request = StatusRequest.encode({}).finish();
   const responses = await members.queryEachMember(async (connection) => {
     const limits = { timeoutMs: STATUS_TIMEOUT_MS };

@@ -15,9 +15,13 @@ afterEach(() => server.close());
 
 test('connect reports the reason of its signal', async () => {
   const stop = new AbortController();
-  const connecting = connect([server.address], { ...LONG_TIMEOUT, signal: stop.signal });
+  const pendingConnect = connect([server.address], { ...LONG_TIMEOUT, signal: stop.signal });
   stop.abort('shutting down');
-  await expect(connecting).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied', cause: 'shutting down' });
+  await expect(pendingConnect).rejects.toMatchObject({
+    code: 'Aborted',
+    outcome: 'notApplied',
+    cause: 'shutting down',
+  });
 });
 
 test('connect fails without dialling if the tls callback throws', async () => {

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { DeleteRangeRequest, PutRequest, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
-import { Calls, MAX_LOGINS } from '../remote/calls.ts';
+import { MAX_LOGINS, RequestSender } from '../remote/calls.ts';
 import type { Connection, Connections } from '../remote/connections.ts';
 import { Batcher } from './batcher.ts';
 
@@ -24,14 +24,14 @@ function createCalls(respond: (request: Uint8Array) => Promise<Uint8Array>) {
     invalidateToken: () => undefined,
   };
   const members: Connections = {
-    ready: connection,
+    usableConnection: connection,
     clusterId: 1n,
-    problem: null,
-    connection: async () => connection,
+    connectFailure: null,
+    getConnection: async () => connection,
     failOver: () => void counts.failovers++,
     close: () => undefined,
   };
-  return { calls: new Calls(members, NO_DELAYS, new AbortController().signal), counts };
+  return { calls: new RequestSender(members, NO_DELAYS, new AbortController().signal), counts };
 }
 
 describe('a write', () => {
@@ -80,7 +80,7 @@ describe('batches', () => {
       await released.promise;
       return TxnResponse.encode(TxnResponse.decode(EMPTY_BYTES)).finish();
     });
-    return { batches: new Batcher(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
+    return { batcher: new Batcher(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
   }
 
   test.each([
@@ -89,23 +89,23 @@ describe('batches', () => {
     ['b', 'd', 'd', [2]],
     ['b', '\0', 'a', [2]],
   ])('send a deletion from %j to %j and a put of %j as %j', async (from, to, key, expected) => {
-    const { batches, sizes, release } = createHeldBatcher();
+    const { batcher, sizes, release } = createHeldBatcher();
     release();
-    await Promise.all([batches.add(deleteRange(from, to), LONG_TIMEOUT), batches.add(put(key), LONG_TIMEOUT)]);
+    await Promise.all([batcher.add(deleteRange(from, to), LONG_TIMEOUT), batcher.add(put(key), LONG_TIMEOUT)]);
     expect(sizes).toEqual(expected);
   });
 
   test('never send a write that is aborted while queued, and report an in-flight write as unknown', async () => {
-    const { batches, sizes, firstSent, release } = createHeldBatcher();
-    const [early, late] = [new AbortController(), new AbortController()];
-    const add = ({ signal }: AbortController) => failureOf(batches.add(put('a'), { ...LONG_TIMEOUT, signal }));
-    const errors = Promise.all([add(early), add(late), add(late)]);
-    early.abort();
+    const { batcher, sizes, firstSent, release } = createHeldBatcher();
+    const [earlyAbort, lateAbort] = [new AbortController(), new AbortController()];
+    const add = ({ signal }: AbortController) => failureOf(batcher.add(put('a'), { ...LONG_TIMEOUT, signal }));
+    const errors = Promise.all([add(earlyAbort), add(lateAbort), add(lateAbort)]);
+    earlyAbort.abort();
     await firstSent;
-    late.abort();
+    lateAbort.abort();
     expect((await errors).map(({ outcome }) => outcome)).toEqual(['notApplied', 'unknown', 'notApplied']);
     release();
-    await batches.add(put('a'), LONG_TIMEOUT);
+    await batcher.add(put('a'), LONG_TIMEOUT);
     expect(sizes).toEqual([1, 1]);
   });
 });

@@ -18,11 +18,11 @@ test.each([
 ])('a batch of puts that fails with status %i, "%s", is not retried', async (code, text) => {
   const server = await ScriptedServer.start();
   onTestFinished(() => server.close());
-  server.writeStatus = new GrpcError(code, text);
+  server.writeError = new GrpcError(code, text);
   await using store = await connect([server.address], { timeout: '60s', batch: true });
   const puts = await Promise.allSettled(['a', 'b'].map((key) => store.put(key, 'v', { timeout: '60s' })));
   expect(puts).toMatchObject([{ reason: { outcome: 'unknown' } }, { reason: { outcome: 'unknown' } }]);
-  expect(server.writes).toBe(1);
+  expect(server.writeCount).toBe(1);
 });
 
 test('a membership change that the member reports as aborted has an unknown outcome', async () => {

@@ -60,10 +60,10 @@ describe('the store of a member in this process', () => {
 
   test('a watch begins when it is called, and marks the last change of a revision', async () => {
     const store = inProcess(await startTrackedMember());
-    const watching = collectChanges(store, 3);
+    const pendingChanges = collectChanges(store, 3);
     await store.txn([], [put('a', '1'), put('b', '1')]);
     await store.put('a', '2');
-    expect(await watching).toMatchObject([
+    expect(await pendingChanges).toMatchObject([
       { type: 'put', key: 'a', isLast: false },
       { type: 'put', key: 'b', isLast: true },
       { type: 'put', key: 'a', isLast: true },
@@ -110,10 +110,10 @@ describe('the store of a member in this process', () => {
     const member = await startTrackedMember();
     const store = inProcess(member);
     const lease = await store.lease({ ttl: '1m' });
-    const watching = failureOf(collectChanges(store, 1));
+    const watchFailure = failureOf(collectChanges(store, 1));
     await Promise.all([store.close(), store.close()]);
     expect(lease.lost.reason).toMatchObject({ code: 'Closed' });
-    expect(await watching).toMatchObject({ code: 'Closed' });
+    expect(await watchFailure).toMatchObject({ code: 'Closed' });
     expect(await failureOf(store.put('a', '1'))).toMatchObject({ code: 'Closed', outcome: 'notApplied' });
     await member.put('a', '1');
   });
@@ -125,14 +125,14 @@ describe('the store of a member in this process', () => {
       followers: [follower],
     } = await startCluster();
     const lock = await inProcess(leader).lock('index', { ttl: '2s' });
-    const next = inProcess(follower).lock('index');
+    const pendingLock = inProcess(follower).lock('index');
     network.cut(leader.name);
     // Uses a listener, because reading `signal.aborted` would itself check the clock.
     let isAborted = false;
     lock.signal.addEventListener('abort', () => {
       isAborted = true;
     });
-    expect((await next).token).toBeGreaterThan(lock.token);
+    expect((await pendingLock).token).toBeGreaterThan(lock.token);
     expect(isAborted).toBe(true);
   });
 
@@ -143,11 +143,11 @@ describe('the store of a member in this process', () => {
     } = await startCluster();
     const store = inProcess(follower);
     const lock = await store.lock('index', { ttl: '30s' });
-    const watching = collectChanges(store, 2, { from: (await store.get('any')).revision + 1 });
+    const pendingChanges = collectChanges(store, 2, { from: (await store.get('any')).revision + 1 });
     await store.put('before', '', { timeout: '60s' });
     await leader.close({ handOver: false });
     await store.put('after', '', { timeout: '60s' });
-    expect((await watching).map((change) => change.key)).toEqual(['before', 'after']);
+    expect((await pendingChanges).map((change) => change.key)).toEqual(['before', 'after']);
     expect((await store.txn([lock.held], [], [], { timeout: '60s' })).succeeded).toBe(true);
     expect(lock.signal.aborted).toBe(false);
   });

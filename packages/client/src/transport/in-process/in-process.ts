@@ -16,7 +16,7 @@ import type { KeyRange } from '../../store/keyspace.ts';
 import type { BasicStore, Change, Lease, RequestOptions, Store } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { type Clock, Moment, systemClock } from '../../support/clock.ts';
-import { milliseconds } from '../../support/duration.ts';
+import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome, storeClosedError, wrongArgument } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
@@ -75,7 +75,7 @@ class MemberTransport implements Transport {
     this.#clock = clock;
   }
 
-  get closed(): AbortSignal {
+  get closeSignal(): AbortSignal {
     return this.#closeController.signal;
   }
 
@@ -85,7 +85,7 @@ class MemberTransport implements Transport {
   ): Promise<StoreResponse> {
     const memberRequest = toMemberRequest(request);
     if (!isRead(request))
-      return this.#callWithRetries('write', { signal, timeout }, this.#propose(memberRequest), toStoreResponse);
+      return this.#callWithRetries('write', { signal, timeout }, this.#createProposer(memberRequest), toStoreResponse);
     const read = (limits: CallLimits): Promise<MemberResult> =>
       this.#member.read(memberRequest as MemberOperation, allowStale ? { ...limits, local: true } : limits);
     return this.#callWithRetries('read', { signal, timeout }, read, toStoreResponse);
@@ -114,10 +114,10 @@ class MemberTransport implements Transport {
   lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {
     const member = this.#member;
     const clock = this.#clock;
-    return requestLease({ clock, isRenewed, signal: this.closed }, async () => {
+    return requestLease({ clock, isRenewed, signal: this.closeSignal }, async () => {
       const id =
         BigInt(Math.floor(clock.random() * 2 ** 31)) * 2n ** 32n + BigInt(Math.floor(clock.random() * 2 ** 32));
-      const propose = this.#propose({ type: 'leaseGrant', id, ttlSeconds });
+      const propose = this.#createProposer({ type: 'leaseGrant', id, ttlSeconds });
       const { lease } = await this.#callWithRetries('write', {}, propose, (response) => response);
       return {
         id,
@@ -135,7 +135,7 @@ class MemberTransport implements Transport {
     this.#closeController.abort(storeClosedError());
   }
 
-  #propose(request: MemberRequest): (limits: CallLimits) => Promise<MemberResult> {
+  #createProposer(request: MemberRequest): (limits: CallLimits) => Promise<MemberResult> {
     return (limits) => this.#member.propose(request, limits);
   }
 
@@ -146,7 +146,7 @@ class MemberTransport implements Transport {
     attempt: (limits: CallLimits) => Promise<MemberResult>,
     convert: (response: MemberResponse) => Result,
   ): Promise<Result> {
-    const timeoutMs = milliseconds(timeout, 'The option timeout');
+    const timeoutMs = toMilliseconds(timeout, 'The option timeout');
     const startedAt = new Moment(this.#clock);
     const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
@@ -201,7 +201,7 @@ function toMemberRequest(request: StoreRequest): MemberOperation | MemberTxn {
   };
 }
 
-const FIELDS = {
+const FIELD_BY_TARGET = {
   version: 'version',
   create: 'createRevision',
   mod: 'modRevision',
@@ -210,19 +210,27 @@ const FIELDS = {
 } as const;
 
 function toMemberComparison({ value, ...comparison }: StoreComparison): MemberComparison {
-  return { ...comparison, [FIELDS[comparison.target]]: value } as unknown as MemberComparison;
+  return { ...comparison, [FIELD_BY_TARGET[comparison.target]]: value } as unknown as MemberComparison;
 }
 
-const NONE: readonly never[] = [];
+const EMPTY_LIST: readonly never[] = [];
 
 function toStoreResponse(response: MemberResponse): StoreResponse {
-  const { header, kvs = NONE, more = false, count = 0, deleted = 0, succeeded = false, responses = NONE } = response;
-  const read = responses.length === 0 ? NONE : responses.flatMap(collectRanges).map(toStoreResponse);
-  return { revision: header.revision, kvs, more, count, deleted, succeeded, read };
+  const {
+    header,
+    kvs = EMPTY_LIST,
+    more = false,
+    count = 0,
+    deleted = 0,
+    succeeded = false,
+    responses = EMPTY_LIST,
+  } = response;
+  const readResults = responses.length === 0 ? EMPTY_LIST : responses.flatMap(collectRanges).map(toStoreResponse);
+  return { revision: header.revision, kvs, more, count, deleted, succeeded, readResults };
 }
 
 function collectRanges(response: MemberResponse & { readonly type: string }): readonly MemberResponse[] {
-  return response.type === 'range' ? [response] : (response.responses ?? NONE).flatMap(collectRanges);
+  return response.type === 'range' ? [response] : (response.responses ?? EMPTY_LIST).flatMap(collectRanges);
 }
 
 /** Converts an etcd key range to the argument of `EmbeddedMember.watch`. */
@@ -237,7 +245,7 @@ function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMem
  * Maps the member's error codes to the client's. The member's codes are capitalized in thrown errors, but not in
  * results.
  */
-const CODES: Readonly<Record<string, ErrorCode>> = {
+const CLIENT_ERROR_CODES: Readonly<Record<string, ErrorCode>> = {
   timeout: 'Timeout',
   aborted: 'Aborted',
   noLeader: 'NoLeader',
@@ -259,7 +267,7 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
 };
 
 function toErrorCode(code: string): ErrorCode {
-  return CODES[`${code.charAt(0).toLowerCase()}${code.slice(1)}`] ?? 'Misused';
+  return CLIENT_ERROR_CODES[`${code.charAt(0).toLowerCase()}${code.slice(1)}`] ?? 'Misused';
 }
 
 function rejectionError(code: string): ClientError {

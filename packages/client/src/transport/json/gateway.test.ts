@@ -34,14 +34,14 @@ test('a write without a response times out, and marks the member as unreachable'
 });
 
 test('a write whose login fails is never sent, and the next write logs in again', async () => {
-  const seen: unknown[] = [];
+  const requests: unknown[] = [];
   const gateway = await startGateway(({ url, headers }, response) => {
-    const isFirst = seen.push([url, headers.authorization]) === 1;
+    const isFirst = requests.push([url, headers.authorization]) === 1;
     response.writeHead(isFirst ? 502 : 200).end(url === LOGIN ? '{"token":"t"}' : '{}');
   }, USER);
   await expect(write(gateway)).rejects.toMatchObject({ neverSent: true });
   await write(gateway);
-  expect(seen).toEqual([
+  expect(requests).toEqual([
     [LOGIN, undefined],
     [LOGIN, undefined],
     ['/v3/kv/txn', 't'],
@@ -49,9 +49,9 @@ test('a write whose login fails is never sent, and the next write logs in again'
 });
 
 test('a client with a user works while authentication is disabled', async () => {
-  const disabled = JSON.stringify({ code: 9, message: 'etcdserver: authentication is not enabled' });
+  const authDisabledBody = JSON.stringify({ code: 9, message: 'etcdserver: authentication is not enabled' });
   const gateway = await startGateway(({ url, headers }, response) => {
-    if (url === LOGIN) response.writeHead(412).end(disabled);
+    if (url === LOGIN) response.writeHead(412).end(authDisabledBody);
     else response.end(headers.authorization ?? 'anonymous');
   }, USER);
   expect(Buffer.from(await write(gateway)).toString()).toBe('anonymous');

@@ -7,7 +7,7 @@ import type { Connection } from '../remote/connections.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import { decodeJson, encodeJson } from './json.ts';
 
-const CHECK_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
 /** How often an open watch probes its member's health. A dead connection may otherwise stay open for minutes. */
 const PROBE_INTERVAL_MS = 10_000;
@@ -35,10 +35,10 @@ export class Gateway implements Connection {
   }
 
   async call(method: string, message: Uint8Array, { timeoutMs, signal }: CallLimits, isRead: boolean) {
-    const login = this.#headers();
+    const login = this.#getAuthHeaders();
     const headers = await login;
     // A partitioned member may never respond, so half of the timeout is reserved for another member.
-    const headersTimeoutMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
+    const headersTimeoutMs = isRead ? Math.max(PROBE_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
       return await this.#post(toGatewayPath(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
     } catch (error) {
@@ -50,10 +50,10 @@ export class Gateway implements Connection {
   }
 
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
-    const headers = await this.#headers();
+    const headers = await this.#getAuthHeaders();
     const streamController = new LinkedController(signal);
     const probe = setInterval(
-      () => void this.check(PROBE_INTERVAL_MS).catch((error) => streamController.abort(error)),
+      () => void this.checkHealth(PROBE_INTERVAL_MS).catch((error) => streamController.abort(error)),
       PROBE_INTERVAL_MS,
     );
     try {
@@ -74,7 +74,7 @@ export class Gateway implements Connection {
   }
 
   /** Throws a GrpcError unless the member has a leader and accepts the user. */
-  async check(timeoutMs = CHECK_TIMEOUT_MS): Promise<void> {
+  async checkHealth(timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
@@ -83,7 +83,7 @@ export class Gateway implements Connection {
     }
   }
 
-  #headers(): Promise<Headers> {
+  #getAuthHeaders(): Promise<Headers> {
     this.#login ??= this.#logIn();
     return this.#login;
   }

@@ -4,7 +4,7 @@ import { GrpcError } from '../../grpc/status.ts';
 import { unlessAborted } from '../../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { ClientError, misused, redactAddress } from '../../support/error.ts';
+import { ClientError, misuseError, redactAddress } from '../../support/error.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connections } from '../remote/connections.ts';
 import { classifyFailure } from '../remote/failure.ts';
@@ -19,35 +19,37 @@ export class Gateways implements Connections {
   readonly #members: readonly Gateway[];
   readonly #clock: Clock;
   #currentGateway: Gateway | null = null;
-  #problem: ClientError | null = null;
-  #search: Promise<void> | null = null;
+  #connectFailure: ClientError | null = null;
+  #pendingSearch: Promise<void> | null = null;
 
   constructor(urls: readonly string[], user: User | undefined, clock: Clock) {
-    if (!Array.isArray(urls) || urls.length === 0) throw misused('There is no URL. Pass an array with at least one.');
+    if (!Array.isArray(urls) || urls.length === 0)
+      throw misuseError('There is no URL. Pass an array with at least one.');
     this.#members = urls.map((url) => new Gateway(parseUrl(url), user));
     this.#clock = clock;
   }
 
-  get ready(): Gateway | null {
+  get usableConnection(): Gateway | null {
     return this.#currentGateway?.isUnreachable === false ? this.#currentGateway : null;
   }
 
-  get problem(): ClientError | null {
-    return this.#problem;
+  get connectFailure(): ClientError | null {
+    return this.#connectFailure;
   }
 
-  async connection(signal: AbortSignal): Promise<Gateway> {
+  async getConnection(signal: AbortSignal): Promise<Gateway> {
     const backoff = new Backoff(this.#clock, BACKOFF);
     for (;;) {
       if (signal.aborted) throw signal.reason;
-      if (this.ready !== null) return this.ready;
-      this.#search ??= this.#findHealthyMember().finally(() => {
-        this.#search = null;
+      if (this.usableConnection !== null) return this.usableConnection;
+      this.#pendingSearch ??= this.#findHealthyMember().finally(() => {
+        this.#pendingSearch = null;
       });
-      await unlessAborted(this.#search, signal);
+      await unlessAborted(this.#pendingSearch, signal);
       // Waiting does not help if the user is unknown.
-      if (this.ready === null && this.#problem?.code === 'Unauthenticated') throw this.#problem;
-      if (this.ready === null) await backoff.wait(signal);
+      if (this.usableConnection === null && this.#connectFailure?.code === 'Unauthenticated')
+        throw this.#connectFailure;
+      if (this.usableConnection === null) await backoff.wait(signal);
     }
   }
 
@@ -59,11 +61,11 @@ export class Gateways implements Connections {
 
   /** Probes all members in parallel, and picks the first healthy one. */
   async #findHealthyMember(): Promise<void> {
-    this.#problem = null;
+    this.#connectFailure = null;
     this.#currentGateway = null;
     const probes = this.#members.map(async (member) => {
       try {
-        await member.check();
+        await member.checkHealth();
         member.isUnreachable = false;
         this.#currentGateway ??= member;
       } catch (error) {
@@ -71,7 +73,7 @@ export class Gateways implements Connections {
         const { code, isRejected, text } = classifyFailure(error);
         this.lastErrors.set(member.url, text);
         const problem = new ClientError(isRejected ? code : 'NoAnswer', 'notApplied', text, { cause: error });
-        if (this.#problem === null || isRejected) this.#problem = problem;
+        if (this.#connectFailure === null || isRejected) this.#connectFailure = problem;
         throw error;
       }
     });
@@ -83,7 +85,7 @@ function parseUrl(url: string): string {
   // Browsers reject URLs that contain credentials.
   if (!/^https?:\/\//.test(url) || !URL.canParse(url) || new URL(url).username !== '') {
     const advice = 'Use a URL such as https://10.0.0.1:2379, and pass credentials in the option user.';
-    throw misused(`"${redactAddress(url)}" is not a valid member URL. ${advice}`);
+    throw misuseError(`"${redactAddress(url)}" is not a valid member URL. ${advice}`);
   }
   return url.replace(/\/+$/, '');
 }

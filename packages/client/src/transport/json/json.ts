@@ -11,7 +11,7 @@ import type {
 } from '../../generated/etcdserverpb/rpc.ts';
 import { Event_EventType as EventType, type KeyValue } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import type { Messages } from '../remote/wire.ts';
+import type { MessageCodecs } from '../remote/wire.ts';
 
 /** A JSON object in a response. */
 type Json = Readonly<Record<string, unknown>>;
@@ -137,7 +137,7 @@ function decodeWatch({ result, error }: Json): WatchResponse {
   };
 }
 
-export const jsonMessages: Messages = {
+export const jsonMessages: MessageCodecs = {
   Range: { encode: encodeJson, decode: (response) => decodeRange(decodeJson(response)) },
   Put: { encode: encodeJson, decode: (response) => decodeHeader(decodeJson(response)) },
   DeleteRange: { encode: encodeJson, decode: (response) => decodeDeleteRange(decodeJson(response)) },

@@ -21,17 +21,17 @@ export const MAX_LOGINS = 2;
 /** A `read` is idempotent: it may be retried even if an earlier attempt was applied. */
 export type CallType = 'read' | 'write';
 
-export class Calls {
+export class RequestSender {
   readonly #members: Connections;
   readonly #clock: Clock;
   readonly #closeSignal: AbortSignal;
   readonly #writeBarriers = new Set<Promise<unknown>>();
 
   /** `closeSignal` is aborted when the store is closed. */
-  constructor(members: Connections, clock: Clock, closed: AbortSignal) {
+  constructor(members: Connections, clock: Clock, closeSignal: AbortSignal) {
     this.#members = members;
     this.#clock = clock;
-    this.#closeSignal = closed;
+    this.#closeSignal = closeSignal;
   }
 
   /** Holds back all writes until `barrier` has settled. */
@@ -76,7 +76,7 @@ class Call {
   readonly #closeSignal: AbortSignal;
   readonly #startedMs: number;
   readonly #backoff: Backoff;
-  #logins = 0;
+  #loginCount = 0;
   /** The failure of the last attempt. It is always retryable, because any other failure ends the call. */
   #lastFailure: Failure | null = null;
 
@@ -86,21 +86,22 @@ class Call {
     signal: AbortSignal | undefined,
     members: Connections,
     clock: Clock,
-    closed: AbortSignal,
+    closeSignal: AbortSignal,
   ) {
     this.#type = type;
     this.#timeoutMs = timeoutMs;
     this.#signal = signal;
     this.#members = members;
     this.#clock = clock;
-    this.#closeSignal = closed;
+    this.#closeSignal = closeSignal;
     this.#backoff = new Backoff(clock, BACKOFF);
     this.#startedMs = clock.monotonicMs();
   }
 
   async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
-      const connection = this.#members.ready ?? (await this.withDeadline((signal) => this.#members.connection(signal)));
+      const connection =
+        this.#members.usableConnection ?? (await this.withDeadline((signal) => this.#members.getConnection(signal)));
       this.#throwIfEnded('notApplied');
       trace?.onAttempt(connection.endpoint);
       try {
@@ -120,7 +121,7 @@ class Call {
     this.#lastFailure = failure;
     if (failure.remedy === 'newLogin') {
       // The next attempt logs in again.
-      if (++this.#logins > MAX_LOGINS) throw toClientError(failure, 'notApplied', cause);
+      if (++this.#loginCount > MAX_LOGINS) throw toClientError(failure, 'notApplied', cause);
       return;
     }
     if (failure.remedy === 'otherMember') this.#members.failOver(connection, failure.text);
@@ -136,7 +137,7 @@ class Call {
   }
 
   /** Waits for `task` until the call times out or is aborted. No request is in flight meanwhile. */
-  async withDeadline<T>(task: (limit: AbortSignal) => Promise<T>): Promise<T> {
+  async withDeadline<T>(task: (deadlineSignal: AbortSignal) => Promise<T>): Promise<T> {
     const deadline = new LinkedController(this.#signal, this.#closeSignal);
     const aborted = new Promise<never>((_, reject) => {
       deadline.signal.addEventListener('abort', () => reject(deadline.signal.reason), { once: true });
@@ -176,7 +177,7 @@ function createTimeoutError(
   outcome: Outcome,
   lastFailure: Failure | null,
 ): ClientError {
-  const problem = members.ready === null ? members.problem : null;
+  const problem = members.usableConnection === null ? members.connectFailure : null;
   // A member's rejection is more informative than a failure to connect to another member.
   const lastError = lastFailure === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : lastFailure;
   if (outcome === 'unknown' || lastError === null) {

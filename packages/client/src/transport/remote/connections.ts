@@ -15,13 +15,13 @@ export interface Connection {
 
 export interface Connections {
   /** The current connection, or null if none is usable. */
-  readonly ready: Connection | null;
+  readonly usableConnection: Connection | null;
   /** The cluster id of the newest connection, or 0n if it is unknown. */
   readonly clusterId: bigint;
   /** Why the last attempts to connect failed. */
-  readonly problem: ClientError | null;
+  readonly connectFailure: ClientError | null;
   /** Waits for a connection. If `signal` is aborted first, rejects with the abort reason. */
-  connection(signal: AbortSignal): Promise<Connection>;
+  getConnection(signal: AbortSignal): Promise<Connection>;
   /** Abandons the connection, so that new requests go to another member. */
   failOver(connection: Connection, reason: string): void;
   close(): void;

@@ -6,7 +6,7 @@
  */
 
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { type ClientError, type ErrorCode, misused } from '../../support/error.ts';
+import { type ClientError, type ErrorCode, misuseError } from '../../support/error.ts';
 
 /** What may make a retry of the request succeed. */
 type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
@@ -71,7 +71,8 @@ export function isAuthDisabled({ message }: GrpcError): boolean {
 
 /** Converts a server's reason for cancelling a watch to an error. The reason comes without a status code. */
 export function watchCancelError(reason: string): ClientError | GrpcError {
-  if (/range is empty/.test(reason)) return misused('The span of the watch is empty: its end is not after its start.');
+  if (/range is empty/.test(reason))
+    return misuseError('The span of the watch is empty: its end is not after its start.');
   const code = /permission denied|auth/.test(reason) ? GrpcCode.permissionDenied : GrpcCode.unavailable;
   return new GrpcError(code, reason || 'the server ended the watch');
 }

@@ -6,29 +6,29 @@ import type { Connections } from './connections.ts';
 
 const TIMEOUT_MS = 5_000;
 
-interface Members extends Connections {
+interface ConnectionsWithErrors extends Connections {
   /** The last error of each member, by address. */
   readonly lastErrors: ReadonlyMap<string, string>;
 }
 
 /** Waits for a store's first connection. If there is none in time, the error lists each member's failure. */
 export async function waitForFirstConnection(
-  members: Members,
+  members: ConnectionsWithErrors,
   { timeout = TIMEOUT_MS, signal }: RequestOptions,
 ): Promise<void> {
   const timeoutMs = toTimeoutMs(timeout, 'The option timeout of connect');
   const deadline = new LinkedController(signal);
   const timer = setTimeout(() => deadline.abort(), timeoutMs);
   try {
-    await members.connection(deadline.signal);
+    await members.getConnection(deadline.signal);
   } catch (cause) {
     if (signal?.aborted === true) {
       throw new ClientError('Aborted', 'notApplied', 'The attempt to connect was aborted.', { cause: signal.reason });
     }
-    const { lastErrors: endpoints, problem } = members;
-    const lastErrors = [...endpoints].map(([address, text]) => `\n${address}: ${text}`).join('');
-    const text = `Could not connect to any member of the cluster within ${timeoutMs} ms.${lastErrors}`;
-    throw new ClientError(problem?.code ?? 'NoAnswer', 'notApplied', text, { cause, endpoints });
+    const { lastErrors: endpoints, connectFailure } = members;
+    const errorLines = [...endpoints].map(([address, text]) => `\n${address}: ${text}`).join('');
+    const text = `Could not connect to any member of the cluster within ${timeoutMs} ms.${errorLines}`;
+    throw new ClientError(connectFailure?.code ?? 'NoAnswer', 'notApplied', text, { cause, endpoints });
   } finally {
     clearTimeout(timer);
     deadline.release();

@@ -12,12 +12,12 @@ import type { Change, Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { MAX_TIMER_MS } from '../../support/duration.ts';
 import { storeClosedError } from '../../support/error.ts';
-import { Calls } from './calls.ts';
+import { RequestSender } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';
 import {
   METHODS,
-  type Messages,
+  type MessageCodecs,
   requestToWire,
   responseFromWire,
   revisionRequest,
@@ -27,7 +27,7 @@ import {
 
 export interface RemoteTransportOptions {
   readonly clock: Clock;
-  readonly messages: Messages;
+  readonly messages: MessageCodecs;
   /** The connections for unary requests. */
   readonly members: Connections;
   /** The connections for watches and leases. They may be the same as `members`. */
@@ -36,7 +36,7 @@ export interface RemoteTransportOptions {
 
 /** Subclasses supply the connections and the codecs, and decide whether leases are supported. */
 export abstract class RemoteTransport implements Transport {
-  readonly calls: Calls;
+  readonly calls: RequestSender;
   readonly #options: RemoteTransportOptions;
   readonly #closeController = new AbortController();
   /** The pending revision read. All watches that are opened before it is sent share it. */
@@ -44,10 +44,10 @@ export abstract class RemoteTransport implements Transport {
 
   constructor(options: RemoteTransportOptions) {
     this.#options = options;
-    this.calls = new Calls(options.members, options.clock, this.closed);
+    this.calls = new RequestSender(options.members, options.clock, this.closeSignal);
   }
 
-  get closed(): AbortSignal {
+  get closeSignal(): AbortSignal {
     return this.#closeController.signal;
   }
 
@@ -73,7 +73,7 @@ export abstract class RemoteTransport implements Transport {
     } = options;
     const { clusterId } = this.#options.members;
     const watchOptions = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
-    return watchChanges({ ...this.#options, ...watchOptions, closed: this.closed });
+    return watchChanges({ ...this.#options, ...watchOptions, closeSignal: this.closeSignal });
   }
 
   abstract lease(options: LeaseOptions): Promise<Lease>;

@@ -16,7 +16,7 @@ import { LinkedController } from '../../support/linked-controller.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, watchCancelError } from './failure.ts';
-import { type Messages, revisionOf, revisionRequest, type StorePosition } from './wire.ts';
+import { type MessageCodecs, revisionOf, revisionRequest, type StorePosition } from './wire.ts';
 
 const REVISION_READ_TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
@@ -27,7 +27,7 @@ export interface WatchParameters {
   readonly range: KeyRange;
   /** Length of the store's prefix, which the program does not see. */
   readonly prefixBytes: number;
-  readonly messages: Pick<Messages, 'Range' | 'Watch'>;
+  readonly messages: Pick<MessageCodecs, 'Range' | 'Watch'>;
   readonly streams: Connections;
   readonly clock: Clock;
   /**
@@ -41,18 +41,18 @@ export interface WatchParameters {
   readonly previous: boolean;
   readonly signal: AbortSignal | undefined;
   /** Aborted when the store is closed. */
-  readonly closed: AbortSignal;
+  readonly closeSignal: AbortSignal;
   readonly isBackground: boolean;
   /**
    * Whether `from` may equal the compaction revision. etcd drops that revision's deletions, but Polder keeps them.
    * Default: false.
    */
-  readonly fromCompacted?: boolean;
+  readonly canStartAtCompaction?: boolean;
 }
 
 export async function* watchChanges(parameters: WatchParameters): AsyncGenerator<Change, void, void> {
-  const { signal, closed, isBackground } = parameters;
-  const watchController = new LinkedController(signal, closed);
+  const { signal, closeSignal, isBackground } = parameters;
+  const watchController = new LinkedController(signal, closeSignal);
   const keepAliveTimer = isBackground ? null : setInterval(() => undefined, NEVER_MS);
   try {
     const from = await Promise.race([parameters.from, untilAborted(watchController.signal)]);
@@ -64,7 +64,7 @@ export async function* watchChanges(parameters: WatchParameters): AsyncGenerator
     watchController.release();
   }
   // An abort by the caller ends the loop normally. Closing the store throws, so that changes are not missed silently.
-  if (signal?.aborted !== true && closed.aborted) throw closed.reason;
+  if (signal?.aborted !== true && closeSignal.aborted) throw closeSignal.reason;
 }
 
 function untilAborted(signal: AbortSignal): Promise<never> {
@@ -85,7 +85,7 @@ class Watch {
    * Number of revisions before `#nextRevision` that are re-requested, to detect compaction. If the store was compacted
    * exactly at `#nextRevision`, etcd would accept a watch from there although it has dropped that revision's deletions.
    */
-  #overlap: number;
+  #overlapRevisions: number;
   /** Whether the start revision has just come from a linearizable read, and so needs no check. */
   #isStartVerified: boolean;
   /** Number of authentication and permission errors since the last response. */
@@ -96,7 +96,7 @@ class Watch {
     this.#stopSignal = stopSignal;
     this.#backoff = new Backoff(parameters.clock, BACKOFF);
     this.#clusterId = parameters.clusterId;
-    this.#overlap = parameters.fromCompacted === true ? 0 : 1;
+    this.#overlapRevisions = parameters.canStartAtCompaction === true ? 0 : 1;
     this.#isStartVerified = typeof parameters.from !== 'number';
   }
 
@@ -105,9 +105,9 @@ class Watch {
     if (typeof from === 'number') this.#nextRevision = from;
     else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
     while (!this.#stopSignal.aborted) {
-      const connection = await streams.connection(this.#stopSignal);
+      const connection = await streams.getConnection(this.#stopSignal);
       try {
-        if (!this.#isStartVerified) await this.#checkHistory(connection);
+        if (!this.#isStartVerified) await this.#checkNotRestored(connection);
         this.#isStartVerified = false;
         yield* this.#changesFrom(connection);
         // The server ended the stream without an error.
@@ -137,7 +137,7 @@ class Watch {
    * Detects a restore from a backup. Servers silently accept a watch from a future revision, so a restored store would
    * look like an idle store. The read is linearizable, because this member may merely lag behind.
    */
-  async #checkHistory(connection: Connection): Promise<void> {
+  async #checkNotRestored(connection: Connection): Promise<void> {
     const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#stopSignal };
     const { messages, range } = this.#parameters;
     const request = messages.Range.encode(revisionRequest(range));
@@ -164,16 +164,16 @@ class Watch {
       if (response.created) continue;
       this.#backoff.reset();
       this.#authFailures = 0;
-      this.#overlap = 1;
+      this.#overlapRevisions = 1;
       // A response without events is a progress notification. In other responses, the header's revision may be ahead of
       // events that are still to come.
       if (response.events.length === 0) this.#nextRevision = Math.max(this.#nextRevision, revisionOf(response) + 1);
-      else yield* this.#report(response.events);
+      else yield* this.#emitChanges(response.events);
     }
   }
 
   /** Yields the events of a response. The events of a revision are never split across responses. */
-  *#report(events: readonly Event[]): Generator<Change, void, void> {
+  *#emitChanges(events: readonly Event[]): Generator<Change, void, void> {
     for (const [index, event] of events.entries()) {
       const revision = Number(event.kv?.modRevision);
       if (revision < this.#nextRevision) continue;
@@ -192,7 +192,7 @@ class Watch {
   #encodeRequest(): Uint8Array {
     return this.#parameters.messages.Watch.encode({
       ...this.#parameters.range,
-      startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlap)),
+      startRevision: BigInt(Math.max(1, this.#nextRevision - this.#overlapRevisions)),
       progressNotify: true,
       filters: [],
       prevKv: this.#parameters.previous,

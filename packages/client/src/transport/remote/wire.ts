@@ -40,7 +40,7 @@ interface WithHeader {
 }
 
 /** Encodes and decodes the messages of the services KV and Watch, by the names of their methods. */
-export interface Messages {
+export interface MessageCodecs {
   readonly Range: Codec<RangeRequest, RangeResponse>;
   readonly Put: Codec<PutRequest, WithHeader>;
   readonly DeleteRange: Codec<DeleteRangeRequest, DeleteRangeResponse>;
@@ -49,7 +49,7 @@ export interface Messages {
 }
 
 /** The codecs for gRPC. The object has no top-level calls, so that bundlers can tree-shake it from browser builds. */
-export const protobufMessages: Messages = {
+export const protobufMessages: MessageCodecs = {
   Range: {
     encode: (request) => RangeRequest.encode(request).finish(),
     decode: decodeRangeResponse,
@@ -83,7 +83,7 @@ export const METHODS = {
   requestPut: 'Put',
   requestDeleteRange: 'DeleteRange',
   requestTxn: 'Txn',
-} as const satisfies Record<WireRequest['$case'], keyof Messages>;
+} as const satisfies Record<WireRequest['$case'], keyof MessageCodecs>;
 
 export function requestToWire(request: StoreRequest, allowStale = false): WireRequest {
   switch (request.type) {
@@ -165,7 +165,15 @@ export function responseFromWire(
   revision = revisionOf(response),
 ): StoreResponse {
   const { kvs = [], more = false, count = 0n, deleted = 0n, succeeded = false, responses = [] } = response;
-  return { revision, kvs, more, count, deleted: Number(deleted), succeeded, read: responses.flatMap(collectRanges) };
+  return {
+    revision,
+    kvs,
+    more,
+    count,
+    deleted: Number(deleted),
+    succeeded,
+    readResults: responses.flatMap(collectRanges),
+  };
 }
 
 function collectRanges({ response }: ResponseOp): readonly RangeResponse[] {

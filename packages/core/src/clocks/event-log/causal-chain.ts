@@ -1,7 +1,7 @@
 import { checkArgument } from '../../base/argument-checks.ts';
 import { defined } from '../../base/assert.ts';
 import { type EventId, type EventReference } from './event.ts';
-import { type EventLog, LOG } from './event-log.ts';
+import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
 /**
  * Returns the event's immediate predecessors on other processes: the events that its clock covers for the first time,
@@ -9,7 +9,7 @@ import { type EventLog, LOG } from './event-log.ts';
  * detected.
  */
 export function directCauses(log: EventLog, reference: EventReference): EventId[] {
-  checkArgument(LOG, log, 'log', 'directCauses(log, event)');
+  checkArgument(LOG_VALIDATOR, log, 'log', 'directCauses(log, event)');
   const event = log.idOf(reference);
   const ownSlot = log.processSlotOf(event);
   const sequence = log.sequenceOf(event);
@@ -29,7 +29,7 @@ export function directCauses(log: EventLog, reference: EventReference): EventId[
  * Each step is the next event of a process, or a message. Searches only events between the two.
  */
 export function shortestChain(log: EventLog, first: EventReference, last: EventReference): EventId[] | null {
-  checkArgument(LOG, log, 'log', 'shortestChain(log, first, last)');
+  checkArgument(LOG_VALIDATOR, log, 'log', 'shortestChain(log, first, last)');
   const [from, to] = [log.idOf(first), log.idOf(last)];
   if (from === to) return [from];
   if (!log.happensBefore(from, to)) return null;

@@ -56,7 +56,7 @@ describe('clock validation', () => {
 
   test('accepts a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', () => {
     const change = fc.record({
-      where: fc.nat(),
+      eventChoice: fc.nat(),
       process: fc.constantFrom('a', '__proto__', '10', 'z'),
       count: fc.nat(6),
     });
@@ -64,8 +64,8 @@ describe('clock validation', () => {
     fc.assert(
       fc.property(randomRun, fc.array(change, { minLength: 1, maxLength: 2 }), (run, changes) => {
         const events = [...run.events];
-        for (const { where, process, count } of changes) {
-          const index = where % events.length;
+        for (const { eventChoice, process, count } of changes) {
+          const index = eventChoice % events.length;
           const original = events[index] as LoggedEvent;
           const counts = new Map(original.clock.entries()).set(process, count);
           events[index] = { ...original, clock: VectorClock.from(counts) };

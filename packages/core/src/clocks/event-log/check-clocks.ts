@@ -31,29 +31,29 @@ export interface ClockProblem {
 }
 
 export type CheckedClocks =
-  | { readonly type: 'valid'; readonly bySequence: readonly Uint32Array[] }
+  | { readonly type: 'valid'; readonly eventsByProcess: readonly Uint32Array[] }
   | { readonly type: 'malformed'; readonly problem: ClockProblem };
 
 export function checkClocks(table: EventTable): CheckedClocks {
-  const bySequence = table.defects.size === 0 ? eventsBySequence(table) : null;
-  if (bySequence === null || !areAllClocksClosed(table, bySequence)) {
+  const eventsByProcess = table.defects.size === 0 ? groupEventsByProcess(table) : null;
+  if (eventsByProcess === null || !areAllClocksClosed(table, eventsByProcess)) {
     return { type: 'malformed', problem: diagnose(table) };
   }
-  return { type: 'valid', bySequence };
+  return { type: 'valid', eventsByProcess };
 }
 
 /** Returns the events of each process in order, or null if a count is missing, duplicated or too large. */
-function eventsBySequence(table: EventTable): Uint32Array[] | null {
+function groupEventsByProcess(table: EventTable): Uint32Array[] | null {
   const lengths = new Uint32Array(table.processes.length);
   for (let event = 0; event < table.size; event++) {
     const slot = table.processOf[event] as number;
     lengths[slot] = (lengths[slot] as number) + 1;
   }
-  const bySequence = Array.from(lengths, (length) => new Uint32Array(length));
+  const eventsByProcess = Array.from(lengths, (length) => new Uint32Array(length));
   const seen = new Uint8Array(table.size);
   for (let event = 0; event < table.size; event++) {
     const slot = table.processOf[event] as number;
-    const events = bySequence[slot] as Uint32Array;
+    const events = eventsByProcess[slot] as Uint32Array;
     const sequence = table.count(event, slot);
     if (sequence === 0 || sequence > events.length) return null;
     const existing = events[sequence - 1] as number;
@@ -63,14 +63,17 @@ function eventsBySequence(table: EventTable): Uint32Array[] | null {
     seen[event] = 1;
   }
   // The number of distinct counts equals the number of events, so no count is missing.
-  return bySequence;
+  return eventsByProcess;
 }
 
-function areAllClocksClosed(table: EventTable, bySequence: readonly Uint32Array[]): boolean {
-  for (let slot = 0; slot < bySequence.length; slot++) {
-    const events = bySequence[slot] as Uint32Array;
+function areAllClocksClosed(table: EventTable, eventsByProcess: readonly Uint32Array[]): boolean {
+  for (let slot = 0; slot < eventsByProcess.length; slot++) {
+    const events = eventsByProcess[slot] as Uint32Array;
     for (let i = 0; i < events.length; i++) {
-      if (!isClosed(table, bySequence, events[i] as number, i === 0 ? null : (events[i - 1] as number))) return false;
+      if (
+        !isTransitivelyClosed(table, eventsByProcess, events[i] as number, i === 0 ? null : (events[i - 1] as number))
+      )
+        return false;
     }
   }
   return true;
@@ -80,9 +83,9 @@ function areAllClocksClosed(table: EventTable, bySequence: readonly Uint32Array[
  * Returns whether an event's clock is transitively closed, that is, includes the clock of every event that it covers.
  * Only the newest covered event of each process is checked, and it is skipped if an already checked event covers it.
  */
-function isClosed(
+function isTransitivelyClosed(
   table: EventTable,
-  bySequence: readonly Uint32Array[],
+  eventsByProcess: readonly Uint32Array[],
   event: EventId,
   previous: EventId | null,
 ): boolean {
@@ -92,11 +95,11 @@ function isClosed(
   const sequence = clocks[row + ownSlot] as number;
   const covered: EventId[] = previous === null ? [] : [previous];
   if (previous !== null && !dominates(table, row, previous * stride)) return false;
-  for (let slot = 0; slot < bySequence.length; slot++) {
+  for (let slot = 0; slot < eventsByProcess.length; slot++) {
     const count = clocks[row + slot] as number;
     if (slot === ownSlot || count === 0) continue;
     if (covered.some((coveredEvent) => (clocks[coveredEvent * stride + slot] as number) === count)) continue;
-    const cause = defined(bySequence[slot], 'a column for each process')[count - 1];
+    const cause = defined(eventsByProcess[slot], 'a column for each process')[count - 1];
     if (cause === undefined || !dominates(table, row, cause * stride)) return false;
     if ((clocks[cause * stride + ownSlot] as number) >= sequence) return false;
     covered.push(cause);

@@ -10,9 +10,9 @@ function scan(...clocks: string[]): Record<string, number> | null {
   let last: Record<string, number> | null = null;
   for (const json of clocks) {
     const event = table.append(table.slotOf('p'), null, null, '', 0);
-    const scanned = scanner.scan(event, json);
-    last = scanned ? (table.clockOf(event).toJSON() as Record<string, number>) : null;
-    if (!scanned) expect(table.clockOf(event).size).toBe(0);
+    const wasScanned = scanner.scan(event, json);
+    last = wasScanned ? (table.clockOf(event).toJSON() as Record<string, number>) : null;
+    if (!wasScanned) expect(table.clockOf(event).size).toBe(0);
   }
   return last;
 }
@@ -25,9 +25,9 @@ const clock = fc.dictionary(id, fc.nat(300), { maxKeys: 5, noNullPrototype: fals
 
 test('gives the same result as JSON.parse, whatever clock it read before, with or without spaces (SC1)', () => {
   fc.assert(
-    fc.property(fc.array(clock, { minLength: 1, maxLength: 4 }), fc.boolean(), (clocks, spaced) => {
+    fc.property(fc.array(clock, { minLength: 1, maxLength: 4 }), fc.boolean(), (clocks, hasSpaces) => {
       const texts = clocks.map((each) =>
-        spaced ? JSON.stringify(each).replaceAll('":', '" : ') : JSON.stringify(each),
+        hasSpaces ? JSON.stringify(each).replaceAll('":', '" : ') : JSON.stringify(each),
       );
       const counts = scan(...texts);
       if (counts === null) {

@@ -7,10 +7,10 @@ import type { EventTable } from './event-table.ts';
 interface Finding {
   readonly reason: string;
   /** See `ClockProblem.absent`. */
-  readonly absent: string | null;
+  readonly absentProcess: string | null;
   /** The events that this event was compared with. If one of those events is wrong, that event is blamed instead. */
   readonly comparedWith: readonly EventId[];
-  readonly expected: readonly number[];
+  readonly expectedCounts: readonly number[];
 }
 
 /**
@@ -25,7 +25,7 @@ export function diagnose(table: EventTable): ClockProblem {
   const findings = new Map<EventId, Finding>();
   for (const events of eventsByProcess) {
     events.forEach((event, i) => {
-      const finding = examine(table, eventsByProcess, firstMiscounts, event, i);
+      const finding = examineEvent(table, eventsByProcess, firstMiscounts, event, i);
       if (finding !== null) findings.set(event, finding);
     });
   }
@@ -34,7 +34,10 @@ export function diagnose(table: EventTable): ClockProblem {
     wrongEvents.find((event) => findings.get(event)?.comparedWith.every((other) => !findings.has(other))) ??
     wrongEvents[0];
   assert(blamedEvent !== undefined, 'clocks that are not closed have an event to blame');
-  const { reason, absent, expected } = defined(findings.get(blamedEvent), 'the blamed event has a finding');
+  const { reason, absentProcess, expectedCounts } = defined(
+    findings.get(blamedEvent),
+    'the blamed event has a finding',
+  );
   return {
     event: blamedEvent,
     process: defined(table.processes[table.processOf[blamedEvent] as number], 'an event has a process'),
@@ -42,8 +45,8 @@ export function diagnose(table: EventTable): ClockProblem {
     text: defined(table.texts[blamedEvent], 'an event has a text'),
     reason,
     found: table.clockOf(blamedEvent),
-    expected: table.clockFrom(expected),
-    absent,
+    expected: table.clockFrom(expectedCounts),
+    absent: absentProcess,
   };
 }
 
@@ -62,7 +65,7 @@ function sortProcessEvents(table: EventTable, slot: number): EventId[] {
 }
 
 /** Returns null if the event is correct. `index`: its position among the events of its process, from 0. */
-function examine(
+function examineEvent(
   table: EventTable,
   eventsByProcess: readonly EventId[][],
   firstMiscounts: readonly (EventId | undefined)[],
@@ -74,10 +77,10 @@ function examine(
   const previous = eventsByProcess[ownSlot]?.[index - 1];
   const comparedWith = previous === undefined ? [] : [previous];
   const count = table.count(event, ownSlot);
-  const expected = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
-  expected[ownSlot] = index + 1;
+  const expectedCounts = table.processes.map((_, slot) => (previous === undefined ? 0 : table.count(previous, slot)));
+  expectedCounts[ownSlot] = index + 1;
   let reason = table.defects.get(event) ?? null;
-  let absent: string | null = null;
+  let absentProcess: string | null = null;
   if (count !== index + 1)
     reason ??= miscountReason(process, count, previous === undefined ? null : table.count(previous, ownSlot));
   for (let slot = 0; slot < eventsByProcess.length; slot++) {
@@ -85,7 +88,7 @@ function examine(
     if (slot === ownSlot || knownCount === 0) continue;
     const cause = eventsByProcess[slot]?.[knownCount - 1];
     if (cause === undefined) {
-      if (reason === null && eventsByProcess[slot]?.length === 0) absent = table.processes[slot] as string;
+      if (reason === null && eventsByProcess[slot]?.length === 0) absentProcess = table.processes[slot] as string;
       reason ??= danglingReason(table, slot, knownCount, eventsByProcess[slot]?.length ?? 0);
       // If the other process skipped or duplicated a count, blame that event rather than the events that refer past it.
       const firstMiscount = firstMiscounts[slot];
@@ -97,12 +100,13 @@ function examine(
       reason ??= `it counts event ${knownCount} of ${quote(table.processes[slot])}, which itself counts this event`;
       continue;
     }
-    for (let each = 0; each < expected.length; each++) {
-      if (each !== ownSlot) expected[each] = Math.max(expected[each] as number, table.count(cause, each));
+    for (let column = 0; column < expectedCounts.length; column++) {
+      if (column !== ownSlot)
+        expectedCounts[column] = Math.max(expectedCounts[column] as number, table.count(cause, column));
     }
   }
-  reason ??= undercountReason(table, event, expected, previous);
-  return reason === null ? null : { reason, absent, comparedWith, expected };
+  reason ??= undercountReason(table, event, expectedCounts, previous);
+  return reason === null ? null : { reason, absentProcess, comparedWith, expectedCounts };
 }
 
 function miscountReason(process: string, count: number, previousCount: number | null): string {

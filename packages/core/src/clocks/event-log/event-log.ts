@@ -30,9 +30,9 @@ const QUERY_USAGE = "log.past(event), with an event of an EventRecorder or the r
 export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
   const table = new EventTable();
   checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
-  for (const each of events) {
-    checkArgument(LOGGED_EVENT, each, 'each event', BUILD_USAGE);
-    const { process, clock, kind, key, text } = each;
+  for (const loggedEvent of events) {
+    checkArgument(LOGGED_EVENT, loggedEvent, 'each event', BUILD_USAGE);
+    const { process, clock, kind, key, text } = loggedEvent;
     const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
     const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
     for (const [slot, count] of counts) table.setCount(event, slot, count);
@@ -44,23 +44,23 @@ export function logFromTable(table: EventTable): EventLogResult {
   const validation = checkClocks(table);
   return validation.type === 'malformed'
     ? validation
-    : { type: 'valid', log: new EventLog(table, validation.bySequence) };
+    : { type: 'valid', log: new EventLog(table, validation.eventsByProcess) };
 }
 
-export const LOG = objectWith('an EventLog, such as the result of EventLog.from(events)', 'past', 'idOf');
+export const LOG_VALIDATOR = objectWith('an EventLog, such as the result of EventLog.from(events)', 'past', 'idOf');
 
 export class EventLog {
   readonly #table: EventTable;
   /** The events of each process in its own order. */
-  readonly #bySequence: readonly Uint32Array[];
+  readonly #eventsByProcess: readonly Uint32Array[];
   readonly #find: (process: string, sequence: number) => EventId | null;
 
   /** Use `EventLog.from`, `buildEventLog` or `readShiViz`. */
-  constructor(table: EventTable, bySequence: readonly Uint32Array[]) {
+  constructor(table: EventTable, eventsByProcess: readonly Uint32Array[]) {
     if (!(table instanceof EventTable)) throw invalidArgument('An EventLog is not created with new', BUILD_USAGE);
-    assert(bySequence.length === table.processes.length, 'each process has its events');
+    assert(eventsByProcess.length === table.processes.length, 'each process has its events');
     this.#table = table;
-    this.#bySequence = bySequence;
+    this.#eventsByProcess = eventsByProcess;
     this.#find = (process, sequence) => this.find(process, sequence);
   }
 
@@ -89,14 +89,14 @@ export class EventLog {
   /** Returns the number of events of a process; 0 if it is not in the log. */
   eventCount(process: string): number {
     checkArgument(STRING, process, 'process', "log.eventCount('alice')");
-    return this.#bySequence[this.#table.findSlot(process)]?.length ?? 0;
+    return this.#eventsByProcess[this.#table.findSlot(process)]?.length ?? 0;
   }
 
   /** Returns null if the process has no such event. */
   find(process: string, sequence: number): EventId | null {
     checkArgument(STRING, process, 'process', "log.find('alice', 1)");
     if (typeof sequence !== 'number') checkArgument(INTEGER, sequence, 'sequence', "log.find('alice', 1)");
-    return this.#bySequence[this.#table.findSlot(process)]?.[sequence - 1] ?? null;
+    return this.#eventsByProcess[this.#table.findSlot(process)]?.[sequence - 1] ?? null;
   }
 
   /** Returns the id of an event. Throws `InvalidArgument` if it is not in this log. */
@@ -147,14 +147,14 @@ export class EventLog {
   past(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
-    return this.#ranges((slot) => [1, this.#table.count(event, slot) - (slot === ownSlot ? 1 : 0)]);
+    return this.#buildRanges((slot) => [1, this.#table.count(event, slot) - (slot === ownSlot ? 1 : 0)]);
   }
 
   /** Returns all events that happened after this one. O(processes · log events). */
   future(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
-    return this.#ranges((slot) => [
+    return this.#buildRanges((slot) => [
       slot === ownSlot ? this.sequenceOf(event) + 1 : this.firstAfter(event, slot),
       this.eventsOf(slot).length,
     ]);
@@ -164,7 +164,7 @@ export class EventLog {
   concurrent(reference: EventReference): EventRanges {
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
-    return this.#ranges((slot) =>
+    return this.#buildRanges((slot) =>
       slot === ownSlot ? [1, 0] : [this.#table.count(event, slot) + 1, this.firstAfter(event, slot) - 1],
     );
   }
@@ -194,11 +194,11 @@ export class EventLog {
    * instead of objects, for code that reads many events.
    */
   get slots(): number {
-    return this.#bySequence.length;
+    return this.#eventsByProcess.length;
   }
 
   eventsOf(slot: number): Uint32Array {
-    return defined(this.#bySequence[slot], 'a process has a column');
+    return defined(this.#eventsByProcess[slot], 'a process has a column');
   }
 
   processSlotOf(event: EventId): number {
@@ -219,10 +219,10 @@ export class EventLog {
     return this.#table.keyOf(event);
   }
 
-  #ranges(bounds: (slot: number) => readonly [number, number]): EventRanges {
+  #buildRanges(getBounds: (slot: number) => readonly [number, number]): EventRanges {
     const ranges: EventRange[] = [];
-    for (let slot = 0; slot < this.#bySequence.length; slot++) {
-      const [from, to] = bounds(slot);
+    for (let slot = 0; slot < this.#eventsByProcess.length; slot++) {
+      const [from, to] = getBounds(slot);
       if (from <= to) ranges.push({ process: this.#table.processes[slot] as string, from, to });
     }
     return new EventRanges(ranges, this.#find);

@@ -34,15 +34,15 @@ test('a process restarted under its old name gets ForgottenPast and records noth
 
 test('an event is not recorded if its sink fails (ER3)', () => {
   let isDiskFull = true;
-  const failing = new EventRecorder({
+  const recorder = new EventRecorder({
     process: 'a',
     sink: () => {
       if (isDiskFull) throw new Error('disk full');
     },
   });
-  expect(() => failing.local('one')).toThrow('disk full');
+  expect(() => recorder.local('one')).toThrow('disk full');
   isDiskFull = false;
-  expect(failing.local('one').clock.toString()).toBe('{"a":1}');
+  expect(recorder.local('one').clock.toString()).toBe('{"a":1}');
 });
 
 test('a name that a log cannot contain is rejected by the constructor (ER4)', () => {

@@ -9,12 +9,12 @@ import {
 } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
-import { CLOCK, VectorClock } from '../vector-clock.ts';
+import { CLOCK_VALIDATOR, VectorClock } from '../vector-clock.ts';
 import { type EventKind, type LoggedEvent } from './event.ts';
 
-const OPTIONS = openFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
-const DETAILS = fields<EventDetails>({ key: orNull(STRING) });
-const CLOCK_OR_NULL = orNull(CLOCK);
+const OPTIONS_VALIDATOR = openFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
+const DETAILS_VALIDATOR = fields<EventDetails>({ key: orNull(STRING) });
+const CLOCK_OR_NULL = orNull(CLOCK_VALIDATOR);
 
 export interface EventRecorderOptions {
   /**
@@ -42,7 +42,7 @@ export class EventRecorder {
   /** Throws `InvalidProcessName`. */
   constructor(options: EventRecorderOptions) {
     checkArgument(
-      OPTIONS,
+      OPTIONS_VALIDATOR,
       options,
       'options',
       "new EventRecorder({ process: 'alice', sink: (event) => events.push(event) })",
@@ -98,7 +98,7 @@ export class EventRecorder {
 export function checkEvent(text: string, details: EventDetails = {}): void {
   const usage = "a description and optionally a key, as in local('charges the card', { key: 'order 17' })";
   checkArgument(STRING, text, 'text', usage);
-  checkArgument(DETAILS, details, 'details', usage);
+  checkArgument(DETAILS_VALIDATOR, details, 'details', usage);
 }
 
 /** Throws `InvalidProcessName`. White space is not allowed, because log files use it to delimit the name. */

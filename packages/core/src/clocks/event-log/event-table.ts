@@ -22,8 +22,8 @@ export class EventTable {
   readonly texts: string[] = [];
   /** The parse error of each event whose clock could not be read. */
   readonly defects: Map<EventId, string> = new Map();
-  readonly #slots = new Map<string, number>();
-  readonly #keySlots = new Map<string, number>();
+  readonly #slotByProcess = new Map<string, number>();
+  readonly #indexByKey = new Map<string, number>();
   #size = 0;
   #stride = 4;
   #clocks = new Uint32Array(0);
@@ -72,20 +72,20 @@ export class EventTable {
    * Returns the column of a process, adding a column for a new process. Throws `InvalidMemberId` or `EventLogLimit`.
    */
   slotOf(process: string): number {
-    const existing = this.#slots.get(process);
+    const existing = this.#slotByProcess.get(process);
     if (existing !== undefined) return existing;
     const slot = this.processes.length;
     checkMemberId(process);
     if (slot === MAX_CLOCK_MEMBERS) throw limitError(`more than ${MAX_CLOCK_MEMBERS} processes`);
     if (slot === this.#stride) this.#resize(this.capacity, this.#stride * 2);
     this.processes.push(process);
-    this.#slots.set(process, slot);
+    this.#slotByProcess.set(process, slot);
     return slot;
   }
 
   /** Returns −1 if no event and no clock names the process. */
   findSlot(process: string): number {
-    return this.#slots.get(process) ?? -1;
+    return this.#slotByProcess.get(process) ?? -1;
   }
 
   /** Adds an event with an empty clock, which the caller fills with `setCount`. Throws `EventLogLimit`. */
@@ -125,10 +125,10 @@ export class EventTable {
   }
 
   #internKey(key: string): number {
-    const existing = this.#keySlots.get(key);
+    const existing = this.#indexByKey.get(key);
     if (existing !== undefined) return existing;
     this.keys.push(key);
-    this.#keySlots.set(key, this.keys.length - 1);
+    this.#indexByKey.set(key, this.keys.length - 1);
     return this.keys.length - 1;
   }
 

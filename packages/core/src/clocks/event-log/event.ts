@@ -1,5 +1,5 @@
 import { createValidator } from '../../base/argument-checks.ts';
-import { CLOCK, type VectorClock } from '../vector-clock.ts';
+import { CLOCK_VALIDATOR, type VectorClock } from '../vector-clock.ts';
 
 /** The kind of an event. Logs from other tools do not record it, so their events have the kind null. */
 export type EventKind = 'local' | 'send' | 'receive';
@@ -28,5 +28,5 @@ export type EventReference = EventId | LoggedEvent;
 
 export const LOGGED_EVENT = createValidator((value) => {
   const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
-  return typeof process === 'string' && CLOCK(clock, 'clock') === null && typeof text === 'string';
+  return typeof process === 'string' && CLOCK_VALIDATOR(clock, 'clock') === null && typeof text === 'string';
 }, 'an event with process, clock and text');

@@ -19,7 +19,7 @@ const clock = fc
   )
   .map((entries) => VectorClock.from(entries));
 
-function catchCode(action: () => unknown): string {
+function catchErrorCode(action: () => unknown): string {
   try {
     action();
     return 'nothing thrown';
@@ -97,35 +97,35 @@ test('a hostile header is rejected with a code, and never read as another clock 
     'a:1 ',
   ]) {
     expect(
-      catchCode(() => parseClockHeader(hostile)),
+      catchErrorCode(() => parseClockHeader(hostile)),
       hostile,
     ).toBe('MalformedClock');
     expect(
-      catchCode(() => extractClock({ 'polder-clock': hostile })),
+      catchErrorCode(() => extractClock({ 'polder-clock': hostile })),
       hostile,
     ).toBe('MalformedClock');
   }
-  expect(catchCode(() => parseClockHeader(`${'x'.repeat(256)}:1`))).toBe('InvalidMemberId');
-  expect(catchCode(() => parseClockHeader('a:1|'.repeat(3000)))).toBe('ClockLimit');
-  expect(catchCode(() => parseClockHeader(Array.from({ length: 1025 }, (_, i) => `${i}:1`).join('|')))).toBe(
+  expect(catchErrorCode(() => parseClockHeader(`${'x'.repeat(256)}:1`))).toBe('InvalidMemberId');
+  expect(catchErrorCode(() => parseClockHeader('a:1|'.repeat(3000)))).toBe('ClockLimit');
+  expect(catchErrorCode(() => parseClockHeader(Array.from({ length: 1025 }, (_, i) => `${i}:1`).join('|')))).toBe(
     'ClockLimit',
   );
-  expect(catchCode(() => extractClock({ baggage: `polder-clock=a:1,${'x'.repeat(MAX_CLOCK_HEADER_LENGTH)}` }))).toBe(
-    'ClockLimit',
-  );
+  expect(
+    catchErrorCode(() => extractClock({ baggage: `polder-clock=a:1,${'x'.repeat(MAX_CLOCK_HEADER_LENGTH)}` })),
+  ).toBe('ClockLimit');
   fc.assert(
     fc.property(fc.string({ maxLength: 60 }), (hostile) => {
       const codes = ['nothing thrown', 'MalformedClock', 'ClockLimit', 'InvalidMemberId'];
-      expect(codes).toContain(catchCode(() => extractClock({ 'polder-clock': hostile })));
-      expect(codes).toContain(catchCode(() => extractClock({ baggage: `polder-clock=${hostile}` })));
+      expect(codes).toContain(catchErrorCode(() => extractClock({ 'polder-clock': hostile })));
+      expect(codes).toContain(catchErrorCode(() => extractClock({ baggage: `polder-clock=${hostile}` })));
     }),
   );
 });
 
 test('a clock that is too large for a header is rejected, not truncated (PR7)', () => {
   const large = VectorClock.from(Array.from({ length: 900 }, (_, i) => [`member-${i}`, 1] as const));
-  expect(catchCode(() => injectClock(large, {}))).toBe('ClockLimit');
+  expect(catchErrorCode(() => injectClock(large, {}))).toBe('ClockLimit');
   const full = { baggage: 'x='.padEnd(MAX_CLOCK_HEADER_LENGTH - 5, 'y') };
-  expect(catchCode(() => injectClock(VectorClock.from([['a', 1]]), full, 'baggage'))).toBe('ClockLimit');
+  expect(catchErrorCode(() => injectClock(VectorClock.from([['a', 1]]), full, 'baggage'))).toBe('ClockLimit');
   expect(full.baggage.length).toBe(MAX_CLOCK_HEADER_LENGTH - 5);
 });

@@ -5,14 +5,14 @@
  */
 import { checkArgument, createValidator, OBJECT, oneOf, STRING } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
-import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
+import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
 
 /** Rejects `Headers` and `Map`: their entries are not properties, so the clock would be lost silently. */
-const HEADERS = createValidator(
+const HEADERS_VALIDATOR = createValidator(
   (value) => OBJECT(value, '') === null && !(Symbol.iterator in Object(value)),
   'a plain object',
 );
-const PROPAGATION = oneOf('header', 'baggage');
+const PROPAGATION_VALIDATOR = oneOf('header', 'baggage');
 
 export const CLOCK_HEADER = 'polder-clock';
 export const BAGGAGE_HEADER = 'baggage';
@@ -30,19 +30,19 @@ export function injectClock(
   propagation: Propagation = 'header',
 ): void {
   const usage = "injectClock(clock, headers), or injectClock(clock, headers, 'baggage')";
-  checkArgument(CLOCK, clock, 'clock', usage);
-  checkArgument(HEADERS, headers, 'headers', usage);
-  checkArgument(PROPAGATION, propagation, 'the third argument', usage);
+  checkArgument(CLOCK_VALIDATOR, clock, 'clock', usage);
+  checkArgument(HEADERS_VALIDATOR, headers, 'headers', usage);
+  checkArgument(PROPAGATION_VALIDATOR, propagation, 'the third argument', usage);
   if (propagation === 'header') {
     headers[CLOCK_HEADER] = formatClockHeader(clock);
     return;
   }
   const existingBaggage = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
-  const others = existingBaggage
+  const otherMembers = existingBaggage
     .split(',')
     .filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
   const baggage = [
-    ...others.map((member) => member.trim()),
+    ...otherMembers.map((member) => member.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,
   ].join(',');
   if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLongError(baggage.length);
@@ -55,7 +55,7 @@ export function injectClock(
  */
 export function extractClock(headers: ClockHeaders): VectorClock | null {
   checkArgument(
-    HEADERS,
+    HEADERS_VALIDATOR,
     headers,
     'headers',
     'extractClock(request.headers), or extractClock(Object.fromEntries(response.headers))',
@@ -75,7 +75,7 @@ export function extractClock(headers: ClockHeaders): VectorClock | null {
 
 /** Throws `ClockLimit` if the result is too long for a header. */
 export function formatClockHeader(clock: VectorClock): string {
-  checkArgument(CLOCK, clock, 'clock', 'formatClockHeader(clock)');
+  checkArgument(CLOCK_VALIDATOR, clock, 'clock', 'formatClockHeader(clock)');
   const text = clock
     .entries()
     .map(([id, count]) => `${encodeURIComponent(id)}:${count}`)

@@ -1,6 +1,6 @@
 import { checkArgument } from '../../base/argument-checks.ts';
 import { type EventId } from './event.ts';
-import { type EventLog, LOG } from './event-log.ts';
+import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
 /** Two concurrent events with the same key. Neither knew of the other, so their order was accidental. */
 export interface Race {
@@ -14,7 +14,7 @@ type KeyEvents = readonly EventId[][];
 
 /** Returns the number of races for each key that has any, without listing them. */
 export function countRaces(log: EventLog): { readonly key: string; readonly count: number }[] {
-  checkArgument(LOG, log, 'log', 'countRaces(log)');
+  checkArgument(LOG_VALIDATOR, log, 'log', 'countRaces(log)');
   return eventsByKey(log)
     .map((events, key) => {
       let count = 0;
@@ -28,7 +28,7 @@ export function countRaces(log: EventLog): { readonly key: string; readonly coun
 
 /** Yields all races, key by key. Their number can be quadratic in the events, so stop early if you need only some. */
 export function* findRaces(log: EventLog): Generator<Race> {
-  checkArgument(LOG, log, 'log', '[...findRaces(log)]');
+  checkArgument(LOG_VALIDATOR, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
   for (let key = 0; key < byKey.length; key++) {
     const racingRanges: { event: EventId; others: readonly EventId[]; from: number; to: number }[] = [];
@@ -65,18 +65,18 @@ function forEachRacingRange(
 ): void {
   for (let slot = 0; slot < events.length; slot++) {
     for (const event of events[slot] as readonly EventId[]) {
-      for (let other = slot + 1; other < events.length; other++) {
-        const others = events[other] as readonly EventId[];
+      for (let otherSlot = slot + 1; otherSlot < events.length; otherSlot++) {
+        const others = events[otherSlot] as readonly EventId[];
         if (others.length === 0) continue;
-        const from = firstWithSequence(log, others, log.countOf(event, other) + 1);
-        visit(event, others, from, firstWithSequence(log, others, log.firstAfter(event, other)));
+        const from = lowerBoundBySequence(log, others, log.countOf(event, otherSlot) + 1);
+        visit(event, others, from, lowerBoundBySequence(log, others, log.firstAfter(event, otherSlot)));
       }
     }
   }
 }
 
 /** Returns the position of the first event with at least this sequence. All events are from one process. */
-function firstWithSequence(log: EventLog, events: readonly EventId[], sequence: number): number {
+function lowerBoundBySequence(log: EventLog, events: readonly EventId[], sequence: number): number {
   let low = 0;
   let high = events.length;
   while (low < high) {

@@ -21,27 +21,27 @@ const step = fc.record({
   processIndex: fc.nat(NAMES.length - 1),
   type: fc.constantFrom('local', 'send', 'receive', 'receive', 'gather'),
   message: fc.nat(30),
-  other: fc.nat(30),
+  secondMessage: fc.nat(30),
   key: fc.constantFrom(undefined, 'x', '__proto__'),
 });
 
 export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1, maxLength: 45 }).map((steps) => {
   const events: LoggedEvent[] = [];
   const recorders = NAMES.map((process) => new EventRecorder({ process, sink: (event) => events.push(event) }));
-  const sent: EventId[] = [];
+  const sendEvents: EventId[] = [];
   const past: Set<EventId>[] = [];
   const predecessors: EventId[][] = [];
   const lastEventByProcess = new Map<number, EventId>();
-  for (const { processIndex, type, message, other, key } of steps) {
+  for (const { processIndex, type, message, secondMessage, key } of steps) {
     const recorder = recorders[processIndex] as EventRecorder;
     const details = key === undefined ? {} : { key };
-    const sources = (type === 'receive' ? [message] : type === 'gather' ? [message, other] : [])
-      .map((choice) => sent[choice % Math.max(1, sent.length)])
+    const sources = (type === 'receive' ? [message] : type === 'gather' ? [message, secondMessage] : [])
+      .map((choice) => sendEvents[choice % Math.max(1, sendEvents.length)])
       .filter((source) => source !== undefined);
     const clocks = sources.map((source) => (events[source] as LoggedEvent).clock);
     const text = `event ${events.length}`;
     if (type === 'local') recorder.local(text, details);
-    else if (type === 'send') sent.push(events.indexOf(recorder.send(text, details)));
+    else if (type === 'send') sendEvents.push(events.indexOf(recorder.send(text, details)));
     else recorder.receive(clocks.length === 0 ? null : clocks.reduce((a, b) => a.merge(b)), text, details);
 
     const event = events.length - 1;
@@ -50,10 +50,10 @@ export const randomRun: fc.Arbitrary<RandomRun> = fc.array(step, { minLength: 1,
     const causalPast =
       previous === undefined ? new Set<EventId>() : new Set([...(past[previous] as Set<EventId>), previous]);
     const unseenSources = sources.filter((source) => !causalPast.has(source));
-    const direct = unseenSources.filter(
+    const directSources = unseenSources.filter(
       (source) => !unseenSources.some((each) => (past[each] as Set<EventId>).has(source)),
     );
-    predecessors.push([...(previous === undefined ? [] : [previous]), ...new Set(direct)]);
+    predecessors.push([...(previous === undefined ? [] : [previous]), ...new Set(directSources)]);
     for (const source of sources) for (const each of [source, ...(past[source] as Set<EventId>)]) causalPast.add(each);
     past.push(causalPast);
   }

@@ -17,8 +17,8 @@ export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): Sh
   const [first = '', second = ''] = text.split('\n', 2);
   const hasParser = ['host', 'clock', 'event'].every((group) => first.includes(`(?<${group}>`));
   // ShiViz treats an empty first line as "use the default pattern", but a log may also just start with blank lines.
-  const isEmpty = first.trim() === '' && (second.trim() === '' || LOOKS_LIKE_PATTERN.test(second.trim()));
-  const bodyStart = hasParser || isEmpty ? Math.min(text.length, first.length + second.length + 2) : 0;
+  const hasBlankHeader = first.trim() === '' && (second.trim() === '' || LOOKS_LIKE_PATTERN.test(second.trim()));
+  const bodyStart = hasParser || hasBlankHeader ? Math.min(text.length, first.length + second.length + 2) : 0;
   const delimiter = bodyStart === 0 || second.trim() === '' ? null : second.trim();
   if (patterns.parser !== undefined || hasParser) {
     return { parser: patterns.parser ?? first.trim(), delimiter: patterns.delimiter ?? delimiter, bodyStart };
@@ -27,7 +27,7 @@ export function parseHeader(text: string, patterns: Partial<ShiVizPatterns>): Sh
   if (layout !== 'ambiguous') {
     return { parser: layout.parser, delimiter: patterns.delimiter ?? delimiter ?? layout.delimiter, bodyStart };
   }
-  if (isEmpty) return { parser: DEFAULT_PARSER, delimiter: patterns.delimiter ?? delimiter, bodyStart };
+  if (hasBlankHeader) return { parser: DEFAULT_PARSER, delimiter: patterns.delimiter ?? delimiter, bodyStart };
   throw new PolderError(
     'UnknownPattern',
     'cannot determine whether event texts are above or below their clocks: give the pattern, or write it above ' +

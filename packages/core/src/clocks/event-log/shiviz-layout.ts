@@ -18,14 +18,14 @@ type LineKind = 'clock' | 'text' | 'blank' | 'none';
 
 /** Counts the clock lines that contradict each candidate layout. */
 interface Mismatches {
-  clocks: number;
+  clockLines: number;
   /** Number of clock lines that have no text line above them. */
-  above: number;
+  noTextAbove: number;
   /** Number of clock lines that have no text line below them. */
-  below: number;
+  noTextBelow: number;
   /** Like `noTextAbove` and `noTextBelow`, but tolerating events without text. */
-  aboveLenient: number;
-  belowLenient: number;
+  noTextAboveLenient: number;
+  noTextBelowLenient: number;
 }
 
 /**
@@ -34,7 +34,7 @@ interface Mismatches {
 export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   const hasTitles = /^=== .* ===\s*$/m.test(text);
   const mismatches = countMismatches(text, false);
-  if (mismatches.clocks === 0) {
+  if (mismatches.clockLines === 0) {
     if (POLDER_CLOCK.test(text)) return { parser: POLDER_PARSER, delimiter: POLDER_DELIMITER };
     if (TIMED_CLOCK.test(text)) return { parser: TIMED_PARSER, delimiter: hasTitles ? TIMED_DELIMITER : null };
   }
@@ -47,36 +47,50 @@ export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   return parser === null ? 'ambiguous' : { parser, delimiter: null };
 }
 
-function chooseParser({ clocks, above, below, aboveLenient, belowLenient }: Mismatches): string | null {
-  if (clocks === 0) return DEFAULT_PARSER;
+function chooseParser({
+  clockLines,
+  noTextAbove,
+  noTextBelow,
+  noTextAboveLenient,
+  noTextBelowLenient,
+}: Mismatches): string | null {
+  if (clockLines === 0) return DEFAULT_PARSER;
   const [isAbove, isBelow] =
-    above === 0 || below === 0 ? [above === 0, below === 0] : [aboveLenient === 0, belowLenient === 0];
+    noTextAbove === 0 || noTextBelow === 0
+      ? [noTextAbove === 0, noTextBelow === 0]
+      : [noTextAboveLenient === 0, noTextBelowLenient === 0];
   if (isAbove === isBelow) return null;
   return isAbove ? DEFAULT_PARSER : HOST_FIRST_PARSER;
 }
 
 function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches {
-  const mismatches: Mismatches = { clocks: 0, above: 0, below: 0, aboveLenient: 0, belowLenient: 0 };
+  const mismatches: Mismatches = {
+    clockLines: 0,
+    noTextAbove: 0,
+    noTextBelow: 0,
+    noTextAboveLenient: 0,
+    noTextBelowLenient: 0,
+  };
   let previousLine: LineKind = 'none';
   for (let start = 0; start <= text.length; ) {
     const newline = text.indexOf('\n', start);
     const end = newline < 0 ? text.length : newline;
     const line = classifyLine(text.slice(start, end), titlesAreDelimiters);
     if (previousLine === 'clock') {
-      if (line !== 'text') mismatches.below++;
-      if (line === 'clock' || line === 'none') mismatches.belowLenient++;
+      if (line !== 'text') mismatches.noTextBelow++;
+      if (line === 'clock' || line === 'none') mismatches.noTextBelowLenient++;
     }
     if (line === 'clock') {
-      mismatches.clocks++;
-      if (previousLine !== 'text') mismatches.above++;
-      if (previousLine === 'none') mismatches.aboveLenient++;
+      mismatches.clockLines++;
+      if (previousLine !== 'text') mismatches.noTextAbove++;
+      if (previousLine === 'none') mismatches.noTextAboveLenient++;
     }
     previousLine = line;
     start = end + 1;
   }
   if (previousLine === 'clock') {
-    mismatches.below++;
-    mismatches.belowLenient++;
+    mismatches.noTextBelow++;
+    mismatches.noTextBelowLenient++;
   }
   return mismatches;
 }

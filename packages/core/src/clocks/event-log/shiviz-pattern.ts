@@ -24,7 +24,7 @@ export interface ShiVizPatterns {
 }
 
 /** Compiles a pattern like ShiViz, so that `^` and `$` match at every line. Throws `MalformedPattern`. */
-export function compile(pattern: string, groups: readonly string[], flags = ''): RegExp {
+export function compilePattern(pattern: string, groups: readonly string[], flags = ''): RegExp {
   const missing = groups.find((group) => !pattern.includes(`(?<${group}>`));
   if (missing !== undefined) {
     throw new PolderError('MalformedPattern', `the pattern ${pattern} has no group (?<${missing}>…): add it`);

@@ -6,14 +6,20 @@ import { type EventId, type EventKind } from './event.ts';
 import { type EventLogResult, logFromTable } from './event-log.ts';
 import { EventTable, MAX_COUNT } from './event-table.ts';
 import { parseHeader } from './shiviz-header.ts';
-import { compile, DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
+import {
+  compilePattern,
+  DEFAULT_PARSER,
+  HOST_FIRST_PARSER,
+  POLDER_PARSER,
+  type ShiVizPatterns,
+} from './shiviz-pattern.ts';
 import { unescapeText } from './shiviz-text.ts';
 
-const SOURCE = createValidator(
+const SOURCE_VALIDATOR = createValidator(
   (value) => typeof value === 'string' || ArrayBuffer.isView(value),
   'a string or a Uint8Array',
 );
-const PATTERNS = openFields({ parser: STRING, delimiter: orNull(STRING) });
+const PATTERNS_VALIDATOR = openFields({ parser: STRING, delimiter: orNull(STRING) });
 
 /** One run of a system. A file with a delimiter can have several. */
 export interface Trace {
@@ -34,8 +40,8 @@ const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
  */
 export function readShiViz(source: string | Uint8Array, patterns: Partial<ShiVizPatterns> = {}): Trace[] {
   const usage = "readShiViz(readFileSync('shop.log'))";
-  checkArgument(SOURCE, source, 'source', usage);
-  checkArgument(PATTERNS, patterns, 'patterns', usage);
+  checkArgument(SOURCE_VALIDATOR, source, 'source', usage);
+  checkArgument(PATTERNS_VALIDATOR, patterns, 'patterns', usage);
   const decoded = decodeText(source);
   const { parser, delimiter, bodyStart } = parseHeader(decoded, patterns);
   // The built-in patterns do not allow trailing blanks after a clock or a trace title, so strip them.
@@ -62,7 +68,7 @@ interface Section {
 function splitSections(text: string, bodyStart: number, delimiter: string | null): Section[] {
   if (delimiter === null) return [{ label: '', start: bodyStart, end: text.length }];
   const sections: Section[] = [];
-  const pattern = compile(delimiter, []);
+  const pattern = compilePattern(delimiter, []);
   pattern.lastIndex = bodyStart;
   let label = '';
   let start = bodyStart;
@@ -89,7 +95,7 @@ class TraceReader {
   #line: number;
   #position = 0;
   #skippedCount = 0;
-  #skippedLine = 0;
+  #firstSkippedLine = 0;
 
   constructor(parser: string, delimiter: string | null, line: number) {
     this.#parser = parser;
@@ -97,22 +103,22 @@ class TraceReader {
     this.#line = line;
     const isBuiltIn = KNOWN_PARSERS.includes(parser);
     // The `d` flag (group indices) is slow, and the built-in patterns do not need it.
-    this.#pattern = compile(parser, ['host', 'clock', 'event'], isBuiltIn ? '' : 'd');
+    this.#pattern = compilePattern(parser, ['host', 'clock', 'event'], isBuiltIn ? '' : 'd');
   }
 
   read(body: string, label: string): Trace {
     for (let match = this.#pattern.exec(body); match !== null; match = this.#pattern.exec(body)) {
       this.#skip(body, match.index);
       if (match[0] === '') this.#pattern.lastIndex++;
-      else this.#add(body, match);
+      else this.#addEvent(body, match);
     }
     this.#skip(body, body.length);
     if (this.#table.size === 0) throw noEventsError(this.#parser, label);
-    const skipped = { count: this.#skippedCount, firstLine: this.#skippedLine };
+    const skipped = { count: this.#skippedCount, firstLine: this.#firstSkippedLine };
     return { label, result: logFromTable(this.#table), skipped };
   }
 
-  #add(body: string, match: RegExpExecArray): void {
+  #addEvent(body: string, match: RegExpExecArray): void {
     const groups = match.groups as Record<string, string | undefined>;
     const isPolderFormat = this.#parser === POLDER_PARSER;
     const clock = groups['clock'] ?? '';
@@ -155,12 +161,12 @@ class TraceReader {
 
   /** Skips the lines between two events, and counts those that are not blank. */
   #skip(body: string, to: number): void {
-    const between = body.slice(this.#position, to);
-    if (between.trim() !== '') {
-      for (const [i, each] of between.split('\n').entries()) {
+    const skippedText = body.slice(this.#position, to);
+    if (skippedText.trim() !== '') {
+      for (const [i, line] of skippedText.split('\n').entries()) {
         // If several logs were joined with `cat`, each has the same header.
-        if (['', this.#parser, this.#delimiter].includes(each.trim())) continue;
-        if (this.#skippedCount === 0) this.#skippedLine = this.#line + i;
+        if (['', this.#parser, this.#delimiter].includes(line.trim())) continue;
+        if (this.#skippedCount === 0) this.#firstSkippedLine = this.#line + i;
         this.#skippedCount++;
       }
     }

@@ -25,7 +25,7 @@ export function unescapeText(text: string): string {
 }
 
 /** Replaces line breaks with spaces and pads a leading `=`, for programs that do not understand Polder's escapes. */
-export function plainText(text: string): string {
+export function toSingleLine(text: string): string {
   const line = text.replace(/[\n\r\u2028\u2029]+/g, ' ');
   return line.startsWith('=') ? ` ${line}` : line;
 }

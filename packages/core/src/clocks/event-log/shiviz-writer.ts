@@ -2,10 +2,10 @@ import { checkArgument, ITERABLE, oneOf, openFields, STRING } from '../../base/a
 import { LOGGED_EVENT, type LoggedEvent } from './event.ts';
 import { checkProcessName } from './event-recorder.ts';
 import { DEFAULT_PARSER, POLDER_DELIMITER, POLDER_PARSER } from './shiviz-pattern.ts';
-import { escapeText, plainText } from './shiviz-text.ts';
+import { escapeText, toSingleLine } from './shiviz-text.ts';
 
-const FORMAT = oneOf('polder', 'default');
-const TRACE = openFields({ label: STRING, events: ITERABLE }, 'label', 'events');
+const FORMAT_VALIDATOR = oneOf('polder', 'default');
+const TRACE_VALIDATOR = openFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
 /**
  * The `polder` format includes each event's kind and key. `default` is the format that ShiViz assumes without a
@@ -15,28 +15,28 @@ export type ShiVizFormat = 'polder' | 'default';
 
 /** Returns the two header lines of a log file: the event pattern and the trace delimiter pattern. */
 export function shiVizHeader(format: ShiVizFormat = 'polder'): string {
-  checkArgument(FORMAT, format, 'format', "shiVizHeader('polder')");
+  checkArgument(FORMAT_VALIDATOR, format, 'format', "shiVizHeader('polder')");
   return `${format === 'polder' ? POLDER_PARSER : DEFAULT_PARSER}\n${POLDER_DELIMITER}\n`;
 }
 
 /** Returns the delimiter line that precedes each trace in a multi-trace file. */
 export function shiVizDelimiter(label: string): string {
   checkArgument(STRING, label, 'label', "shiVizDelimiter('run 1')");
-  return `=== ${plainText(label)} ===\n`;
+  return `=== ${toSingleLine(label)} ===\n`;
 }
 
 /** Returns the two lines of an event. Throws `InvalidProcessName`. */
 export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'): string {
   const usage = "formatShiViz(recorder.local('starts'))";
   checkArgument(LOGGED_EVENT, event, 'event', usage);
-  checkArgument(FORMAT, format, 'format', usage);
+  checkArgument(FORMAT_VALIDATOR, format, 'format', usage);
   checkProcessName(event.process);
   const { process, clock, kind, key, text } = event;
   switch (format) {
     case 'polder':
       return `${process} ${clock.toString()} ${kind ?? '-'} ${encodeKey(key)}\n${escapeText(text)}\n`;
     case 'default':
-      return `${plainText(text)}\n${process} ${clock.toString()}\n`;
+      return `${toSingleLine(text)}\n${process} ${clock.toString()}\n`;
   }
 }
 
@@ -47,10 +47,10 @@ export function writeShiViz(
 ): string {
   const usage = "writeShiViz([{ label: 'run 1', events }])";
   checkArgument(ITERABLE, traces, 'traces', usage);
-  checkArgument(FORMAT, format, 'format', usage);
+  checkArgument(FORMAT_VALIDATOR, format, 'format', usage);
   const parts = [shiVizHeader(format)];
   for (const trace of traces) {
-    checkArgument(TRACE, trace, 'each trace', usage);
+    checkArgument(TRACE_VALIDATOR, trace, 'each trace', usage);
     const { label, events } = trace;
     if (label !== '' || parts.length > 1) parts.push(shiVizDelimiter(label));
     for (const event of events) parts.push(formatShiViz(event, format));

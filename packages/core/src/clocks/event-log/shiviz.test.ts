@@ -27,7 +27,7 @@ function listEvents(log: EventLog): LoggedEvent[] {
 const toComparable = (events: readonly LoggedEvent[]): unknown =>
   events.map((event) => ({ ...event, clock: event.clock.toString() }));
 
-function catchCode(action: () => unknown): string {
+function catchErrorCode(action: () => unknown): string {
   try {
     action();
     return 'nothing thrown';
@@ -100,7 +100,9 @@ describe('Polder’s output', () => {
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');
     expect(formatShiViz({ ...event, clock }, 'default')).toBe('asks b\na {"a":1}\n');
     expect(writeShiViz([]).split('\n')).toEqual([POLDER_PARSER, '^=== (?<trace>.*) ===$', '']);
-    expect(catchCode(() => formatShiViz({ ...event, clock, process: 'a b' }, 'polder'))).toBe('InvalidProcessName');
+    expect(catchErrorCode(() => formatShiViz({ ...event, clock, process: 'a b' }, 'polder'))).toBe(
+      'InvalidProcessName',
+    );
   });
 });
 
@@ -145,7 +147,7 @@ describe('logs of other tools', () => {
 
   test('a log with an ambiguous layout is rejected, and the error suggests patterns (SV14)', () => {
     for (const text of [`Run 7\n${HOST_FIRST_BODY}`, `${DEFAULT_BODY}end\n`]) {
-      expect(catchCode(() => readShiViz(text))).toBe('UnknownPattern');
+      expect(catchErrorCode(() => readShiViz(text))).toBe('UnknownPattern');
       expect(() => readShiViz(text)).toThrow(HOST_FIRST_PARSER);
     }
   });
@@ -242,20 +244,24 @@ describe('malformed logs', () => {
   });
 
   test('a file without events, and an invalid pattern, are rejected with a code (SV10)', () => {
-    expect(catchCode(() => readShiViz(''))).toBe('NoEvents');
-    expect(catchCode(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
-    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe('MalformedPattern');
-    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe(
+    expect(catchErrorCode(() => readShiViz(''))).toBe('NoEvents');
+    expect(catchErrorCode(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
+    expect(catchErrorCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe(
       'MalformedPattern',
     );
-    expect(catchCode(() => readShiViz(DEFAULT_BODY, { delimiter: 'x*' }))).toBe('MalformedPattern');
-    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>)(?<clock>)(?<event>)' }))).toBe('NoEvents');
-    expect(catchCode(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');
+    expect(catchErrorCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe(
+      'MalformedPattern',
+    );
+    expect(catchErrorCode(() => readShiViz(DEFAULT_BODY, { delimiter: 'x*' }))).toBe('MalformedPattern');
+    expect(catchErrorCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>)(?<clock>)(?<event>)' }))).toBe(
+      'NoEvents',
+    );
+    expect(catchErrorCode(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');
   });
 
   test('too many processes are rejected with a code (SV11)', () => {
     const lines = Array.from({ length: 1025 }, (_, i) => `x\np${i} {"p${i}":1}\n`);
-    expect(catchCode(() => readShiViz(lines.join('')))).toBe('EventLogLimit');
+    expect(catchErrorCode(() => readShiViz(lines.join('')))).toBe('EventLogLimit');
     expect(readLogs(lines.slice(1).join(''))[0]?.log.processes.length).toBe(1024);
   });
 
@@ -273,7 +279,7 @@ describe('malformed logs', () => {
           const position = offset % (text.length + 1);
           text = text.slice(0, position) + insertedText + text.slice(position + deleteCount);
         }
-        const code = catchCode(() => {
+        const code = catchErrorCode(() => {
           for (const { result } of readShiViz(text)) {
             if (result.type !== 'malformed') continue;
             expect(text.split('\n')[result.problem.line - 1]).toContain(result.problem.process);

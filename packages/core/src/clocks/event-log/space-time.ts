@@ -5,7 +5,7 @@ import { type Chart, ChartBuilder } from '../chart.ts';
 import { chartSvg, chartText, truncate } from '../chart-drawing.ts';
 import { directCauses, directPredecessors } from './causal-chain.ts';
 import { type EventId, type StoredEvent } from './event.ts';
-import { type EventLog, LOG } from './event-log.ts';
+import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
 const NUMBERED_EVENT = objectWith('an event with process and sequence', 'process', 'sequence');
 
@@ -31,7 +31,7 @@ export interface SpaceTime {
 /** Returns rows in the log's order, except that causes are always above their effects. */
 export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY): SpaceTime {
   const usage = 'spaceTimeText(log), or spaceTimeSvg(log, 100) for the first 100 events';
-  checkArgument(LOG, log, 'log', usage);
+  checkArgument(LOG_VALIDATOR, log, 'log', usage);
   checkArgument(NON_NEGATIVE, limit, 'limit', usage);
   const order = causalOrder(log, limit);
   const columns = new Map<string, number>();
@@ -54,10 +54,10 @@ function causalOrder(log: EventLog, limit: number): EventId[] {
     const stack = [next];
     while (stack.length > 0 && order.length < limit) {
       const event = stack.at(-1) as EventId;
-      const missing = emitted.has(event)
+      const pendingCause = emitted.has(event)
         ? undefined
         : directPredecessors(log, event).find((cause) => !emitted.has(cause));
-      if (missing !== undefined) stack.push(missing);
+      if (pendingCause !== undefined) stack.push(pendingCause);
       else {
         stack.pop();
         if (emitted.has(event)) continue;
@@ -87,9 +87,9 @@ function toChart({ processes, rows }: SpaceTime): Chart {
 export function spaceTimeText(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
   const chart = toChart(spaceTime);
-  const columns = chart.lanes.map(({ name }) => Array.from(truncate(name, MAX_NAME_LENGTH)).length + 2);
+  const laneWidths = chart.lanes.map(({ name }) => Array.from(truncate(name, MAX_NAME_LENGTH)).length + 2);
   // An event can have several direct causes, so its label lists them instead of drawing arrows.
-  const { header, rows } = chartText(chart, columns, { lane: '│', spans: {}, mark: '●', arrows: null });
+  const { header, rows } = chartText(chart, laneWidths, { lane: '│', spans: {}, mark: '●', arrows: null });
   const lines = [header, ...rows.map(({ mark, lanes }) => `${lanes}${mark.label}`.trimEnd())];
   return [...lines, ...truncationNotes(spaceTime)].join('\n');
 }

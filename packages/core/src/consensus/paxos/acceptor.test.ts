@@ -2,15 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { directoryOf, ELECTION_US, effectsOfType, entry, persistEffects, sendEffects } from '../bench.test-support.ts';
 import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import { PAXOS_RULES } from './index.ts';
-import { accepted, appliedCommands, PaxosBench } from './paxos-bench.test-support.ts';
+import { acceptedEntry, appliedCommands, PaxosBench } from './paxos-bench.test-support.ts';
 
 describe('a promise', () => {
   it('is sent only once it is durable, and holds after a restart (M3, PI2)', () => {
     const member = new PaxosBench();
     const effects = member.prepare(2, 5);
-    const [written] = persistEffects(effects, 'vote');
-    expect(written?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
-    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([written?.mark]);
+    const [voteWrite] = persistEffects(effects, 'vote');
+    expect(voteWrite?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
+    expect(sendEffects(effects, 'promise', 2).map(({ after }) => after)).toEqual([voteWrite?.mark]);
     const restarted = new PaxosBench({ recovered: { term: 5, votedFor: 2 } });
     expect(sendEffects(restarted.prepare(1 + 2, 3), 'preempted', 3)[0]?.message).toMatchObject({ ballot: 5 });
     expect(persistEffects(restarted.accept(3, 3, [entry(1, 3, 'x')]), 'accepted')).toEqual([]);
@@ -39,7 +39,7 @@ describe('a promise', () => {
     member.advanceClock(ELECTION_US);
     const promise = sendEffects(member.prepare(3, 6, 2), 'promise')[0]?.message;
     expect(promise).toMatchObject({ fromIndex: 2, nextIndex: 0 });
-    expect(promise?.accepted).toEqual([accepted(2, 2, 'b'), accepted(4, 2, 'd')]);
+    expect(promise?.accepted).toEqual([acceptedEntry(2, 2, 'b'), acceptedEntry(4, 2, 'd')]);
   });
 
   it('is withheld if a requested entry is compacted (M1, PI3)', () => {
@@ -65,11 +65,11 @@ describe('a promise', () => {
 
     const candidate = new PaxosBench();
     candidate.advanceClock(ELECTION_US);
-    candidate.promise(2, [accepted(1, 2, 'a')], 2);
+    candidate.promise(2, [acceptedEntry(1, 2, 'a')], 2);
     candidate.confirmPersisted();
     expect(candidate.role).toBe('candidate');
     expect(candidate.sentMessages('prepare', 2).at(-1)).toMatchObject({ fromIndex: 2 });
-    candidate.promise(2, [accepted(2, 2, 'b')]);
+    candidate.promise(2, [acceptedEntry(2, 2, 'b')]);
     candidate.confirmPersisted();
     expect(candidate.role).toBe('leader');
   });
@@ -93,9 +93,9 @@ describe('an acceptor', () => {
     const [outOfOrderReply] = sendEffects(member.accept(2, 2, [entry(3, 2, 'c')], 3), 'accepted');
     expect(outOfOrderReply?.message).toMatchObject({ firstIndex: 3, lastIndex: 3, throughIndex: 0 });
     expect(member.commitIndex).toBe(0);
-    const rest = member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 3);
-    expect(sendEffects(rest, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
-    expect(appliedCommands(rest)).toEqual([
+    const gapFillEffects = member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 3);
+    expect(sendEffects(gapFillEffects, 'accepted')[0]?.message).toMatchObject({ throughIndex: 3 });
+    expect(appliedCommands(gapFillEffects)).toEqual([
       [1, 'a'],
       [2, 'b'],
       [3, 'c'],
@@ -106,15 +106,15 @@ describe('an acceptor', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')]);
     const effects = member.accept(3, 3, [entry(1, 2, 'a')], 1);
-    const [written] = persistEffects(effects, 'accepted');
-    expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([written?.mark]);
+    const [acceptWrite] = persistEffects(effects, 'accepted');
+    expect(effectsOfType(effects, 'apply').map(({ after }) => after)).toEqual([acceptWrite?.mark]);
   });
 
   it('does not count a re-accepted entry as durable when only the old entry was synced (R19, PI6)', () => {
-    const recovered = { term: 3, accepted: [accepted(1, 2, 'a')] };
-    const leader = new PaxosBench({ recovered }).lead([accepted(1, 3, 'b')]);
+    const recovered = { term: 3, accepted: [acceptedEntry(1, 2, 'a')] };
+    const leader = new PaxosBench({ recovered }).becomeLeader([acceptedEntry(1, 3, 'b')]);
     const [reacceptance] = persistEffects(leader.effects, 'accepted');
-    leader.acceptedBy(2, 1);
+    leader.receiveAck(2, 1);
     leader.confirmPersisted((reacceptance?.mark ?? 0) - 1);
     expect(leader.commitIndex).toBe(0);
     leader.confirmPersisted(reacceptance?.mark);
@@ -122,7 +122,7 @@ describe('an acceptor', () => {
   });
 
   it('applies chosen entries after a restart only up to a gap left by a lost snapshot (PI9)', () => {
-    const log = [1, 2, 4].map((index) => accepted(index, 2, `${index}`));
+    const log = [1, 2, 4].map((index) => acceptedEntry(index, 2, `${index}`));
     const restarted = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(restarted.commitIndex).toBe(2);
     expect(sendEffects(restarted.accept(2, 2, [], 4), 'accepted')[0]?.message).toMatchObject({ throughIndex: 2 });
@@ -148,9 +148,9 @@ describe('an acceptor', () => {
   it('on restart, applies exactly what the log records as chosen (PI9)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a')], 1);
-    const [chosen] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
-    expect(chosen?.record.index).toBe(1);
-    const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
+    const [chosenWrite] = persistEffects(member.accept(2, 2, [entry(2, 2, 'b')], 1), 'chosen');
+    expect(chosenWrite?.record.index).toBe(1);
+    const log = [acceptedEntry(1, 2, 'a'), acceptedEntry(2, 2, 'b')];
     const restarted = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     expect(appliedCommands(restarted.effects)).toEqual([[1, 'a']]);
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, MEMBER_MAX, ownerOf } from './ballots.ts';
+import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, MAX_MEMBER_ID, ownerOf } from './ballots.ts';
 
 describe('ballots', () => {
   it.each([1, 2, 3, 5, 7])(
@@ -18,10 +18,10 @@ describe('ballots', () => {
     for (const ballot of [
       FIRST_FIXED_OWNER_BALLOT,
       FIRST_FIXED_OWNER_BALLOT + 7,
-      FIRST_FIXED_OWNER_BALLOT + MEMBER_MAX,
-      FIRST_FIXED_OWNER_BALLOT + 3 * MEMBER_MAX,
+      FIRST_FIXED_OWNER_BALLOT + MAX_MEMBER_ID,
+      FIRST_FIXED_OWNER_BALLOT + 3 * MAX_MEMBER_ID,
     ]) {
-      const members = [1, 2, 5, 8, MEMBER_MAX];
+      const members = [1, 2, 5, 8, MAX_MEMBER_ID];
       const next = members.map((member) => ballotAbove(ballot, member, []));
       expect(next.map((each) => ownerOf(each, []))).toEqual(members);
       for (const each of next) expect(each).toBeGreaterThan(ballot);

@@ -12,8 +12,8 @@
 import { assert, defined } from '../../base/assert.ts';
 
 export const FIRST_FIXED_OWNER_BALLOT = 2 ** 24;
-const PERIOD = 2 ** 16;
-export const MEMBER_MAX = PERIOD - 1;
+const BALLOT_STRIDE = 2 ** 16;
+export const MAX_MEMBER_ID = BALLOT_STRIDE - 1;
 
 /**
  * Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which divide the ballots below
@@ -21,7 +21,7 @@ export const MEMBER_MAX = PERIOD - 1;
  */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
   if (ballot >= FIRST_FIXED_OWNER_BALLOT)
-    return FIRST_FIXED_OWNER_BALLOT + nextInSeries(ballot - FIRST_FIXED_OWNER_BALLOT, member, PERIOD);
+    return FIRST_FIXED_OWNER_BALLOT + nextInSeries(ballot - FIRST_FIXED_OWNER_BALLOT, member, BALLOT_STRIDE);
   const position = members.indexOf(member) + 1;
   assert(position > 0, 'only members have ballots');
   return nextInSeries(ballot, position, members.length);
@@ -35,7 +35,7 @@ function nextInSeries(ballot: number, position: number, period: number): number 
 /** Returns the member that owns the ballot, or 0 if that depends on a membership that is not known yet. */
 export function ownerOf(ballot: number, members: readonly number[]): number {
   assert(ballot > 0, 'ballot 0 has no owner');
-  if (ballot >= FIRST_FIXED_OWNER_BALLOT) return (ballot - FIRST_FIXED_OWNER_BALLOT) % PERIOD;
+  if (ballot >= FIRST_FIXED_OWNER_BALLOT) return (ballot - FIRST_FIXED_OWNER_BALLOT) % BALLOT_STRIDE;
   if (members.length === 0) return 0;
   return defined(members[(ballot - 1) % members.length], 'each ballot has an owner');
 }

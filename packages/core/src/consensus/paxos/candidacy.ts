@@ -1,7 +1,7 @@
-import { type Archive, Archived, map, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, map, varint, varintOr } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
 import type { Accepted, Configuration, Mark } from '../replica.ts';
-import { configurationsIn, votersOf } from './membership.ts';
+import { extractConfigurations, votersOf } from './membership.ts';
 import type { PaxosRules } from './rules.ts';
 
 const PROMISE_COMPLETE = 0;
@@ -10,21 +10,21 @@ const PROMISE_COMPLETE = 0;
  * Phase 1 of one ballot ("Paxos Made Simple" §2.2): which members have promised, and what they had accepted at each
  * index.
  */
-export class Candidacy extends Archived {
+export class Candidacy extends Archivable {
   ballot: number;
   fromIndex: number;
   /** Above 0 if this campaign is part of a leadership transfer. See `handover` in the `prepare` message. */
   handover: number;
   /** Write sequence number of the candidate's own promise, which it makes after all the others. 0 until then. */
-  ownPromiseMark: Mark = 0;
+  ownPromiseWriteSeq: Mark = 0;
   /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
   #nextPageIndex = new Map<number, number>();
   /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
-  #reported: Map<number, Accepted>;
+  #reportedProposals: Map<number, Accepted>;
   /**
    * The cluster id of the peer that reported the proposal at `fromIndex`; undefined for the candidate's own proposal.
    */
-  cluster: number | undefined;
+  reporterClusterId: number | undefined;
 
   /** `ownAccepted` is what the candidate itself has accepted from `fromIndex` on. */
   constructor(ballot: number, fromIndex: number, handover: number, ownAccepted: readonly Accepted[]) {
@@ -32,7 +32,7 @@ export class Candidacy extends Archived {
     this.ballot = ballot;
     this.fromIndex = fromIndex;
     this.handover = handover;
-    this.#reported = new Map(ownAccepted.map((accepted) => [accepted.entry.index, accepted]));
+    this.#reportedProposals = new Map(ownAccepted.map((accepted) => [accepted.entry.index, accepted]));
   }
 
   /**
@@ -45,7 +45,7 @@ export class Candidacy extends Archived {
 
   /** The configurations in the reported proposals. Any of them may have been chosen. */
   get configurations(): readonly Configuration[] {
-    return configurationsIn([...this.#reported.values()].map(({ entry }) => entry));
+    return extractConfigurations([...this.#reportedProposals.values()].map(({ entry }) => entry));
   }
 
   hasPromised(peer: number): boolean {
@@ -74,21 +74,21 @@ export class Candidacy extends Archived {
     if (this.#nextPageIndex.get(from) !== promise.fromIndex) return false;
     this.#nextPageIndex.set(from, promise.nextIndex === 0 ? PROMISE_COMPLETE : promise.nextIndex);
     for (const reported of promise.accepted) {
-      const existing = this.#reported.get(reported.entry.index);
+      const existing = this.#reportedProposals.get(reported.entry.index);
       if (existing !== undefined && !hasHigherBallot(reported, existing)) continue;
-      this.#reported.set(reported.entry.index, reported);
-      if (reported.entry.index === this.fromIndex) this.cluster = cluster;
+      this.#reportedProposals.set(reported.entry.index, reported);
+      if (reported.entry.index === this.fromIndex) this.reporterClusterId = cluster;
     }
     return true;
   }
 
-  reportedAt(index: number): Accepted | undefined {
-    return this.#reported.get(index);
+  reportedProposalAt(index: number): Accepted | undefined {
+    return this.#reportedProposals.get(index);
   }
 
   get lastIndex(): number {
     let last = 0;
-    for (const index of this.#reported.keys()) if (index > last) last = index;
+    for (const index of this.#reportedProposals.keys()) if (index > last) last = index;
     return last;
   }
 
@@ -96,9 +96,9 @@ export class Candidacy extends Archived {
     this.ballot = field(varint, this.ballot);
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);
-    this.ownPromiseMark = field(varint, this.ownPromiseMark);
+    this.ownPromiseWriteSeq = field(varint, this.ownPromiseWriteSeq);
     this.#nextPageIndex = field(map(varint, varint), this.#nextPageIndex);
-    this.#reported = field(map(varint, acceptedCodec), this.#reported);
-    this.cluster = field(varintOr(undefined), this.cluster);
+    this.#reportedProposals = field(map(varint, acceptedCodec), this.#reportedProposals);
+    this.reporterClusterId = field(varintOr(undefined), this.reporterClusterId);
   }
 }

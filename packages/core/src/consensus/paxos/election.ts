@@ -1,12 +1,12 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, oneOf, orNull, part, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, objectCodec, oneOf, orNull, varint, varintOr } from '../codecs.ts';
 import { decodeConfiguration, isConfiguration, memberOf } from '../configuration.ts';
 import type { Configuration, Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
 import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
-import { configurationsIn, type Membership, mayCampaign } from './membership.ts';
+import { extractConfigurations, type Membership, mayCampaign } from './membership.ts';
 import type { MessageOf, PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 import { PAXOS_RULES, type PaxosRules } from './rules.ts';
@@ -37,7 +37,7 @@ export interface ElectionCallbacks {
  *      │   a leader is heard, or  │     └─ pre-empted, and nobody else leads
  *      └── a higher ballot ───────┴───────── no majority heard ───────────┘
  */
-export class Election extends Archived {
+export class Election extends Archivable {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: PaxosOptions;
   readonly #rules: PaxosRules;
@@ -78,7 +78,7 @@ export class Election extends Archived {
     return this.#role;
   }
 
-  get promised(): number {
+  get promisedBallot(): number {
     return this.#promisedBallot;
   }
 
@@ -91,11 +91,11 @@ export class Election extends Archived {
     return this.#deadlineUs;
   }
 
-  recover(promised: number): void {
-    this.#promisedBallot = promised;
-    this.#highestSeenBallot = promised;
+  recover(promisedBallot: number): void {
+    this.#promisedBallot = promisedBallot;
+    this.#highestSeenBallot = promisedBallot;
     // The member may have granted a lease just before it stopped.
-    if (this.#leaseReads && promised > 0 && this.#rules.waitsOutLeases())
+    if (this.#leaseReads && promisedBallot > 0 && this.#rules.waitsOutLeases())
       this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
     // A member that is the only voter knows that there is no leader to wait for.
@@ -115,14 +115,14 @@ export class Election extends Archived {
     const minBallot = Math.max(this.#promisedBallot, this.#candidacy?.ballot ?? 0);
     if (ballot < minBallot)
       return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
-    const isNew = ballot > this.#promisedBallot;
-    if (isNew && this.#shouldIgnore(from, handover)) return;
+    const isHigherBallot = ballot > this.#promisedBallot;
+    if (isHigherBallot && this.#shouldIgnore(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
-    if (isNew) {
+    if (isHigherBallot) {
       this.#backOff();
       this.#promise(ballot);
     }
-    const { accepted, nextIndex } = this.#slots.page(fromIndex, MAX_PROMISE_ENTRIES, MAX_PROMISE_BYTES);
+    const { accepted, nextIndex } = this.#slots.readPage(fromIndex, MAX_PROMISE_ENTRIES, MAX_PROMISE_BYTES);
     const reported = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
     context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
@@ -146,11 +146,11 @@ export class Election extends Archived {
       return false;
     }
     assert(from !== this.#context.member, 'a member never follows itself');
-    const isNew = ballot > this.#promisedBallot;
+    const isHigherBallot = ballot > this.#promisedBallot;
     if (this.#role !== 'follower' || this.#leader !== from) this.#becomeFollower(from);
     // The same leader has a new ballot. It dropped proposals while it campaigned, so they must be resent.
-    else if (isNew) this.#callbacks.onLeaderChanged();
-    if (isNew) this.#promise(ballot);
+    else if (isHigherBallot) this.#callbacks.onLeaderChanged();
+    if (isHigherBallot) this.#promise(ballot);
     this.#lastLeaderContactUs = this.#context.nowUs;
     this.#resetDeadline();
     return true;
@@ -212,7 +212,10 @@ export class Election extends Archived {
     this.#resetDeadline();
     if (!this.#callbacks.isReady()) return;
     const ownAccepted = this.#slots.acceptedFrom(commitIndex + 1);
-    const configurations = [this.#membership.configuration, ...configurationsIn(ownAccepted.map(({ entry }) => entry))];
+    const configurations = [
+      this.#membership.configuration,
+      ...extractConfigurations(ownAccepted.map(({ entry }) => entry)),
+    ];
     if (!mayCampaign(configurations, member)) return this.#askWhetherRemoved();
     this.#becomeFollower(0);
     this.#role = 'candidate';
@@ -229,7 +232,7 @@ export class Election extends Archived {
 
   /** A learner without a leader may have been removed. Members that know of the removal reply with `removed`. */
   #askWhetherRemoved(): void {
-    for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
+    for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
 
   /** Campaigns again with a fixed-owner ballot, which membership changes require (see ballots.ts). */
@@ -255,7 +258,7 @@ export class Election extends Archived {
 
   onPromise(from: number, cluster: number | undefined, promise: MessageOf<'promise'>): void {
     const candidacy = this.#candidacy;
-    if (candidacy?.ballot !== promise.ballot || candidacy.ownPromiseMark !== 0) return;
+    if (candidacy?.ballot !== promise.ballot || candidacy.ownPromiseWriteSeq !== 0) return;
     if (!candidacy.onPromise(from, cluster, promise, this.#rules.binds)) return;
     if (this.#reconcileBootstrapList(candidacy)) return this.#backOff();
     if (promise.nextIndex > 0) this.#sendPrepare(from, promise.nextIndex);
@@ -267,10 +270,10 @@ export class Election extends Archived {
    * includes this member.
    */
   #reconcileBootstrapList(candidacy: Candidacy): boolean {
-    const firstEntry = candidacy.reportedAt(candidacy.fromIndex)?.entry;
+    const firstEntry = candidacy.reportedProposalAt(candidacy.fromIndex)?.entry;
     if (this.#membership.index > 0 || firstEntry === undefined || !isConfiguration(firstEntry)) return false;
     const isExcluded = memberOf(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
-    return isExcluded || this.#membership.adoptInitial(firstEntry);
+    return isExcluded || this.#membership.adoptInitialConfiguration(firstEntry);
   }
 
   /**
@@ -284,15 +287,16 @@ export class Election extends Archived {
       if (peer !== member && candidacy.expectPromise(peer)) this.#sendPrepare(peer, candidacy.fromIndex);
     }
     const hasQuorums = voterSets.every((voters) => {
-      const promised = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));
-      return promised.length >= this.#rules.majority(voters.length, 'promise');
+      const promisingVoters = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));
+      return promisingVoters.length >= this.#rules.majority(voters.length, 'promise');
     });
-    if (hasQuorums && candidacy.ownPromiseMark === 0) candidacy.ownPromiseMark = this.#promise(candidacy.ballot);
+    if (hasQuorums && candidacy.ownPromiseWriteSeq === 0)
+      candidacy.ownPromiseWriteSeq = this.#promise(candidacy.ballot);
   }
 
   onPersisted(mark: Mark): void {
     const candidacy = this.#candidacy;
-    if (candidacy === null || candidacy.ownPromiseMark === 0 || mark < candidacy.ownPromiseMark) return;
+    if (candidacy === null || candidacy.ownPromiseWriteSeq === 0 || mark < candidacy.ownPromiseWriteSeq) return;
     assert(this.#promisedBallot === candidacy.ballot, 'a candidate that promises another ballot stops campaigning');
     this.#candidacy = null;
     this.#role = 'leader';
@@ -302,7 +306,7 @@ export class Election extends Archived {
   }
 
   /** Records the start of a leadership transfer. This member leads until the target pre-empts it. */
-  onHandOver(): void {
+  onTransferStarted(): void {
     this.#transferBallot = this.#promisedBallot;
   }
 
@@ -365,6 +369,6 @@ export class Election extends Archived {
     this.#deadlineUs = field(varint, this.#deadlineUs);
     this.#transferBallot = field(varint, this.#transferBallot);
     this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
-    this.#candidacy = field(orNull(part(() => new Candidacy(0, 0, 0, []))), this.#candidacy);
+    this.#candidacy = field(orNull(objectCodec(() => new Candidacy(0, 0, 0, []))), this.#candidacy);
   }
 }

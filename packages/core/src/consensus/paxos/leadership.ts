@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, map, part, varint } from '../codecs.ts';
+import { Archivable, type Archive, map, objectCodec, varint } from '../codecs.ts';
 import { isConfiguration } from '../configuration.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
@@ -35,14 +35,14 @@ export interface LeadershipOptions {
   readonly propose: (configuration: Configuration) => number;
 }
 
-const PROGRESS = part(() => new Progress(0, 0));
+const PROGRESS_CODEC = objectCodec(() => new Progress(0, 0));
 
 /**
  * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers every index from the first index
  * not known to be chosen. An instance is created when a majority has promised, and dropped when this member stops
  * leading.
  */
-export class Leadership extends Archived implements ReadLeader {
+export class Leadership extends Archivable implements ReadLeader {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: LeadershipOptions;
   readonly #snapshotSender: SnapshotSender<PaxosMessage>;
@@ -86,7 +86,7 @@ export class Leadership extends Archived implements ReadLeader {
   #trackPeers(): void {
     const { membership } = this.#options;
     for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#untrackMember(member);
-    for (const peer of membership.others) {
+    for (const peer of membership.otherMembers) {
       if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
     }
     for (const member of membership.ids)
@@ -126,7 +126,7 @@ export class Leadership extends Archived implements ReadLeader {
     const { commitIndex } = this.#context;
     for (const progress of this.#progress.values()) {
       const { lastIndex } = this.#options.slots;
-      while (progress.nextIndex <= lastIndex && progress.windowOpen) {
+      while (progress.nextIndex <= lastIndex && progress.isWindowOpen) {
         if (!this.#sendAccept(progress)) break;
       }
       if (progress.sentRound < this.round) this.#sendHeartbeat(progress, this.round);
@@ -140,7 +140,7 @@ export class Leadership extends Archived implements ReadLeader {
     for (const progress of this.#progress.values()) {
       this.#snapshotSender.resumeIfStalled(progress.peer);
       if (progress.rewindIfStalled(nowUs, 2 * timing.heartbeatUs)) {
-        this.#discardAccepts(progress.peer, progress.throughIndex);
+        this.#discardAccepts(progress.peer, progress.matchIndex);
         this.startRound();
         progress.minTrustedRound = this.round;
       }
@@ -202,7 +202,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress === undefined || message.round < progress.minTrustedRound) return;
     const { firstIndex, lastIndex, throughIndex } = message;
     for (let index = firstIndex; index <= lastIndex; index++) this.#countAccept(from, index);
-    for (let index = progress.throughIndex + 1; index <= throughIndex; index++) this.#countAccept(from, index);
+    for (let index = progress.matchIndex + 1; index <= throughIndex; index++) this.#countAccept(from, index);
     progress.onAcceptedThrough(throughIndex, this.#context.nowUs);
     if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#snapshotSender.endUnlessRequested(from);
   }
@@ -210,15 +210,15 @@ export class Leadership extends Archived implements ReadLeader {
   /** Counts this member's own accepts once they are durable. */
   onPersisted(mark: Mark): void {
     const { slots } = this.#options;
-    while (this.#durableIndex < slots.lastIndex && slots.markAt(this.#durableIndex + 1) <= mark) {
+    while (this.#durableIndex < slots.lastIndex && slots.writeSeqAt(this.#durableIndex + 1) <= mark) {
       this.#durableIndex++;
       this.#countAccept(this.#context.member, this.#durableIndex);
     }
   }
 
   #countAccept(member: number, index: number): void {
-    const accepted = this.#acceptedBy.get(index);
-    if (accepted !== undefined) this.#acceptedBy.set(index, accepted | (this.#memberBits.get(member) ?? 0));
+    const acceptorMask = this.#acceptedBy.get(index);
+    if (acceptorMask !== undefined) this.#acceptedBy.set(index, acceptorMask | (this.#memberBits.get(member) ?? 0));
   }
 
   /**
@@ -226,9 +226,9 @@ export class Leadership extends Archived implements ReadLeader {
    * confirmations").
    */
   #discardAccepts(member: number, throughIndex: number): void {
-    const others = ~(this.#memberBits.get(member) ?? 0);
-    for (const [index, accepted] of this.#acceptedBy) {
-      if (index > throughIndex) this.#acceptedBy.set(index, accepted & others);
+    const otherMembersMask = ~(this.#memberBits.get(member) ?? 0);
+    for (const [index, acceptorMask] of this.#acceptedBy) {
+      if (index > throughIndex) this.#acceptedBy.set(index, acceptorMask & otherMembersMask);
     }
   }
 
@@ -238,22 +238,22 @@ export class Leadership extends Archived implements ReadLeader {
    */
   advanceChosenIndex(): number {
     const { slots, membership } = this.#options;
-    const voters = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
-    const majority = this.#majority('choose');
-    let chosen = this.#context.commitIndex;
-    for (let accepted = this.#acceptedBy.get(chosen + 1); accepted !== undefined; ) {
-      if (countBits(accepted & voters) < majority) break;
-      chosen++;
-      this.#acceptedBy.delete(chosen);
-      const entry = slots.entryAt(chosen);
+    const voterMask = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
+    const majority = this.#quorumSize('choose');
+    let chosenIndex = this.#context.commitIndex;
+    for (let acceptorMask = this.#acceptedBy.get(chosenIndex + 1); acceptorMask !== undefined; ) {
+      if (countBits(acceptorMask & voterMask) < majority) break;
+      chosenIndex++;
+      this.#acceptedBy.delete(chosenIndex);
+      const entry = slots.entryAt(chosenIndex);
       this.#pendingBytes -= entry.command.length;
       if (isConfiguration(entry)) break;
-      accepted = this.#acceptedBy.get(chosen + 1);
+      acceptorMask = this.#acceptedBy.get(chosenIndex + 1);
     }
-    return chosen;
+    return chosenIndex;
   }
 
-  #majority(purpose: QuorumPurpose): number {
+  #quorumSize(purpose: QuorumPurpose): number {
     return this.#options.rules.majority(this.#options.membership.voters.length, purpose);
   }
 
@@ -263,8 +263,8 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress === undefined) return undefined;
     progress.isRecentlyActive = true;
     progress.timer.onResponse(this.#context.nowUs, this.#context.timing.heartbeatUs);
-    this.#snapshotSender.onResponse(from, this.#options.slots.firstIndex);
-    progress.round = Math.max(progress.round, round);
+    this.#snapshotSender.recordActivity(from, this.#options.slots.firstIndex);
+    progress.ackedRound = Math.max(progress.ackedRound, round);
     return progress;
   }
 
@@ -284,9 +284,11 @@ export class Leadership extends Archived implements ReadLeader {
   /** The newest round that a majority of the voters has acknowledged, counting this leader. */
   get confirmedRound(): number {
     const { voters } = this.#options.membership;
-    const rounds = voters.map((voter) => (this.#isSelf(voter) ? this.round : (this.#progress.get(voter)?.round ?? 0)));
+    const rounds = voters.map((voter) =>
+      this.#isSelf(voter) ? this.round : (this.#progress.get(voter)?.ackedRound ?? 0),
+    );
     rounds.sort((a, b) => b - a);
-    return defined(rounds[this.#majority('read') - 1], 'a majority is no larger than the voter set');
+    return defined(rounds[this.#quorumSize('read') - 1], 'a majority is no larger than the voter set');
   }
 
   #isSelf(member: number): boolean {
@@ -300,7 +302,7 @@ export class Leadership extends Archived implements ReadLeader {
       (voter) => this.#isSelf(voter) || this.#progress.get(voter)?.isRecentlyActive === true,
     );
     for (const progress of this.#progress.values()) progress.isRecentlyActive = false;
-    return activeVoters.length >= this.#majority('lead');
+    return activeVoters.length >= this.#quorumSize('lead');
   }
 
   // ── membership changes (SPEC.md, "Membership") ────────────────────────────────────────────────────────────────
@@ -311,7 +313,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (!this.#hasNoPendingConfiguration || membership.configuration.joint || this.#changeId !== 0) {
       return this.#context.reject(id, 'ChangeUnderWay');
     }
-    const throughIndexOf = (member: number): number => this.#progress.get(member)?.throughIndex ?? 0;
+    const throughIndexOf = (member: number): number => this.#progress.get(member)?.matchIndex ?? 0;
     const next = membership.planChange(changes, (learner) =>
       rules.isCaughtUp(throughIndexOf(learner), commitIndex, slots),
     );
@@ -331,15 +333,15 @@ export class Leadership extends Archived implements ReadLeader {
     const { membership, rules } = this.#options;
     if (!membership.configuration.joint || !this.#hasNoPendingConfiguration) return;
     const informedVoters = membership.voters.filter((voter) => this.#isSelf(voter) || this.#knowsConfiguration(voter));
-    if (!rules.mayLeave(informedVoters.length >= this.#majority('lead'))) return;
+    if (!rules.mayLeave(informedVoters.length >= this.#quorumSize('lead'))) return;
     this.#configurationIndex = this.#options.propose(membership.buildFinalConfiguration());
   }
 
   /** Whether the peer has durably recorded that the current configuration is chosen. */
   #knowsConfiguration(peer: number): boolean {
     const progress = this.#progress.get(peer);
-    if (progress === undefined || progress.round < this.#configurationRound) return false;
-    return progress.throughIndex >= this.#options.membership.index;
+    if (progress === undefined || progress.ackedRound < this.#configurationRound) return false;
+    return progress.matchIndex >= this.#options.membership.index;
   }
 
   /** Called when a new configuration is chosen. */
@@ -361,7 +363,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** Returns the voting peers, most up to date first. */
   successors(): readonly number[] {
     const voters = [...this.#progress.values()].filter(({ peer }) => this.#options.membership.isVoter(peer));
-    return voters.sort((a, b) => b.throughIndex - a.throughIndex).map(({ peer }) => peer);
+    return voters.sort((a, b) => b.matchIndex - a.matchIndex).map(({ peer }) => peer);
   }
 
   // ── snapshots ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -381,7 +383,7 @@ export class Leadership extends Archived implements ReadLeader {
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
     const progress = this.#recordResponse(from, NO_REPLY);
     if (progress === undefined) return;
-    if (!message.installed) return this.#snapshotSender.onReply(from, message.index, message.nextOffset);
+    if (!message.installed) return this.#snapshotSender.onSnapshotReply(from, message.index, message.nextOffset);
     this.#snapshotSender.end(from);
     progress.onAcceptedThrough(message.index, this.#context.nowUs);
   }
@@ -390,16 +392,16 @@ export class Leadership extends Archived implements ReadLeader {
    * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
    * Otherwise the receiver would immediately need another snapshot.
    */
-  limitCompaction(through: number): number {
+  limitCompaction(throughIndex: number): number {
     const { rules, slots } = this.#options;
     const { index, maxBytes } = this.#snapshotSender.computeRetention(
-      through,
-      (peer) => this.#progress.get(peer)?.throughIndex,
+      throughIndex,
+      (peer) => this.#progress.get(peer)?.matchIndex,
     );
-    const retainedIndex = rules.mayForget(through, index);
-    return retainedIndex === through
-      ? through
-      : Math.max(retainedIndex, Math.min(through, slots.indexRetainingBytes(maxBytes)));
+    const retainedIndex = rules.mayForget(throughIndex, index);
+    return retainedIndex === throughIndex
+      ? throughIndex
+      : Math.max(retainedIndex, Math.min(throughIndex, slots.compactionIndexFor(maxBytes)));
   }
 
   /** Called when this member stops leading. */
@@ -420,7 +422,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#changeId = field(varint, this.#changeId);
     this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
-    this.#progress = field(map(varint, PROGRESS), this.#progress);
+    this.#progress = field(map(varint, PROGRESS_CODEC), this.#progress);
     this.#snapshotSender.archive(field);
     this.lease.archive(field);
   }

@@ -6,7 +6,7 @@ import { PaxosBench } from './paxos-bench.test-support.ts';
 function leaderWithLease(): PaxosBench {
   const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
-  leader.acceptedBy(2);
+  leader.receiveAck(2);
   return leader;
 }
 
@@ -14,7 +14,7 @@ describe('lease reads', () => {
   it('are off by default, so each read needs a round', () => {
     const leader = new PaxosBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
@@ -29,7 +29,7 @@ describe('lease reads', () => {
     const leader = new PaxosBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
@@ -40,8 +40,8 @@ describe('lease reads', () => {
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.advanceClock(HEARTBEAT_US);
-    leader.acceptedBy(2);
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 });

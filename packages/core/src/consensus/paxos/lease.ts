@@ -1,4 +1,4 @@
-import { type Archive, Archived, bool, list, record, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, list, record, varint } from '../codecs.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import type { PaxosRules } from './rules.ts';
 
@@ -7,19 +7,19 @@ interface Round {
   readonly sentUs: number;
 }
 
-const ROUND = record<Round>({ round: varint, sentUs: varint });
+const ROUND_CODEC = record<Round>({ round: varint, sentUs: varint });
 
 /**
  * A leader's lease ("Paxos Made Live" §5.2; Raft dissertation §6.4.1). A member that acknowledges a heartbeat round
  * makes no promise to other candidates for one election timeout after receiving the heartbeat. No other leader can be elected in
  * that time, so the leader serves reads locally.
  */
-export class Lease extends Archived {
+export class Lease extends Archivable {
   readonly isEnabled: boolean;
   readonly #context: ReplicaContext<never>;
   readonly #rules: PaxosRules;
   /** Rounds that no majority has acknowledged yet. */
-  #rounds: Round[] = [];
+  #unconfirmedRounds: Round[] = [];
   #expiresAtUs = 0;
   #isRelinquished = false;
 
@@ -35,15 +35,19 @@ export class Lease extends Archived {
   }
 
   onRound(round: number): void {
-    if (this.isEnabled) this.#rounds.push({ round, sentUs: this.#context.nowUs });
+    if (this.isEnabled) this.#unconfirmedRounds.push({ round, sentUs: this.#context.nowUs });
   }
 
   /** Extends the lease, with a margin of a tenth of the timeout for clock drift. */
   renew(confirmedRound: number): void {
     const { nowUs, timing } = this.#context;
     const leaseUs = timing.electionTimeoutUs - Math.ceil(timing.electionTimeoutUs / 10);
-    for (let next = this.#rounds[0]; next !== undefined && next.round <= confirmedRound; next = this.#rounds[0]) {
-      this.#rounds.shift();
+    for (
+      let next = this.#unconfirmedRounds[0];
+      next !== undefined && next.round <= confirmedRound;
+      next = this.#unconfirmedRounds[0]
+    ) {
+      this.#unconfirmedRounds.shift();
       this.#expiresAtUs = this.#rules.leaseFromUs(next.sentUs, nowUs) + leaseUs;
     }
     if (this.#isRelinquished) this.#expiresAtUs = 0;
@@ -65,7 +69,7 @@ export class Lease extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#rounds = field(list(ROUND), this.#rounds);
+    this.#unconfirmedRounds = field(list(ROUND_CODEC), this.#unconfirmedRounds);
     this.#expiresAtUs = field(varint, this.#expiresAtUs);
     this.#isRelinquished = field(bool, this.#isRelinquished);
   }

@@ -29,7 +29,7 @@ function fixedOwnerLeader(options: PaxosBenchOptions = {}): PaxosBench {
     ...options,
   });
   leader.leadAndCommit();
-  leader.acceptedBy(4);
+  leader.receiveAck(4);
   return leader;
 }
 
@@ -54,7 +54,7 @@ describe('a membership change', () => {
 
   it('is rejected if a member ID is too high for fixed-owner ballots (PI1)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
-    const leader = new PaxosBench({ configuration }).lead();
+    const leader = new PaxosBench({ configuration }).becomeLeader();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'InvalidChange' }]);
     expect(sendEffects(effects, 'prepare')).toEqual([]);
@@ -63,33 +63,33 @@ describe('a membership change', () => {
   it('applies to all later entries, including those proposed before the change was chosen (R14, PI18)', () => {
     const leader = fixedOwnerLeader();
     requestChange(leader, REPLACE_VOTERS);
-    const changedAt = leader.lastIndex;
+    const changeIndex = leader.lastIndex;
     leader.propose(1);
     leader.confirmPersisted();
-    leader.acceptedBy(2);
-    leader.acceptedBy(3);
-    expect(leader.commitIndex).toBe(changedAt);
-    leader.acceptedBy(4);
-    expect(leader.commitIndex).toBeGreaterThan(changedAt);
+    leader.receiveAck(2);
+    leader.receiveAck(3);
+    expect(leader.commitIndex).toBe(changeIndex);
+    leader.receiveAck(4);
+    expect(leader.commitIndex).toBeGreaterThan(changeIndex);
   });
 
   it('completes and removes the old voters once a majority of the new voters has learned it (R16, PI20)', () => {
     const leader = fixedOwnerLeader();
     requestChange(leader, REPLACE_VOTERS);
-    const changedAt = leader.lastIndex;
-    leader.acceptedBy(2);
-    expect([leader.commitIndex, leader.lastIndex]).toEqual([changedAt, changedAt]);
+    const changeIndex = leader.lastIndex;
+    leader.receiveAck(2);
+    expect([leader.commitIndex, leader.lastIndex]).toEqual([changeIndex, changeIndex]);
     expect(leader.status().configuration.joint).toBe(true);
-    leader.acceptedBy(4);
-    expect(leader.lastIndex).toBe(changedAt + 1);
+    leader.receiveAck(4);
+    expect(leader.lastIndex).toBe(changeIndex + 1);
     leader.confirmPersisted();
-    const effects = leader.acceptedBy(4);
-    expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changedAt + 1 }]);
+    const effects = leader.receiveAck(4);
+    expect(effectsOfType(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changeIndex + 1 }]);
     expect(sendEffects(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
     const mutant = fixedOwnerLeader({ rules: { mayLeave: () => true } });
     requestChange(mutant, REPLACE_VOTERS);
-    mutant.acceptedBy(2);
+    mutant.receiveAck(2);
     expect(mutant.lastIndex).toBe(mutant.commitIndex + 1);
   });
 
@@ -99,23 +99,23 @@ describe('a membership change', () => {
     const getRejectionReason = (effects: ReturnType<typeof requestChange>) =>
       effectsOfType(effects, 'rejected')[0]?.reason;
     expect(getRejectionReason(requestChange(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
-    const lagging = new PaxosBench({
+    const leaderWithLaggingLearner = new PaxosBench({
       recovered: { term: FIRST_FIXED_OWNER_BALLOT },
       configuration: encodeConfiguration(LEARNER_4),
     });
-    expect(getRejectionReason(requestChange(lagging.leadAndCommit(), [{ type: 'promote', id: 4 }]))).toBe(
-      'LearnerBehind',
-    );
+    expect(
+      getRejectionReason(requestChange(leaderWithLaggingLearner.leadAndCommit(), [{ type: 'promote', id: 4 }])),
+    ).toBe('LearnerBehind');
   });
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
     const leader = fixedOwnerLeader();
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
     leader.confirmPersisted();
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
     const promote = (id: number) => effectsOfType(requestChange(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
     expect(promote(50)).toMatchObject([{ reason: 'LearnerBehind' }]);
-    leader.acceptedBy(4, leader.lastIndex - 1);
+    leader.receiveAck(4, leader.lastIndex - 1);
     expect(promote(51)).toEqual([]);
   });
 
@@ -126,7 +126,7 @@ describe('a membership change', () => {
       { type: 'remove', id: 1 },
     ]);
     for (let round = 0; round < 3; round++) {
-      for (const peer of [2, 3, 4]) if (leader.role === 'leader') leader.acceptedBy(peer);
+      for (const peer of [2, 3, 4]) if (leader.role === 'leader') leader.receiveAck(peer);
       leader.confirmPersisted();
     }
     expect(leader.sentMessages('takeOver')).toHaveLength(1);
@@ -180,12 +180,12 @@ describe('a member that joins without a log', () => {
   it('makes no promises and accepts only from index 1, because it may be a wiped initial member (R26, PI13)', () => {
     const blank = new PaxosBench({ members: 0 });
     expect(blank.prepare(2, 5)).toEqual([]);
-    const gap = sendEffects(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
-    expect(gap.map(({ message }) => [message.firstIndex, message.lastIndex, message.throughIndex])).toEqual([
+    const gapReplies = sendEffects(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
+    expect(gapReplies.map(({ message }) => [message.firstIndex, message.lastIndex, message.throughIndex])).toEqual([
       [1, 0, 0],
     ]);
-    const first = sendEffects(blank.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
-    expect(first[0]?.message.throughIndex).toBe(1);
+    const firstEntryReplies = sendEffects(blank.accept(2, 5, [entry(1, 5, 'first')]), 'accepted', 2);
+    expect(firstEntryReplies[0]?.message.throughIndex).toBe(1);
   });
 });
 

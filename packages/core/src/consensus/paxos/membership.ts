@@ -1,5 +1,5 @@
 import type { SenderStatus } from '../admission.ts';
-import { type Archive, Archived, bool, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, varint } from '../codecs.ts';
 import {
   applyChanges,
   configurationCodec,
@@ -17,7 +17,7 @@ import {
 import type { Accepted, Configuration, Entry, MembershipChange, Rejection } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { stopAsReplacedEffect } from '../stopped-members.ts';
-import { FIRST_FIXED_OWNER_BALLOT, MEMBER_MAX } from './ballots.ts';
+import { FIRST_FIXED_OWNER_BALLOT, MAX_MEMBER_ID } from './ballots.ts';
 import type { PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 
@@ -25,21 +25,21 @@ import type { PaxosOptions } from './rules.ts';
  * The newest configuration that this member knows to be chosen. Its voters choose the entries after it (SPEC.md,
  * "Membership"). A joint configuration also lists the old voters, who stay until the new voters have learned it.
  */
-export class Membership extends Archived {
+export class Membership extends Archivable {
   readonly #context: ReplicaContext<PaxosMessage>;
-  readonly #directory: number;
+  readonly #directoryId: number;
   #isJoining: boolean;
   #configuration: Configuration;
   /** Index of the configuration's entry or snapshot. 0 if no leader has written one yet. */
   #index = 0;
   #voters: readonly number[] = [];
-  #others: readonly number[] = [];
+  #otherMembers: readonly number[] = [];
   #initialPeers: readonly number[] = [];
 
   constructor(context: ReplicaContext<PaxosMessage>, { members, contextOf, directory }: PaxosOptions) {
     super();
     this.#context = context;
-    this.#directory = directory;
+    this.#directoryId = directory;
     this.#isJoining = members.length === 0;
     this.#configuration = initialConfiguration(members, contextOf);
     this.#setConfiguration(this.#configuration, 0);
@@ -49,7 +49,7 @@ export class Membership extends Archived {
     this.#configuration = configuration;
     this.#index = index;
     this.#voters = votersOf(configuration);
-    this.#others = configuration.members.map(({ id }) => id).filter((id) => id !== this.#context.member);
+    this.#otherMembers = configuration.members.map(({ id }) => id).filter((id) => id !== this.#context.member);
     this.#initialPeers = initialPeers(configuration, this.#context.member);
   }
 
@@ -82,8 +82,8 @@ export class Membership extends Archived {
   }
 
   /** All other members, including learners and those that are about to leave. */
-  get others(): readonly number[] {
-    return this.#others;
+  get otherMembers(): readonly number[] {
+    return this.#otherMembers;
   }
 
   /** The member IDs, in the order that assigns the ballots below `FIRST_FIXED_OWNER_BALLOT`. */
@@ -103,7 +103,7 @@ export class Membership extends Archived {
 
   recover(index: number, configuration: Uint8Array, accepted: readonly Accepted[]): void {
     if (configuration.length > 0) this.#setConfiguration(decodeConfiguration(configuration), index);
-    for (const { entry } of accepted) this.adoptInitial(entry);
+    for (const { entry } of accepted) this.adoptInitialConfiguration(entry);
     this.#stopIfReplaced();
   }
 
@@ -112,7 +112,7 @@ export class Membership extends Archived {
    * agree on who owns which ballot. Returns whether that list differs from this member's own list. Later configurations have
    * fixed-owner ballots, and take effect once they are chosen.
    */
-  adoptInitial(entry: Entry): boolean {
+  adoptInitialConfiguration(entry: Entry): boolean {
     if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_FIXED_OWNER_BALLOT)
       return false;
     const previousIds = String(this.ids);
@@ -128,14 +128,14 @@ export class Membership extends Archived {
   }
 
   #stopIfReplaced(): void {
-    const ownEntry = memberOf(this.#configuration, this.#context.member);
-    if (ownEntry === undefined || isUnclaimed(ownEntry) || ownEntry.directory === this.#directory) return;
-    if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
+    const ownMember = memberOf(this.#configuration, this.#context.member);
+    if (ownMember === undefined || isUnclaimed(ownMember) || ownMember.directory === this.#directoryId) return;
+    if (this.#isJoining || ownMember.directory !== 0) this.stopAsReplaced();
   }
 
   /** Stops this member, because its ID is permanently bound to another data directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
+    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directoryId));
   }
 
   // ── message admission (zoo rules R12, R26) ───────────────────────────────────────────────────────────────────
@@ -157,7 +157,7 @@ export class Membership extends Archived {
 
   /** Whether this member is joining and has not yet learned of a configuration that lists its directory. */
   get isAwaitingAdmission(): boolean {
-    return this.#isJoining && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directory;
+    return this.#isJoining && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directoryId;
   }
 
   get isRemoved(): boolean {
@@ -171,15 +171,15 @@ export class Membership extends Archived {
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Whether all member IDs are at most `MEMBER_MAX`. With higher IDs, two members could own the same ballot. */
+  /** Whether all member IDs are at most `MAX_MEMBER_ID`. With higher IDs, two members could own the same ballot. */
   get hasFixedOwnerBallots(): boolean {
-    return this.ids.every((id) => id <= MEMBER_MAX);
+    return this.ids.every((id) => id <= MAX_MEMBER_ID);
   }
 
   /** Returns the configuration to propose, or the reason to reject the changes. */
   planChange(changes: readonly MembershipChange[], isCaughtUp: (id: number) => boolean): Configuration | Rejection {
     try {
-      if (changes.some(({ id }) => id > MEMBER_MAX)) return 'InvalidChange';
+      if (changes.some(({ id }) => id > MAX_MEMBER_ID)) return 'InvalidChange';
       const next = applyChanges(this.#configuration, changes);
       return changes.some(({ type, id }) => type === 'promote' && !isCaughtUp(id)) ? 'LearnerBehind' : next;
     } catch {
@@ -208,6 +208,6 @@ export function mayCampaign(configurations: readonly Configuration[], member: nu
   return configurations.some((configuration) => mayVote(configuration, member));
 }
 
-export function configurationsIn(entries: Iterable<Entry>): Configuration[] {
+export function extractConfigurations(entries: Iterable<Entry>): Configuration[] {
   return [...entries].filter(isConfiguration).map(({ command }) => decodeConfiguration(command));
 }

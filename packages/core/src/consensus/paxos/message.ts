@@ -9,7 +9,7 @@ import { SHARED_FIELDS, type SharedMessage } from '../shared-message.ts';
 export type MessageOf<T extends PaxosMessage['type']> = Extract<PaxosMessage, { type: T }>;
 
 /** The messages that only registered members exchange. */
-export type ElectorateMessage =
+export type PeerMessage =
   /** Phase 1a, for all indexes from `fromIndex` on. */
   | {
       readonly type: 'prepare';
@@ -81,7 +81,7 @@ export type ElectorateMessage =
   | Exclude<SharedMessage, RegistrationMessage | NotAMemberMessage>;
 
 export type PaxosMessage =
-  | ElectorateMessage
+  | PeerMessage
   | RegistrationMessage
   | NotAMemberMessage
   /** A chosen configuration has permanently removed the receiver. */

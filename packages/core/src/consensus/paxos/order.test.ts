@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { effectsOfType, entry } from '../bench.test-support.ts';
-import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
+import { acceptedEntry, PaxosBench } from './paxos-bench.test-support.ts';
 
 /** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
-const LOG_WITH_LATE_ENTRY = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
+const LOG_WITH_LATE_ENTRY = [
+  acceptedEntry(1, 5, '', 5),
+  acceptedEntry(2, 6, 'late', 1),
+  acceptedEntry(3, 6, 'later', 5),
+];
 
 describe('a late entry (an older leader’s entry that follows a newer leader’s entry)', () => {
   it('is applied as a no-op, so that applied terms never decrease (PI10)', () => {
@@ -35,8 +39,8 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
     member.accept(2, 2, []);
     member.propose(1, 'x');
     const [forwarded] = member.sentMessages('forward', 2).flatMap(({ proposals }) => proposals);
-    const late = { index: 2, term: 2, origin: forwarded?.origin ?? null, command: new Uint8Array(1) };
-    member.accept(3, 6, [entry(1, 3), late], 2);
+    const lateEntry = { index: 2, term: 2, origin: forwarded?.origin ?? null, command: new Uint8Array(1) };
+    member.accept(3, 6, [entry(1, 3), lateEntry], 2);
     expect(member.commitIndex).toBe(2);
     member.advanceClock(1_100_000);
     member.accept(2, 8, []);
@@ -44,9 +48,9 @@ describe('a late entry (an older leader’s entry that follows a newer leader’
   });
 
   it('a gap-filling no-op does not make the entries after it late (PI5, PI10)', () => {
-    const leader = new PaxosBench({ recovered: { term: 2 } }).lead([accepted(2, 2, 'b')]);
+    const leader = new PaxosBench({ recovered: { term: 2 } }).becomeLeader([acceptedEntry(2, 2, 'b')]);
     leader.confirmPersisted();
-    const appliedEntries = effectsOfType(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
+    const appliedEntries = effectsOfType(leader.receiveAck(2), 'apply').map((effect) => effect.entry);
     expect(appliedEntries.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);
   });
 });

@@ -13,7 +13,7 @@ export interface PaxosBenchOptions extends BenchOptions {
   readonly configuration?: Uint8Array;
 }
 
-export function accepted(index: number, ballot: number, command: string, term = ballot): Accepted {
+export function acceptedEntry(index: number, ballot: number, command: string, term = ballot): Accepted {
   return { ballot, entry: entry(index, term, command) };
 }
 
@@ -45,16 +45,16 @@ export class PaxosBench extends Bench<PaxosMessage> {
   }
 
   /** Delivers the peer's acknowledgement of the whole log and of the newest round that it was sent. */
-  acceptedBy(from: number, throughIndex = this.lastIndex): PaxosEffect[] {
+  receiveAck(from: number, throughIndex = this.lastIndex): PaxosEffect[] {
     const round = Math.max(0, ...this.sentMessages('accept', from).map((accept) => accept.round));
     const range = { firstIndex: 1, lastIndex: 0, throughIndex };
     return this.receive(from, { type: 'accepted', ballot: this.ballot, round, ...range });
   }
 
   /** Becomes leader by receiving promises from a majority. Each promise reports the given proposals. */
-  lead(reported: readonly Accepted[] = []): this {
+  becomeLeader(reported: readonly Accepted[] = []): this {
     this.advanceClock(ELECTION_US);
-    for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, reported);
+    for (const peer of this.peers.slice(0, this.members.length >> 1)) this.promise(peer, reported);
     this.confirmPersisted();
     this.expectLeader();
     return this;
@@ -62,8 +62,8 @@ export class PaxosBench extends Bench<PaxosMessage> {
 
   /** Becomes leader, and gets the whole log chosen. */
   leadAndCommit(): this {
-    this.lead().confirmPersisted();
-    for (const peer of this.others) this.acceptedBy(peer);
+    this.becomeLeader().confirmPersisted();
+    for (const peer of this.peers) this.receiveAck(peer);
     return this;
   }
 

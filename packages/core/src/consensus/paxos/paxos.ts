@@ -14,7 +14,7 @@ import { assert, unreachable } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { Admission } from '../admission.ts';
 import { type BootstrapState, ClusterIdentity } from '../cluster-identity.ts';
-import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, objectCodec, orNull, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
@@ -41,14 +41,14 @@ import type { Candidacy } from './candidacy.ts';
 import { Election } from './election.ts';
 import { Leadership, NO_REPLY } from './leadership.ts';
 import { Membership } from './membership.ts';
-import type { ElectorateMessage, MessageOf, PaxosMessage } from './message.ts';
+import type { MessageOf, PaxosMessage, PeerMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 import { PAXOS_RULES, type PaxosRules } from './rules.ts';
 import { Slots } from './slots.ts';
 
 type Event<T extends ReplicaEvent<PaxosMessage>['type']> = Extract<ReplicaEvent<PaxosMessage>, { type: T }>;
 
-export class Paxos extends Archived implements Replica<PaxosMessage> {
+export class Paxos extends Archivable implements Replica<PaxosMessage> {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #options: PaxosOptions;
   readonly #rules: PaxosRules;
@@ -56,22 +56,22 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   readonly #proposals: Proposals;
   readonly #reads: Reads;
   readonly #clusterIdentity: ClusterIdentity;
-  readonly #registration: Registration<ElectorateMessage>;
-  readonly #admission: Admission<ElectorateMessage>;
+  readonly #registration: Registration<PeerMessage>;
+  readonly #admission: Admission<PeerMessage>;
   readonly #election: Election;
   readonly #eligibility: Eligibility;
   readonly #snapshots: SnapshotReceiver<PaxosMessage>;
   readonly #membership: Membership;
-  #started = false;
+  #isStarted = false;
   /** The highest chosen index that a leader has announced. This member may still lack entries below it. */
-  #announcedIndex = 0;
+  #leaderChosenIndex = 0;
   /** The highest index that this member's log records as chosen. */
   #persistedChosenIndex = 0;
   /** The highest term of the applied entries (SPEC.md, "Order"). */
   #appliedTerm = 0;
   /** Everything up to this index is chosen, or accepted at the ballot `#matchBallot`. */
-  #throughIndex = 0;
-  #throughBallot = 0;
+  #matchIndex = 0;
+  #matchBallot = 0;
   /** Null unless this member leads. */
   #leadership: Leadership | null = null;
   #heartbeatDeadlineUs = 0;
@@ -98,18 +98,18 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     });
     this.#registration = new Registration(context, {
       directory,
-      peers: () => this.#membership.initialPeers,
+      initialPeers: () => this.#membership.initialPeers,
       isConnectedTo: reaches,
-      onRejected: () => this.#onRefused(),
+      onRejected: () => this.#onRegistrationRejected(),
       onRegistered: () => this.#election.onRegistered(),
     });
-    this.#admission = new Admission<ElectorateMessage>({
+    this.#admission = new Admission<PeerMessage>({
       context,
       clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
       classifySender: (from, directory) =>
         this.#membership.classifySender(from, directory, this.#election.reportedConfigurations),
-      leader: () => this.#election.leader,
+      getLeader: () => this.#election.leader,
       leaderTypes: ['accept', 'snapshotChunk'],
       voterTypes: ['accept', 'prepare', 'snapshotChunk'],
       transferType: 'takeOver',
@@ -125,7 +125,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       context,
       election: this.#election,
       mayInstall: (index) => index > context.commitIndex,
-      buildReply: (reply) => ({ type: 'snapshotReply', ballot: this.#election.promised, ...reply }),
+      buildReply: (reply) => ({ type: 'snapshotReply', ballot: this.#election.promisedBallot, ...reply }),
     });
   }
 
@@ -134,7 +134,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   step(nowUs: number, event: ReplicaEvent<PaxosMessage>): void {
-    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
+    assert(this.#isStarted !== (event.type === 'start'), 'start is the first event, and occurs only once');
     this.#context.nowUs = nowUs;
     switch (event.type) {
       case 'start':
@@ -187,7 +187,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   deadlineUs(): number {
-    if (!this.#started) return Number.POSITIVE_INFINITY;
+    if (!this.#isStarted) return Number.POSITIVE_INFINITY;
     const isFollower = this.#election.leader !== 0 && this.#leadership === null;
     const requestDeadlineUs = Math.min(this.#proposals.deadlineUs(isFollower), this.#reads.deadlineUs(isFollower));
     if (this.#leadership !== null) {
@@ -204,7 +204,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   status(): ReplicaStatus {
     return {
       role: this.#election.role,
-      term: this.#election.promised,
+      term: this.#election.promisedBallot,
       leader: this.#election.leader,
       commitIndex: this.#context.commitIndex,
       lastIndex: this.#slots.lastIndex,
@@ -220,12 +220,12 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
     const { accepted = [], chosenIndex = 0, snapshotIndex, snapshotTerm } = recovered;
-    this.#started = true;
+    this.#isStarted = true;
     this.#eligibility.knowsMembers = !isStateLost;
     this.#context.boot = recovered.boot;
     this.#slots.recover(snapshotIndex, accepted);
     this.#context.commitIndex = snapshotIndex;
-    this.#throughIndex = snapshotIndex;
+    this.#matchIndex = snapshotIndex;
     this.#appliedTerm = snapshotTerm;
     this.#persistedChosenIndex = chosenIndex;
     this.#membership.recover(snapshotIndex, configuration, accepted);
@@ -248,7 +248,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (message !== null) this.#onMessage(event.from, message, event.cluster);
   }
 
-  #onRefused(): void {
+  #onRegistrationRejected(): void {
     if (!this.#registration.isRegistered || this.#membership.isAwaitingAdmission) this.#membership.stopAsReplaced();
   }
 
@@ -256,14 +256,14 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
    * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
    * promises, so it promises nothing until it has learned the membership from the log (zoo rule R26).
    */
-  get #isBlank(): boolean {
+  get #isEmptyJoiner(): boolean {
     return this.#membership.isJoining && this.#slots.lastIndex === 0;
   }
 
-  #onMessage(from: number, message: ElectorateMessage, cluster: number | undefined): void {
+  #onMessage(from: number, message: PeerMessage, cluster: number | undefined): void {
     switch (message.type) {
       case 'prepare':
-        if (!this.#isBlank) this.#election.onPrepare(from, message);
+        if (!this.#isEmptyJoiner) this.#election.onPrepare(from, message);
         return;
       case 'promise':
         return this.#election.onPromise(from, cluster, message);
@@ -271,7 +271,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
         this.#eligibility.onLeaderHeard();
         return this.#onAccept(from, message, cluster);
       case 'accepted':
-        if (message.ballot === this.#election.promised) this.#leadership?.onAccepted(from, message);
+        if (message.ballot === this.#election.promisedBallot) this.#leadership?.onAccepted(from, message);
         return;
       case 'preempted':
         return this.#election.onPreempted(message);
@@ -282,7 +282,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       case 'snapshotChunk':
         return this.#onSnapshotChunk(from, message, cluster);
       case 'snapshotReply':
-        if (message.ballot === this.#election.promised) this.#leadership?.onSnapshotReply(from, message);
+        if (message.ballot === this.#election.promisedBallot) this.#leadership?.onSnapshotReply(from, message);
         return;
       case 'readIndex':
         if (this.#leadership !== null) this.#reads.onRequest(from, message);
@@ -342,12 +342,15 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     this.#scheduleHeartbeat();
     const isBootstrapping = this.#membership.index === 0;
-    if (isBootstrapping && candidacy.reportedAt(candidacy.fromIndex) === undefined) this.#clusterIdentity.generate();
-    else this.#clusterIdentity.follow(candidacy.cluster);
+    if (isBootstrapping && candidacy.reportedProposalAt(candidacy.fromIndex) === undefined)
+      this.#clusterIdentity.generateId();
+    else this.#clusterIdentity.adoptLeaderId(candidacy.reporterClusterId);
     const last = Math.max(candidacy.lastIndex, this.#context.commitIndex);
     for (let index = this.#context.commitIndex + 1; index <= last; index++) {
       // A no-op that fills a gap has term 0, so that `#noOpIfLate` does not discard the entries after it.
-      this.#proposeAt(candidacy.reportedAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES });
+      this.#proposeAt(
+        candidacy.reportedProposalAt(index)?.entry ?? { term: 0, index, origin: null, command: EMPTY_BYTES },
+      );
     }
     this.#leadership.firstOwnIndex = last + 1;
     // A cluster's first log entry lists the members.
@@ -381,8 +384,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #transferLeadership(to: number): void {
     if (this.#leadership === null || to === this.#context.member || !this.#membership.isVoter(to)) return;
     this.#leadership.lease.relinquish();
-    this.#election.onHandOver();
-    this.#context.send(to, { type: 'takeOver', ballot: this.#election.promised });
+    this.#election.onTransferStarted();
+    this.#context.send(to, { type: 'takeOver', ballot: this.#election.promisedBallot });
   }
 
   /** Proposes a command. Returns false if this member is not the leader, or has too many pending proposals. */
@@ -395,14 +398,14 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   /** Proposes an entry at the next free index, and returns that index. */
   #proposeNext({ origin, command }: Pick<Entry, 'origin' | 'command'>): number {
     const index = this.#slots.lastIndex + 1;
-    this.#proposeAt({ term: this.#election.promised, index, origin, command });
+    this.#proposeAt({ term: this.#election.promisedBallot, index, origin, command });
     return index;
   }
 
   /** Accepts the leader's own proposal. The other members receive it at the end of the batch. */
   #proposeAt(entry: Entry): void {
     assert(this.#leadership !== null, 'only a leader proposes');
-    this.#accept(entry, this.#election.promised);
+    this.#accept(entry, this.#election.promisedBallot);
     this.#leadership.onProposed(entry.index);
   }
 
@@ -436,7 +439,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
     if (!this.#membership.hasFixedOwnerBallots) return this.#context.reject(id, 'InvalidChange');
-    if (this.#election.promised >= FIRST_FIXED_OWNER_BALLOT) return this.#leadership.changeMembership(id, changes);
+    if (this.#election.promisedBallot >= FIRST_FIXED_OWNER_BALLOT)
+      return this.#leadership.changeMembership(id, changes);
     this.#context.reject(id, 'ChangeUnderWay');
     this.#election.campaignWithFixedOwnerBallot();
   }
@@ -446,27 +450,27 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #onAccept(from: number, message: MessageOf<'accept'>, cluster: number | undefined): void {
     const { ballot, entries: receivedEntries, chosenIndex, round } = message;
     if (!this.#election.follow(from, ballot)) return;
-    const entries = this.#isBlank && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
+    const entries = this.#isEmptyJoiner && (receivedEntries[0]?.index ?? 1) > 1 ? [] : receivedEntries;
     // Until the leader has replaced the first entry, the log belongs to the cluster of an earlier leader.
     const next = this.#context.commitIndex + 1;
-    if (entries[0]?.index === next || this.#slots.at(next) === undefined) this.#clusterIdentity.follow(cluster);
+    if (entries[0]?.index === next || this.#slots.get(next) === undefined) this.#clusterIdentity.adoptLeaderId(cluster);
     for (const entry of entries) if (this.#isNewProposal(entry.index, ballot)) this.#accept(entry, ballot);
-    this.#advanceThroughIndex(ballot);
-    this.#announcedIndex = Math.max(this.#announcedIndex, chosenIndex);
-    this.#learn(this.#rules.learns(this.#announcedIndex, this.#throughIndex));
+    this.#advanceMatchIndex(ballot);
+    this.#leaderChosenIndex = Math.max(this.#leaderChosenIndex, chosenIndex);
+    this.#learn(this.#rules.learns(this.#leaderChosenIndex, this.#matchIndex));
     if (round === NO_REPLY && entries.length === 0) return;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 1, entries.at(-1)?.index ?? 0];
     // Do not acknowledge the round while installing a snapshot: the leader would conclude that this member has learned
     // the announced entries.
     const ackedRound = this.#snapshots.isInstalling ? NO_REPLY : round;
-    const reply = { ballot, round: ackedRound, firstIndex, lastIndex, throughIndex: this.#throughIndex };
+    const reply = { ballot, round: ackedRound, firstIndex, lastIndex, throughIndex: this.#matchIndex };
     this.#context.sendOnceDurable(from, { type: 'accepted', ...reply });
   }
 
   /** Whether the entry is neither chosen nor accepted in this ballot already. A ballot has only one proposal per index. */
   #isNewProposal(index: number, ballot: number): boolean {
     if (index < this.#slots.firstIndex || !this.#rules.mayReplace(index, this.#context.commitIndex)) return false;
-    return this.#slots.at(index)?.ballot !== ballot;
+    return this.#slots.get(index)?.ballot !== ballot;
   }
 
   #accept(entry: Entry, ballot: number): void {
@@ -474,7 +478,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     // was chosen.
     if (this.#context.commitIndex > this.#persistedChosenIndex) this.#recordChosen();
     this.#clusterIdentity.persistId();
-    this.#membership.adoptInitial(entry);
+    this.#membership.adoptInitialConfiguration(entry);
     const accepted = { ballot, entry };
     this.#slots.put(accepted, this.#context.persist({ type: 'accepted', accepted }));
   }
@@ -484,12 +488,12 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#context.persist({ type: 'chosen', index: this.#context.commitIndex });
   }
 
-  #advanceThroughIndex(ballot: number): void {
-    if (ballot !== this.#throughBallot || this.#throughIndex < this.#context.commitIndex) {
-      this.#throughBallot = ballot;
-      this.#throughIndex = this.#context.commitIndex;
+  #advanceMatchIndex(ballot: number): void {
+    if (ballot !== this.#matchBallot || this.#matchIndex < this.#context.commitIndex) {
+      this.#matchBallot = ballot;
+      this.#matchIndex = this.#context.commitIndex;
     }
-    while (this.#slots.at(this.#throughIndex + 1)?.ballot === ballot) this.#throughIndex++;
+    while (this.#slots.get(this.#matchIndex + 1)?.ballot === ballot) this.#matchIndex++;
   }
 
   // ── learning (PMS §2.3) ───────────────────────────────────────────────────────────────────────────────────
@@ -499,7 +503,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (this.#snapshots.isInstalling) return;
     for (let index = this.#context.commitIndex + 1; index <= chosenIndex; index++) {
       const entry = this.#noOpIfLate(this.#slots.entryAt(index));
-      this.#context.emit({ type: 'apply', entry, after: this.#slots.markAt(index) });
+      this.#context.emit({ type: 'apply', entry, after: this.#slots.writeSeqAt(index) });
       this.#proposals.onCommitted(entry);
       this.#context.commitIndex = index;
       if (isConfiguration(entry)) this.#onConfiguration(entry);
@@ -541,7 +545,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
 
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
     if (!this.#election.follow(from, message.ballot)) return;
-    this.#clusterIdentity.followSnapshot(cluster);
+    this.#clusterIdentity.adoptSnapshotId(cluster);
     this.#snapshots.onChunk(message);
   }
 
@@ -573,17 +577,20 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   archive(field: Archive): void {
-    this.#started = field(bool, this.#started);
+    this.#isStarted = field(bool, this.#isStarted);
     this.#persistedChosenIndex = field(varint, this.#persistedChosenIndex);
     this.#appliedTerm = field(varint, this.#appliedTerm);
-    this.#throughIndex = field(varint, this.#throughIndex);
-    this.#throughBallot = field(varint, this.#throughBallot);
+    this.#matchIndex = field(varint, this.#matchIndex);
+    this.#matchBallot = field(varint, this.#matchBallot);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
-    this.#announcedIndex = field(varint, this.#announcedIndex);
+    this.#leaderChosenIndex = field(varint, this.#leaderChosenIndex);
     const sharedParts = [this.#proposals, this.#reads, this.#registration, this.#snapshots, this.#clusterIdentity];
-    for (const each of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts])
-      each.archive(field);
+    for (const component of [this.#context, this.#membership, this.#election, this.#slots, ...sharedParts])
+      component.archive(field);
     this.#eligibility.archive(field);
-    this.#leadership = field(orNull(part(() => this.#newLeadership(this.#election.promised))), this.#leadership);
+    this.#leadership = field(
+      orNull(objectCodec(() => this.#newLeadership(this.#election.promisedBallot))),
+      this.#leadership,
+    );
   }
 }

@@ -1,38 +1,38 @@
-import { type Archive, Archived, bool, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, varint } from '../codecs.ts';
 import { RetransmissionTimer } from '../retransmission-timer.ts';
-import { Window } from '../window.ts';
+import { SendWindow } from '../window.ts';
 
 /** The leader's state for one peer. */
-export class Progress extends Archived {
+export class Progress extends Archivable {
   peer: number;
   /** The peer has everything up to this index, either chosen or accepted at this ballot. */
-  throughIndex = 0;
+  matchIndex = 0;
   /** The next index to send. */
   nextIndex: number;
   /** Until its first reply, the peer is assumed to have everything up to this index. 0 after that reply. */
-  #assumedIndex: number;
+  #assumedMatchIndex: number;
   /** Whether the peer has replied since the last quorum check. */
   isRecentlyActive = true;
   /** The newest heartbeat round that the peer has acknowledged. */
-  round = 0;
+  ackedRound = 0;
   sentRound = 0;
   sentChosenIndex = 0;
   /** `throughIndex` in the peer's latest reply. It may be lower than before if the peer crashed or the reply is late. */
   #lastReportedIndex = 0;
   /** Replies to earlier rounds do not count, because the peer may have lost entries since. */
   minTrustedRound = 0;
-  readonly #window = new Window();
+  readonly #window = new SendWindow();
   /** Restarts when the peer makes progress, and when sending begins. */
   readonly timer = new RetransmissionTimer(0);
 
   constructor(peer: number, assumedIndex: number) {
     super();
     this.peer = peer;
-    this.#assumedIndex = assumedIndex;
+    this.#assumedMatchIndex = assumedIndex;
     this.nextIndex = assumedIndex + 1;
   }
 
-  get windowOpen(): boolean {
+  get isWindowOpen(): boolean {
     return this.#window.isOpen;
   }
 
@@ -43,14 +43,14 @@ export class Progress extends Archived {
   }
 
   onAcceptedThrough(throughIndex: number, nowUs: number): void {
-    if (throughIndex < this.#assumedIndex) {
+    if (throughIndex < this.#assumedMatchIndex) {
       this.nextIndex = throughIndex + 1;
       this.#window.clear();
     }
-    this.#assumedIndex = 0;
+    this.#assumedMatchIndex = 0;
     this.#lastReportedIndex = throughIndex;
-    if (throughIndex <= this.throughIndex) return;
-    this.throughIndex = throughIndex;
+    if (throughIndex <= this.matchIndex) return;
+    this.matchIndex = throughIndex;
     this.timer.restart(nowUs);
     this.nextIndex = Math.max(this.nextIndex, throughIndex + 1);
     this.#window.onAcknowledged(throughIndex);
@@ -61,21 +61,21 @@ export class Progress extends Archived {
    * entries are retransmitted. Returns whether the peer may have lost entries that it had accepted.
    */
   rewindIfStalled(nowUs: number, stalledAfterUs: number): boolean {
-    const hasRegressed = this.#lastReportedIndex < this.throughIndex;
+    const hasRegressed = this.#lastReportedIndex < this.matchIndex;
     const isStalled = !this.#window.isEmpty || hasRegressed;
     if (!isStalled || !this.timer.hasExpired(nowUs, stalledAfterUs, this.#window.bytes)) return false;
-    this.throughIndex = Math.min(this.throughIndex, this.#lastReportedIndex);
-    this.nextIndex = this.throughIndex + 1;
+    this.matchIndex = Math.min(this.matchIndex, this.#lastReportedIndex);
+    this.nextIndex = this.matchIndex + 1;
     this.#window.clear();
     return hasRegressed;
   }
 
   archive(field: Archive): void {
     this.peer = field(varint, this.peer);
-    this.throughIndex = field(varint, this.throughIndex);
+    this.matchIndex = field(varint, this.matchIndex);
     this.nextIndex = field(varint, this.nextIndex);
-    this.#assumedIndex = field(varint, this.#assumedIndex);
-    this.round = field(varint, this.round);
+    this.#assumedMatchIndex = field(varint, this.#assumedMatchIndex);
+    this.ackedRound = field(varint, this.ackedRound);
     this.sentRound = field(varint, this.sentRound);
     this.sentChosenIndex = field(varint, this.sentChosenIndex);
     this.isRecentlyActive = field(bool, this.isRecentlyActive);

@@ -1,23 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { ELECTION_US, effectsOfType, entry, HEARTBEAT_US, persistEffects, sendEffects } from '../bench.test-support.ts';
-import { accepted, appliedCommands, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
+import { acceptedEntry, appliedCommands, PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.ts';
 
-const text = (command: Uint8Array): string => new TextDecoder().decode(command);
+const decodeText = (command: Uint8Array): string => new TextDecoder().decode(command);
 
 /** Returns the entries that a new leader re-proposes, excluding the new entry that opens its ballot. */
 function reproposedEntries(leader: PaxosBench): [index: number, command: string][] {
   const entries = persistEffects(leader.effects, 'accepted').map(({ record }) => record.accepted.entry);
-  return entries.slice(0, -1).map(({ index, command }) => [index, text(command)]);
+  return entries.slice(0, -1).map(({ index, command }) => [index, decodeText(command)]);
 }
 
 describe('a new leader', () => {
   it('re-proposes the highest-ballot entry at each index, including its own entries (M4, PI4)', () => {
-    const recovered = { term: 6, accepted: [accepted(1, 2, 'old'), accepted(2, 6, 'own'), accepted(3, 3, 'own')] };
+    const recovered = {
+      term: 6,
+      accepted: [acceptedEntry(1, 2, 'old'), acceptedEntry(2, 6, 'own'), acceptedEntry(3, 3, 'own')],
+    };
     const options = { members: 5, recovered };
     const lead = (bench: PaxosBench): PaxosBench => {
       bench.advanceClock(ELECTION_US);
-      bench.promise(2, [accepted(1, 5, 'newest'), accepted(2, 3, 'older'), accepted(3, 4, 'newer')]);
-      bench.promise(3, [accepted(1, 4, 'newer'), accepted(2, 5, 'older')]);
+      bench.promise(2, [acceptedEntry(1, 5, 'newest'), acceptedEntry(2, 3, 'older'), acceptedEntry(3, 4, 'newer')]);
+      bench.promise(3, [acceptedEntry(1, 4, 'newer'), acceptedEntry(2, 5, 'older')]);
       bench.confirmPersisted();
       return bench;
     };
@@ -34,7 +37,7 @@ describe('a new leader', () => {
 
   it('campaigns immediately after a restart if it is the only voter and leases are off', () => {
     const roleAfterRestart = (options: PaxosBenchOptions): string => {
-      const member = new PaxosBench({ recovered: { term: 1, accepted: [accepted(1, 1, 'a')] }, ...options });
+      const member = new PaxosBench({ recovered: { term: 1, accepted: [acceptedEntry(1, 1, 'a')] }, ...options });
       member.advanceClock(0);
       member.confirmPersisted();
       return member.role;
@@ -45,14 +48,14 @@ describe('a new leader', () => {
   });
 
   it('fills gaps with no-ops, so that later entries can be applied (M2, PI5)', () => {
-    const leader = new PaxosBench().lead([accepted(3, 2, 'c')]);
+    const leader = new PaxosBench().becomeLeader([acceptedEntry(3, 2, 'c')]);
     expect(reproposedEntries(leader)).toEqual([
       [1, ''],
       [2, ''],
       [3, 'c'],
     ]);
     leader.confirmPersisted();
-    const effects = leader.acceptedBy(2);
+    const effects = leader.receiveAck(2);
     expect(appliedCommands(effects)).toEqual([
       [1, ''],
       [2, ''],
@@ -62,7 +65,7 @@ describe('a new leader', () => {
   });
 
   it('sends one prepare for all indexes that it does not know to be chosen (PI4)', () => {
-    const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
+    const log = [acceptedEntry(1, 2, 'a'), acceptedEntry(2, 2, 'b')];
     const candidate = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     candidate.advanceClock(ELECTION_US);
     expect(candidate.sentMessages('prepare')).toEqual(
@@ -99,9 +102,9 @@ describe('the leader in phase 2', () => {
     const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
-    leader.acceptedBy(2);
-    leader.acceptedBy(2);
-    leader.acceptedBy(3);
+    leader.receiveAck(2);
+    leader.receiveAck(2);
+    leader.receiveAck(3);
     expect(leader.commitIndex).toBe(previousCommitIndex);
     leader.confirmPersisted();
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
@@ -112,20 +115,20 @@ describe('the leader in phase 2', () => {
     const previousCommitIndex = leader.commitIndex;
     leader.propose(1);
     leader.confirmPersisted();
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
     for (let heartbeats = 0; heartbeats < 3; heartbeats++) {
-      leader.acceptedBy(2, previousCommitIndex);
+      leader.receiveAck(2, previousCommitIndex);
       leader.advanceClock(HEARTBEAT_US);
     }
     expect(
       leader.sentMessages('accept', 2).filter(({ entries }) => entries[0]?.index === previousCommitIndex + 1),
     ).toHaveLength(2);
-    leader.acceptedBy(3);
+    leader.receiveAck(3);
     // The network duplicates an old reply.
     const staleReply = { round: 1, firstIndex: 1, lastIndex: 0, throughIndex: previousCommitIndex + 1 };
     leader.receive(2, { type: 'accepted', ballot: leader.ballot, ...staleReply });
     expect(leader.commitIndex).toBe(previousCommitIndex);
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
     expect(leader.commitIndex).toBe(previousCommitIndex + 1);
   });
 
@@ -146,7 +149,7 @@ describe('the leader in phase 2', () => {
   });
 
   it('ignores replies to an earlier ballot (PI6)', () => {
-    const leader = new PaxosBench().lead();
+    const leader = new PaxosBench().becomeLeader();
     leader.confirmPersisted();
     const staleReply = {
       type: 'accepted',
@@ -161,10 +164,10 @@ describe('the leader in phase 2', () => {
   });
 
   it('sends unchosen entries immediately, and earlier entries to a peer that lacks them (PI4)', () => {
-    const leader = new PaxosBench({ recovered: { accepted: [accepted(1, 1, 'a')], chosenIndex: 1 } });
-    leader.lead();
+    const leader = new PaxosBench({ recovered: { accepted: [acceptedEntry(1, 1, 'a')], chosenIndex: 1 } });
+    leader.becomeLeader();
     expect(leader.sentMessages('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
-    const effects = leader.acceptedBy(2, 0);
+    const effects = leader.receiveAck(2, 0);
     expect(sendEffects(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
@@ -186,8 +189,8 @@ describe('the leader in phase 2', () => {
         .filter((entries) => entries.length > 0)[0];
     };
     expect(nextRetransmission()).toEqual(first?.entries);
-    leader.acceptedBy(3);
-    leader.acceptedBy(3, 0);
+    leader.receiveAck(3);
+    leader.receiveAck(3, 0);
     expect((nextRetransmission() as { index: number }[])[0]?.index).toBe(1);
   });
 });
@@ -196,10 +199,10 @@ describe('a read', () => {
   it("waits until the ballot's first entry is chosen (M8, PI11)", () => {
     const mutant = new PaxosBench({ rules: { mayServeReads: () => true } });
     const countReadyReads = (leader: PaxosBench): number => {
-      leader.lead([accepted(1, 2, 'a')]).confirmPersisted();
+      leader.becomeLeader([acceptedEntry(1, 2, 'a')]).confirmPersisted();
       leader.read(9);
-      leader.acceptedBy(2, 0);
-      leader.acceptedBy(2, 0);
+      leader.receiveAck(2, 0);
+      leader.receiveAck(2, 0);
       return effectsOfType(leader.effects, 'readReady').length;
     };
     expect(countReadyReads(new PaxosBench())).toBe(0);
@@ -211,10 +214,10 @@ describe('a read', () => {
     const leader = new PaxosBench({ members: 5 }).leadAndCommit();
     leader.read(9);
     const countReadyReads = (): number => effectsOfType(leader.effects, 'readReady').length;
-    leader.acceptedBy(2);
-    leader.acceptedBy(2);
+    leader.receiveAck(2);
+    leader.receiveAck(2);
     expect(countReadyReads()).toBe(0);
-    leader.acceptedBy(3);
+    leader.receiveAck(3);
     expect(countReadyReads()).toBe(1);
   });
 
@@ -263,13 +266,13 @@ it('a member behaves the same after each save and load (PI14)', () => {
     (bench) => bench.read(2),
     (bench) => bench.confirmPersisted(),
     (bench) => bench.advanceClock(ELECTION_US),
-    (bench) => bench.promise(2, [accepted(2, 2, 'b')], 3),
+    (bench) => bench.promise(2, [acceptedEntry(2, 2, 'b')], 3),
     (bench) => bench.promise(2),
     (bench) => bench.confirmPersisted(),
     (bench) => bench.confirmPersisted(),
-    (bench) => bench.acceptedBy(2, 2),
+    (bench) => bench.receiveAck(2, 2),
     (bench) => bench.advanceClock(HEARTBEAT_US),
-    (bench) => bench.acceptedBy(3),
+    (bench) => bench.receiveAck(3),
     (bench) => bench.prepare(2, 5, 1, 1),
     (bench) => bench.confirmPersisted(),
   ];

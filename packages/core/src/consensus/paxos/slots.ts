@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, record, sortedMap, varint } from '../codecs.ts';
+import { Archivable, type Archive, record, sortedMap, varint } from '../codecs.ts';
 import { acceptedCodec } from '../entry-codec.ts';
 import type { Accepted, Entry, Mark } from '../replica.ts';
 
@@ -9,13 +9,13 @@ const ENTRY_OVERHEAD_BYTES = 128;
 interface Slot {
   readonly accepted: Accepted;
   /** The write sequence number at which the accepted proposal is durable. */
-  readonly mark: Mark;
+  readonly writeSeq: Mark;
 }
 
-const SLOT = record<Slot>({ accepted: acceptedCodec, mark: varint });
+const slotCodec = record<Slot>({ accepted: acceptedCodec, writeSeq: varint });
 
 /** The proposals that this member has accepted and not compacted yet, by index. There may be gaps. */
-export class Slots extends Archived {
+export class Slots extends Archivable {
   /** Everything up to this index is chosen, applied and compacted. */
   #baseIndex = 0;
   #lastIndex = 0;
@@ -39,11 +39,11 @@ export class Slots extends Archived {
   recover(baseIndex: number, accepted: readonly Accepted[]): void {
     this.#baseIndex = baseIndex;
     this.#lastIndex = baseIndex;
-    for (const each of accepted) if (each.entry.index > baseIndex) this.put(each, 0);
+    for (const proposal of accepted) if (proposal.entry.index > baseIndex) this.put(proposal, 0);
   }
 
   /** Returns the proposal accepted at `index`, or undefined if there is none or it was compacted. */
-  at(index: number): Accepted | undefined {
+  get(index: number): Accepted | undefined {
     return this.#slots.get(index)?.accepted;
   }
 
@@ -51,28 +51,28 @@ export class Slots extends Archived {
     return this.#slotAt(index).accepted.entry;
   }
 
-  markAt(index: number): Mark {
-    return this.#slotAt(index).mark;
+  writeSeqAt(index: number): Mark {
+    return this.#slotAt(index).writeSeq;
   }
 
   #slotAt(index: number): Slot {
     return defined(this.#slots.get(index), 'a proposal was accepted at this index');
   }
 
-  put(accepted: Accepted, mark: Mark): void {
+  put(accepted: Accepted, writeSeq: Mark): void {
     const { index } = accepted.entry;
     assert(index > this.#baseIndex, 'a compacted slot is never overwritten');
-    this.#slots.set(index, { accepted, mark });
+    this.#slots.set(index, { accepted, writeSeq });
     if (index > this.#lastIndex) this.#lastIndex = index;
     if (accepted.ballot > this.#highestBallot) this.#highestBallot = accepted.ballot;
   }
 
   /** Returns what was accepted from `fromIndex` on, within both limits. `nextIndex` is where the next page begins, or 0. */
-  page(fromIndex: number, maxCount: number, maxBytes: number): { accepted: Accepted[]; nextIndex: number } {
+  readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: Accepted[]; nextIndex: number } {
     const accepted: Accepted[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.#lastIndex; index++) {
-      const slot = this.at(index);
+      const slot = this.get(index);
       if (slot === undefined) continue;
       bytes += slot.entry.command.length;
       if (accepted.length === maxCount || (accepted.length > 0 && bytes > maxBytes)) {
@@ -85,7 +85,7 @@ export class Slots extends Archived {
 
   /** Returns everything that was accepted from `fromIndex` on. */
   acceptedFrom(fromIndex: number): Accepted[] {
-    return this.page(fromIndex, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY).accepted;
+    return this.readPage(fromIndex, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY).accepted;
   }
 
   /**
@@ -93,9 +93,9 @@ export class Slots extends Archived {
    * only if the disk lost the log's tail, including the record of the snapshot that had replaced the older entries.
    */
   lastContiguousIndex(index: number, lastIndex: number): number {
-    let through = index;
-    while (through < lastIndex && this.#slots.has(through + 1)) through++;
-    return through;
+    let endIndex = index;
+    while (endIndex < lastIndex && this.#slots.has(endIndex + 1)) endIndex++;
+    return endIndex;
   }
 
   /**
@@ -114,17 +114,17 @@ export class Slots extends Archived {
     return entries;
   }
 
-  compact(through: number): void {
-    for (let index = this.#baseIndex + 1; index <= through; index++) this.#slots.delete(index);
-    this.#baseIndex = Math.max(this.#baseIndex, through);
-    this.#lastIndex = Math.max(this.#lastIndex, through);
+  compact(throughIndex: number): void {
+    for (let index = this.#baseIndex + 1; index <= throughIndex; index++) this.#slots.delete(index);
+    this.#baseIndex = Math.max(this.#baseIndex, throughIndex);
+    this.#lastIndex = Math.max(this.#lastIndex, throughIndex);
   }
 
   /** Returns the lowest compaction index that retains at most `maxBytes` bytes of entries. */
-  indexRetainingBytes(maxBytes: number): number {
+  compactionIndexFor(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.#lastIndex; index > this.#baseIndex; index--) {
-      bytes += (this.at(index)?.entry.command.length ?? 0) + ENTRY_OVERHEAD_BYTES;
+      bytes += (this.get(index)?.entry.command.length ?? 0) + ENTRY_OVERHEAD_BYTES;
       if (bytes > maxBytes) return index;
     }
     return this.#baseIndex;
@@ -134,6 +134,6 @@ export class Slots extends Archived {
     this.#baseIndex = field(varint, this.#baseIndex);
     this.#lastIndex = field(varint, this.#lastIndex);
     this.#highestBallot = field(varint, this.#highestBallot);
-    this.#slots = field(sortedMap(SLOT), this.#slots);
+    this.#slots = field(sortedMap(slotCodec), this.#slots);
   }
 }

@@ -3,12 +3,12 @@
  * checkpoint.
  */
 
-import { type Archive, Archived, map, varint } from '../codecs.ts';
+import { Archivable, type Archive, map, varint } from '../codecs.ts';
 import { proofCodec, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Checkpoint } from './message.ts';
 
-export class Checkpoints extends Archived {
+export class Checkpoints extends Archivable {
   readonly #context: Context;
   readonly #interval: number;
   #proof: readonly Checkpoint[] = [];
@@ -22,7 +22,7 @@ export class Checkpoints extends Archived {
   }
 
   /** The low watermark h. */
-  get stable(): number {
+  get stableSequence(): number {
     return this.#proof[0]?.sequence ?? 0;
   }
 
@@ -49,14 +49,15 @@ export class Checkpoints extends Archived {
 
   /** Counts another member's checkpoint message. Returns whether it made a checkpoint stable. */
   onVote(vote: Checkpoint): boolean {
-    const { rules, window, proofs } = this.#context;
-    if (!this.isDue(vote.sequence) || !rules.isWithin(vote.sequence, this.stable, window)) return false;
-    return proofs.isSigned(vote) && this.#countVote(vote);
+    const { rules, windowSize, proofs } = this.#context;
+    if (!this.isDue(vote.sequence) || !rules.isWithin(vote.sequence, this.stableSequence, windowSize)) return false;
+    return proofs.hasValidSignature(vote) && this.#countVote(vote);
   }
 
   /** Returns whether the proof advanced the stable checkpoint. */
   onProof(proof: readonly Checkpoint[]): boolean {
-    if ((proof[0]?.sequence ?? 0) <= this.stable || !this.#context.proofs.isStable(proof)) return false;
+    if ((proof[0]?.sequence ?? 0) <= this.stableSequence || !this.#context.proofs.isCheckpointProof(proof))
+      return false;
     this.#makeStable(proof);
     return true;
   }
@@ -76,14 +77,14 @@ export class Checkpoints extends Archived {
     votes.set(vote.member, vote);
     const matching = [...votes.values()].filter(({ digest }) => digest === vote.digest);
     const { proofs, rules } = this.#context;
-    if (matching.length < rules.stableQuorum(proofs.quorum, proofs.faults)) return false;
+    if (matching.length < rules.stableQuorum(proofs.quorum, proofs.maxFaults)) return false;
     this.#makeStable(matching);
     return true;
   }
 
   #makeStable(proof: readonly Checkpoint[]): void {
     this.#proof = proof;
-    for (const sequence of this.#votes.keys()) if (sequence <= this.stable) this.#votes.delete(sequence);
+    for (const sequence of this.#votes.keys()) if (sequence <= this.stableSequence) this.#votes.delete(sequence);
   }
 
   archive(field: Archive): void {

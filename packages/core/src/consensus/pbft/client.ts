@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
-import { type Archive, Archived, map, orNull, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, map, orNull, varint, varintOr } from '../codecs.ts';
 import { bytesToSign, signedCodec } from './codec.ts';
 import type { Signer } from './contract.ts';
 import type { Reply, Request } from './message.ts';
@@ -17,11 +17,11 @@ export interface PbftClientOptions {
   readonly client: number;
   readonly members: readonly number[];
   /** Signs this client's requests and verifies the members' replies. */
-  readonly seals: Signer;
+  readonly signer: Signer;
   /** Must be above every timestamp that this client has used, including before a restart. */
   readonly firstTimestamp: number;
   /** Timeout after which the client retransmits its request to all members, with exponential backoff. */
-  readonly retryUs: number;
+  readonly retryTimeoutUs: number;
   readonly rules?: PbftRules;
   readonly send: (to: number, request: Request) => void;
   readonly onResult: (result: Uint8Array, timestamp: number) => void;
@@ -29,7 +29,7 @@ export interface PbftClientOptions {
 
 const MAX_BACKOFF_DOUBLINGS = 4;
 
-export class PbftClient extends Archived {
+export class PbftClient extends Archivable {
   readonly #options: PbftClientOptions;
   readonly #replyQuorum: number;
   #timestamp: number;
@@ -59,7 +59,7 @@ export class PbftClient extends Archived {
 
   submit(nowUs: number, operation: Uint8Array): void {
     assert(this.isIdle, 'a client has at most one request in flight');
-    const { client, seals: signer, members, send } = this.#options;
+    const { client, signer, members, send } = this.#options;
     this.#timestamp++;
     const unsigned = { type: 'request', client, timestamp: this.#timestamp, operation } as const;
     this.#request = { ...unsigned, signature: signer.sign(bytesToSign(unsigned)) };
@@ -70,7 +70,7 @@ export class PbftClient extends Archived {
   }
 
   onReply(reply: Reply): void {
-    const { client, members, seals: signer, onResult } = this.#options;
+    const { client, members, signer, onResult } = this.#options;
     const isExpected = this.#request !== null && reply.client === client && reply.timestamp === this.#timestamp;
     if (!isExpected || !members.includes(reply.member)) return;
     if (!signer.verify(reply.member, bytesToSign(reply), reply.signature)) return;
@@ -100,7 +100,7 @@ export class PbftClient extends Archived {
   }
 
   #scheduleRetransmit(nowUs: number): void {
-    this.#retryAtUs = nowUs + this.#options.retryUs * 2 ** Math.min(this.#attempts++, MAX_BACKOFF_DOUBLINGS);
+    this.#retryAtUs = nowUs + this.#options.retryTimeoutUs * 2 ** Math.min(this.#attempts++, MAX_BACKOFF_DOUBLINGS);
   }
 
   archive(field: Archive): void {

@@ -36,25 +36,25 @@ export const BATCH_MAX = 1_024;
 export const OPERATION_BYTES_MAX = 2.75 * 1_024 * 1_024;
 const DIGEST_MAX = 64;
 const SIGNATURE_BYTES_MAX = 128;
-export const MISSING_MAX = 16;
+export const MISSING_DIGESTS_MAX = 16;
 
-type Signed = Statement | Request;
+type SignedMessage = Statement | Request;
 
 export const digestCodec = bounded(string, DIGEST_MAX);
 const signature = bounded(bytes, SIGNATURE_BYTES_MAX);
-const content = bounded(bytes, OPERATION_BYTES_MAX);
-const vote = { member: varint, view: varint, sequence: varint, digest: digestCodec };
+const payloadCodec = bounded(bytes, OPERATION_BYTES_MAX);
+const voteFields = { member: varint, view: varint, sequence: varint, digest: digestCodec };
 
 /**
  * Returns the codec of one signed message type. It resolves lazily, because it and the tables below refer to each
  * other.
  */
-export function signedCodec<Type extends Signed['type']>(type: Type): Codec<OfType<Signed, Type>> {
-  let codec: Codec<OfType<Signed, Type>> | null = null;
+export function signedCodec<Type extends SignedMessage['type']>(type: Type): Codec<OfType<SignedMessage, Type>> {
+  let codec: Codec<OfType<SignedMessage, Type>> | null = null;
   return {
     encode: (writer, message) => pbftCodec.encode(writer, message),
     decode: (reader) => {
-      codec ??= pbftCodec.forType(type) as Codec<unknown> as Codec<OfType<Signed, Type>>;
+      codec ??= pbftCodec.forType(type) as Codec<unknown> as Codec<OfType<SignedMessage, Type>>;
       return codec.decode(reader);
     },
   };
@@ -68,11 +68,11 @@ export const certificateCodec = record<Certificate>({
   prepares: list(signedCodec('prepare'), MEMBERS_MAX),
 });
 
-const UNSIGNED: MessageFields<Unsigned<Signed>> = {
-  request: { client: varint, timestamp: varint, operation: content },
-  prePrepare: vote,
-  prepare: vote,
-  commit: vote,
+const UNSIGNED_FIELDS: MessageFields<Unsigned<SignedMessage>> = {
+  request: { client: varint, timestamp: varint, operation: payloadCodec },
+  prePrepare: voteFields,
+  prepare: voteFields,
+  commit: voteFields,
   checkpoint: { member: varint, sequence: varint, digest: digestCodec },
   viewChange: {
     member: varint,
@@ -87,19 +87,25 @@ const UNSIGNED: MessageFields<Unsigned<Signed>> = {
     viewChanges: list(signedCodec('viewChange'), MEMBERS_MAX),
     prePrepares: list(signedCodec('prePrepare'), WINDOW_MAX),
   },
-  reply: { member: varint, view: varint, client: varint, timestamp: varint, result: content },
+  reply: { member: varint, view: varint, client: varint, timestamp: varint, result: payloadCodec },
   suspicion: { member: varint, view: varint, executed: varint },
 };
-const unsignedCodec = messages(PBFT_MESSAGE_TYPES, UNSIGNED);
-const signedFields = Object.entries(UNSIGNED).map(([type, fields]) => [type, { ...fields, signature }]);
+const unsignedCodec = messages(PBFT_MESSAGE_TYPES, UNSIGNED_FIELDS);
+const signedFields = Object.entries(UNSIGNED_FIELDS).map(([type, fields]) => [type, { ...fields, signature }]);
 
 export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage | Reply>(PBFT_MESSAGE_TYPES, {
-  ...(Object.fromEntries(signedFields) as MessageFields<Signed>),
+  ...(Object.fromEntries(signedFields) as MessageFields<SignedMessage>),
   proposal: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
   committed: { commits: list(signedCodec('commit'), MEMBERS_MAX), batch: batchCodec },
   stable: { proof: proofCodec },
   content: { bytes },
-  status: { view: varint, active: bool, executed: varint, stable: varint, missing: list(digestCodec, MISSING_MAX) },
+  status: {
+    view: varint,
+    active: bool,
+    executed: varint,
+    stable: varint,
+    missing: list(digestCodec, MISSING_DIGESTS_MAX),
+  },
   suspected: { proof: suspicionsCodec },
 });
 
@@ -107,7 +113,7 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
  * Returns the bytes to sign: the message without its signature. They start with the type tag, so that a signature for
  * one message type is never valid for another.
  */
-export function bytesToSign(signed: Unsigned<Signed>): Uint8Array {
+export function bytesToSign(signed: Unsigned<SignedMessage>): Uint8Array {
   return encodeShortLived((writer) => unsignedCodec.encode(writer, signed));
 }
 

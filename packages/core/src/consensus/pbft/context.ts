@@ -9,7 +9,7 @@ export interface Context {
   readonly member: number;
   readonly proofs: Proofs;
   readonly rules: PbftRules;
-  readonly window: number;
+  readonly windowSize: number;
   readonly nowUs: () => number;
   readonly persist: (record: PbftRecord) => Mark;
   readonly broadcast: (message: PbftMessage) => void;

@@ -29,7 +29,7 @@ export interface Service {
 }
 
 /** An executed request and its result. */
-export interface Executed {
+export interface ExecutedRequest {
   readonly client: number;
   readonly timestamp: number;
   readonly result: Uint8Array;
@@ -59,7 +59,7 @@ export type PbftEffect =
       readonly type: 'executed';
       readonly sequence: number;
       readonly digest: string;
-      readonly requests: readonly Executed[];
+      readonly requests: readonly ExecutedRequest[];
     };
 
 export interface PbftOutbox {

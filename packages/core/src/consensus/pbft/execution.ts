@@ -1,16 +1,16 @@
 /** The timestamp and result of a client's last executed request (§4.1). */
 import { ByteReader, type ByteWriter, encodeToBytes } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
-import type { Executed, Service, Signer } from './contract.ts';
+import type { ExecutedRequest, Service, Signer } from './contract.ts';
 import type { Request } from './message.ts';
 import type { PbftRules } from './rules.ts';
 import { Snapshot } from './snapshot.ts';
 
-export type LastReply = Omit<Executed, 'client'>;
+export type LastReply = Omit<ExecutedRequest, 'client'>;
 
-const LAST_REPLIES = sortedMap(record<LastReply>({ timestamp: varint, result: bytes }));
+const lastRepliesCodec = sortedMap(record<LastReply>({ timestamp: varint, result: bytes }));
 
-const SNAPSHOTS = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ sequence: varint, state: bytes }));
+const snapshotsCodec = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ sequence: varint, state: bytes }));
 
 export interface ExecutionOptions {
   readonly service: Service;
@@ -31,7 +31,7 @@ export class Execution {
 
   constructor(options: ExecutionOptions) {
     this.#options = options;
-    this.#snapshots = [this.#snapshot()];
+    this.#snapshots = [this.#buildSnapshot()];
   }
 
   get sequence(): number {
@@ -47,9 +47,9 @@ export class Execution {
   }
 
   /** Executes the next batch. Returns the requests that were not duplicates. */
-  execute(batch: readonly Request[]): Executed[] {
+  execute(batch: readonly Request[]): ExecutedRequest[] {
     const { rules, service } = this.#options;
-    const executed: Executed[] = [];
+    const executed: ExecutedRequest[] = [];
     this.#sequence++;
     for (const { client, timestamp, operation } of batch) {
       if (!rules.isNew(timestamp, this.#lastReplies.get(client)?.timestamp ?? 0)) continue;
@@ -61,22 +61,22 @@ export class Execution {
   }
 
   takeSnapshot(): Snapshot {
-    const snapshot = this.#snapshot();
+    const snapshot = this.#buildSnapshot();
     this.#snapshots.push(snapshot);
     return snapshot;
   }
 
   /** Drops the snapshots older than the stable checkpoint, but always keeps the newest snapshot. */
-  dropSnapshotsBefore(stable: number): void {
+  dropSnapshotsBefore(stableSequence: number): void {
     this.#snapshots = this.#snapshots.filter(
-      ({ sequence }) => sequence >= stable || sequence === this.#newestSnapshotSequence(),
+      ({ sequence }) => sequence >= stableSequence || sequence === this.#newestSnapshotSequence(),
     );
   }
 
   install(sequence: number, state: Uint8Array): void {
     const reader = new ByteReader(state);
     this.#sequence = sequence;
-    this.#lastReplies = LAST_REPLIES.decode(reader);
+    this.#lastReplies = lastRepliesCodec.decode(reader);
     this.#options.service.install(reader.bytes());
     this.#snapshots = [this.#toSnapshot(sequence, state)];
   }
@@ -92,19 +92,19 @@ export class Execution {
   save(writer: ByteWriter): void {
     writer.varint(this.#sequence);
     writer.bytes(this.encodeState());
-    SNAPSHOTS.encode(writer, this.#snapshots);
+    snapshotsCodec.encode(writer, this.#snapshots);
   }
 
   load(reader: ByteReader): void {
     this.install(reader.varint(), reader.bytes());
-    this.#snapshots = SNAPSHOTS.decode(reader).map(({ sequence, state }) => this.#toSnapshot(sequence, state));
+    this.#snapshots = snapshotsCodec.decode(reader).map(({ sequence, state }) => this.#toSnapshot(sequence, state));
   }
 
   #newestSnapshotSequence(): number {
     return this.#snapshots.at(-1)?.sequence ?? 0;
   }
 
-  #snapshot(): Snapshot {
+  #buildSnapshot(): Snapshot {
     return this.#toSnapshot(this.#sequence, this.encodeState());
   }
 
@@ -114,7 +114,7 @@ export class Execution {
 
   encodeState(): Uint8Array {
     return encodeToBytes((writer) => {
-      LAST_REPLIES.encode(writer, this.#options.rules.keepsReplies() ? this.#lastReplies : new Map());
+      lastRepliesCodec.encode(writer, this.#options.rules.keepsReplies() ? this.#lastReplies : new Map());
       writer.bytes(this.#options.service.snapshot());
     });
   }

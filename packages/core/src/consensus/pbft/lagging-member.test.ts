@@ -27,8 +27,8 @@ describe('a member that has fallen behind', () => {
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [4]);
     cluster.crash(4);
     cluster.run(1_000 * MS);
-    const paused = cluster.members.get(4);
-    if (paused !== undefined) paused.alive = true;
+    const pausedMember = cluster.members.get(4);
+    if (pausedMember !== undefined) pausedMember.isAlive = true;
     cluster.shouldDrop = () => false;
     cluster.run(1_000 * MS);
     expect(cluster.status(4)).toMatchObject({ view: 0, active: true, executed: 1 });

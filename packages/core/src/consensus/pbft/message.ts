@@ -14,13 +14,13 @@ export interface Request {
   readonly signature: Uint8Array;
 }
 
-interface Signed {
+interface SignedByMember {
   readonly member: number;
   readonly signature: Uint8Array;
 }
 
 /** ⟨PRE-PREPARE, v, n, d⟩, ⟨PREPARE, v, n, d, i⟩, ⟨COMMIT, v, n, d, i⟩ (§4.2). */
-export interface Vote extends Signed {
+export interface Vote extends SignedByMember {
   readonly type: 'prePrepare' | 'prepare' | 'commit';
   readonly view: number;
   readonly sequence: number;
@@ -29,7 +29,7 @@ export interface Vote extends Signed {
 }
 
 /** ⟨CHECKPOINT, n, d, i⟩ (§4.3). */
-export interface Checkpoint extends Signed {
+export interface Checkpoint extends SignedByMember {
   readonly type: 'checkpoint';
   readonly sequence: number;
   /** Digest of the state (see snapshot.ts). */
@@ -43,7 +43,7 @@ export interface Certificate {
 }
 
 /** ⟨VIEW-CHANGE, v + 1, n, C, P, i⟩ (§4.4). */
-export interface ViewChange extends Signed {
+export interface ViewChange extends SignedByMember {
   readonly type: 'viewChange';
   /** The next view. */
   readonly view: number;
@@ -56,7 +56,7 @@ export interface ViewChange extends Signed {
 }
 
 /** ⟨NEW-VIEW, v + 1, V, O⟩ (§4.4). */
-export interface NewView extends Signed {
+export interface NewView extends SignedByMember {
   readonly type: 'newView';
   readonly view: number;
   readonly viewChanges: readonly ViewChange[];
@@ -64,7 +64,7 @@ export interface NewView extends Signed {
 }
 
 /** ⟨REPLY, v, t, c, i, r⟩ (§4.1). */
-export interface Reply extends Signed {
+export interface Reply extends SignedByMember {
   readonly type: 'reply';
   readonly view: number;
   readonly client: number;
@@ -76,7 +76,7 @@ export interface Reply extends Signed {
  * Reports that the sender's connection to the primary has closed, and that the primary has been silent ever since. This
  * message is not in the paper.
  */
-export interface Suspicion extends Signed {
+export interface Suspicion extends SignedByMember {
   readonly type: 'suspicion';
   readonly view: number;
   /** The last sequence number that the member has executed. A quorum of suspicions must agree on it. */

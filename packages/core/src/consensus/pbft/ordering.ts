@@ -3,9 +3,9 @@
  *
  *   proposed ── the batch has arrived ──► accepted ── a quorum agrees ──► prepared ── a quorum commits ──► committed
  */
-import { type Archive, Archived, bool, list, map, orNull, record, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, bool, list, map, orNull, record, varint, varintOr } from '../codecs.ts';
 import type { Mark } from '../replica.ts';
-import { MISSING_MAX, signedCodec } from './codec.ts';
+import { MISSING_DIGESTS_MAX, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, PbftMessage, Request, Vote } from './message.ts';
 import { BATCH_BYTES_MAX } from './pending-requests.ts';
@@ -30,13 +30,13 @@ interface Slot {
 
 /** One of this member's commit votes, with the write sequence number of the prepared certificate that it depends on. */
 interface OwnCommit {
-  readonly mark: Mark;
+  readonly writeSeq: Mark;
   readonly commit: Vote;
 }
 
 type SavedSlot = Omit<Slot, 'prepared' | 'batches'>;
 
-const SAVED_SLOT = record<SavedSlot>({
+const savedSlotCodec = record<SavedSlot>({
   proposed: orNull(signedCodec('prePrepare')),
   accepted: bool,
   prepares: map(varint, signedCodec('prepare')),
@@ -44,14 +44,14 @@ const SAVED_SLOT = record<SavedSlot>({
   committed: orNull(list(signedCodec('commit'))),
 });
 
-const OWN_COMMIT = record<OwnCommit>({ mark: varint, commit: signedCodec('commit') });
+const ownCommitCodec = record<OwnCommit>({ writeSeq: varint, commit: signedCodec('commit') });
 
-export class Ordering extends Archived {
+export class Ordering extends Archivable {
   readonly #context: Context;
   readonly #onAccepted: (batch: readonly Request[]) => void;
   #slots = new Map<number, Slot>();
   /** This member's commits that do not count yet, because their certificates are not durable. */
-  #undurableCommits: OwnCommit[] = [];
+  #unsyncedCommits: OwnCommit[] = [];
   /** The current view, or null while this member waits for a new one. */
   #view: number | null = 0;
   #lowWatermark = 0;
@@ -76,7 +76,7 @@ export class Ordering extends Archived {
 
   // ── as the primary ────────────────────────────────────────────────────────────────────────────────────────
 
-  get hasRoom(): boolean {
+  get isWindowOpen(): boolean {
     return this.#isInWindow(this.#nextSequence);
   }
 
@@ -110,14 +110,15 @@ export class Ordering extends Archived {
     // checking signatures is slow.
     if (vote.type === 'commit' && slot?.committed?.length) return;
     const previousVote = (vote.type === 'prepare' ? slot?.prepares : slot?.commits)?.get(vote.member);
-    if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.isSigned(vote)) return;
+    if ((previousVote !== undefined && previousVote.view >= vote.view) || !this.#context.proofs.hasValidSignature(vote))
+      return;
     this.#countVote(this.#getOrCreateSlot(vote.sequence), vote);
   }
 
   /** Counts this member's commits whose certificates are durable by now. */
   onPersisted(mark: Mark): void {
-    const durable = this.#undurableCommits.filter((own) => own.mark <= mark);
-    this.#undurableCommits = this.#undurableCommits.filter((own) => own.mark > mark);
+    const durable = this.#unsyncedCommits.filter((own) => own.writeSeq <= mark);
+    this.#unsyncedCommits = this.#unsyncedCommits.filter((own) => own.writeSeq > mark);
     for (const { commit } of durable) {
       const slot = this.#slots.get(commit.sequence);
       if (slot !== undefined) this.#countVote(slot, commit);
@@ -126,11 +127,11 @@ export class Ordering extends Archived {
 
   /** Handles a proof that a batch committed, in any view. */
   onCommitted(commits: readonly Vote[], batch: readonly Request[]): void {
-    const { proofs, window } = this.#context;
+    const { proofs, windowSize } = this.#context;
     const [{ sequence, digest } = { sequence: 0, digest: '' }] = commits;
     const slot = this.#slots.get(sequence);
-    if (sequence === 0 || sequence > this.#lowWatermark + window || slot?.committed?.length) return;
-    if (proofs.digestBatch(batch) !== digest || !proofs.isCommitted(commits)) return;
+    if (sequence === 0 || sequence > this.#lowWatermark + windowSize || slot?.committed?.length) return;
+    if (proofs.digestBatch(batch) !== digest || !proofs.isCommitProof(commits)) return;
     const committedSlot = this.#getOrCreateSlot(sequence);
     committedSlot.committed = commits;
     committedSlot.batches.set(digest, batch);
@@ -151,7 +152,7 @@ export class Ordering extends Archived {
     const digests: string[] = [];
     for (const slot of this.#slots.values()) {
       const digest = this.#missingDigest(slot);
-      if (digest !== null && digests.length < MISSING_MAX) digests.push(digest);
+      if (digest !== null && digests.length < MISSING_DIGESTS_MAX) digests.push(digest);
     }
     return digests;
   }
@@ -166,7 +167,7 @@ export class Ordering extends Archived {
   }
 
   /** Returns the batch that committed at this sequence number, or null if none did or it has not arrived. */
-  committedAt(sequence: number): { readonly digest: string; readonly batch: readonly Request[] } | null {
+  getCommittedBatch(sequence: number): { readonly digest: string; readonly batch: readonly Request[] } | null {
     const slot = this.#slots.get(sequence);
     const digest = slot?.committed?.[0]?.digest;
     if (slot === undefined || digest === undefined) return null;
@@ -175,10 +176,10 @@ export class Ordering extends Archived {
   }
 
   /** Returns the messages to retransmit to a member that has not executed this sequence number. */
-  messagesFor(sequence: number): PbftMessage[] {
+  messagesToRetransmit(sequence: number): PbftMessage[] {
     const slot = this.#slots.get(sequence);
     if (slot === undefined) return [];
-    const committedBatch = this.committedAt(sequence);
+    const committedBatch = this.getCommittedBatch(sequence);
     if (committedBatch !== null && slot.committed !== null)
       return [{ type: 'committed', commits: slot.committed, batch: committedBatch.batch }];
     const { member } = this.#context;
@@ -308,9 +309,9 @@ export class Ordering extends Archived {
     this.#view = field(varintOr(null), this.#view);
     this.#lowWatermark = field(varint, this.#lowWatermark);
     this.#nextSequence = field(varint, this.#nextSequence);
-    this.#undurableCommits = field(list(OWN_COMMIT), this.#undurableCommits);
+    this.#unsyncedCommits = field(list(ownCommitCodec), this.#unsyncedCommits);
     const existing = this.#slots;
-    const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), existing);
+    const saved = field<Map<number, SavedSlot>>(map(varint, savedSlotCodec), existing);
     if (saved === existing) return;
     // The image (snapshot) record has already restored the certificates and batches.
     this.#slots = new Map();
@@ -360,14 +361,14 @@ export class Ordering extends Archived {
     const certificate = proofs.buildPreparedCertificate(proposed, [...slot.prepares.values()]);
     if (certificate === null) return;
     slot.prepared = certificate;
-    const mark = persist({ type: 'prepared', certificate });
-    this.#undurableCommits.push({ mark, commit: this.#broadcastVote('commit', proposed) });
+    const writeSeq = persist({ type: 'prepared', certificate });
+    this.#unsyncedCommits.push({ writeSeq, commit: this.#broadcastVote('commit', proposed) });
   }
 
   #isValidProposal(prePrepare: Vote, batch: readonly Request[]): boolean {
     const { proofs } = this.#context;
     if (batch.reduce((bytes, { operation }) => bytes + operation.length, 0) > BATCH_BYTES_MAX) return false;
-    const isAuthentic = proofs.digestBatch(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
+    const isAuthentic = proofs.digestBatch(batch) === prePrepare.digest && proofs.hasValidSignature(prePrepare);
     return isAuthentic && batch.every((request) => proofs.isSignedByClient(request));
   }
 
@@ -383,8 +384,8 @@ export class Ordering extends Archived {
   }
 
   #isInWindow(sequence: number): boolean {
-    const { rules, window } = this.#context;
-    return rules.isWithin(sequence, this.#lowWatermark, window);
+    const { rules, windowSize } = this.#context;
+    return rules.isWithin(sequence, this.#lowWatermark, windowSize);
   }
 
   #getOrCreateSlot(sequence: number): Slot {

@@ -6,10 +6,10 @@
 
 import { assert, unreachable } from '../../base/assert.ts';
 import { ByteReader } from '../../base/bytes.ts';
-import { type Archive, Archived, archivePart, bool, map, orNull, part, varint } from '../codecs.ts';
+import { Archivable, type Archive, archiveObject, bool, map, objectCodec, orNull, varint } from '../codecs.ts';
 import type { Mark } from '../replica.ts';
 import { Checkpoints } from './checkpoints.ts';
-import { batchCodec, encodeBatch, MISSING_MAX } from './codec.ts';
+import { batchCodec, encodeBatch, MISSING_DIGESTS_MAX } from './codec.ts';
 import type { Context } from './context.ts';
 import type { PbftEvent, PbftOutbox, PbftStatus } from './contract.ts';
 import { Execution } from './execution.ts';
@@ -28,10 +28,10 @@ import { Ordering } from './ordering.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { Proofs } from './proofs.ts';
 import { type Image, type PbftRecord, recordCodec } from './record.ts';
-import { Reports } from './reports.ts';
+import { StatusReports } from './reports.ts';
 import { PBFT_RULES, type PbftRules } from './rules.ts';
 import { SlowPrimaryDetector } from './slow-primary-detector.ts';
-import { Transfer } from './snapshot.ts';
+import { StateTransfer } from './snapshot.ts';
 import { Suspicions } from './suspicions.ts';
 import { Views } from './views.ts';
 
@@ -43,13 +43,13 @@ const MAX_RETRANSMITTED_SEQUENCES = 16;
  */
 const RECORDS_PER_SEQUENCE = 8;
 
-export class Pbft extends Archived {
+export class Pbft extends Archivable {
   readonly #options: PbftOptions;
   readonly #timing: PbftTiming;
   readonly #limits: PbftLimits;
   readonly #rules: PbftRules;
   readonly #outbox: PbftOutbox;
-  readonly #others: readonly number[];
+  readonly #peers: readonly number[];
   readonly #proofs: Proofs;
   readonly #execution: Execution;
   readonly #checkpoints: Checkpoints;
@@ -57,12 +57,12 @@ export class Pbft extends Archived {
   readonly #views: Views;
   readonly #pending = new PendingRequests();
   readonly #slowPrimary: SlowPrimaryDetector;
-  readonly #reports: Reports;
+  readonly #reports: StatusReports;
   readonly #suspicions: Suspicions;
   #nowUs = 0;
-  #started = false;
-  #lastMark: Mark = 0;
-  readonly #recordsMax: number;
+  #isStarted = false;
+  #lastWriteSeq: Mark = 0;
+  readonly #maxLogRecords: number;
   #recordsSinceImage = 0;
   #nextStatusAtUs = 0;
   /** When this member last executed a request. */
@@ -71,7 +71,7 @@ export class Pbft extends Archived {
   #statusRepliedAtUs = new Map<number, number>();
   /** Index of the member that was last asked for missing data. */
   #lastSourceIndex = 0;
-  #transfer: Transfer | null = null;
+  #transfer: StateTransfer | null = null;
   #transferCount = 0;
 
   constructor(options: PbftOptions, outbox: PbftOutbox) {
@@ -86,14 +86,14 @@ export class Pbft extends Archived {
     this.#limits = { ...DEFAULT_PBFT_LIMITS, ...options.limits };
     this.#rules = rules;
     this.#outbox = outbox;
-    this.#recordsMax = RECORDS_PER_SEQUENCE * window;
-    this.#others = members.filter((other) => other !== member);
-    this.#proofs = new Proofs({ member, members, signer, window, rules });
+    this.#maxLogRecords = RECORDS_PER_SEQUENCE * window;
+    this.#peers = members.filter((other) => other !== member);
+    this.#proofs = new Proofs({ member, members, signer, windowSize: window, rules });
     const context: Context = {
       member,
       proofs: this.#proofs,
       rules,
-      window,
+      windowSize: window,
       nowUs: () => this.#nowUs,
       persist: (record) => this.#persist(record),
       broadcast: (message) => this.#broadcast(message),
@@ -102,7 +102,7 @@ export class Pbft extends Archived {
     this.#checkpoints = new Checkpoints(context, checkpointEvery);
     this.#ordering = new Ordering(context, (batch) => this.#onAccepted(batch));
     this.#slowPrimary = new SlowPrimaryDetector(rules);
-    this.#reports = new Reports(this.#proofs);
+    this.#reports = new StatusReports(this.#proofs);
     this.#suspicions = new Suspicions(context, this.#timing.statusUs);
     this.#views = new Views(context, this.#viewsHooks(), this.#timing);
   }
@@ -110,8 +110,8 @@ export class Pbft extends Archived {
   #viewsHooks(): ConstructorParameters<typeof Views>[1] {
     return {
       viewChangeContents: () => {
-        const { stable, proof } = this.#checkpoints;
-        return { stable, proof, prepared: this.#ordering.certificates() };
+        const { stableSequence, proof } = this.#checkpoints;
+        return { stable: stableSequence, proof, prepared: this.#ordering.certificates() };
       },
       onViewLeft: () => {
         this.#ordering.leaveView();
@@ -125,7 +125,7 @@ export class Pbft extends Archived {
 
   step(nowUs: number, event: PbftEvent): void {
     assert(nowUs >= this.#nowUs, 'time never goes back');
-    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
+    assert(this.#isStarted !== (event.type === 'start'), 'start is the first event, and occurs only once');
     this.#nowUs = nowUs;
     switch (event.type) {
       case 'start':
@@ -145,7 +145,7 @@ export class Pbft extends Archived {
       case 'flush':
         this.#propose();
         // Compact the log here too. Otherwise repeated view changes without a checkpoint would grow it without bound.
-        if (this.#recordsSinceImage > this.#recordsMax) this.#persist(this.#buildImage());
+        if (this.#recordsSinceImage > this.#maxLogRecords) this.#persist(this.#buildImage());
         return;
       default:
         return unreachable(event);
@@ -153,7 +153,7 @@ export class Pbft extends Archived {
   }
 
   deadlineUs(): number {
-    if (!this.#started) return Number.POSITIVE_INFINITY;
+    if (!this.#isStarted) return Number.POSITIVE_INFINITY;
     return Math.min(
       this.#nextStatusAtUs,
       this.#viewChangeDeadlineUs(),
@@ -171,7 +171,7 @@ export class Pbft extends Archived {
       primary: this.#proofs.getPrimary(view),
       followed: activeView === null ? 0 : this.#proofs.getPrimary(activeView),
       executed: this.#execution.sequence,
-      stable: this.#checkpoints.stable,
+      stable: this.#checkpoints.stableSequence,
       highest: this.#ordering.highestSequence,
       waiting: this.#pending.count,
       transfers: this.#transferCount,
@@ -198,10 +198,10 @@ export class Pbft extends Archived {
         if ((message.commits[0]?.sequence ?? 0) <= this.#execution.sequence) return;
         return this.#ordering.onCommitted(message.commits, message.batch);
       case 'checkpoint':
-        if (this.#checkpoints.onVote(message)) this.#onStable();
+        if (this.#checkpoints.onVote(message)) this.#onStableCheckpoint();
         return;
       case 'stable':
-        if (this.#checkpoints.onProof(message.proof)) this.#onStable();
+        if (this.#checkpoints.onProof(message.proof)) this.#onStableCheckpoint();
         return;
       case 'viewChange':
         return this.#views.onViewChange(message);
@@ -214,7 +214,7 @@ export class Pbft extends Archived {
       case 'suspicion':
         return this.#onSuspicion(message);
       case 'suspected':
-        return this.#onSuspected(message.proof);
+        return this.#onSuspicionQuorum(message.proof);
       default:
         return unreachable(message);
     }
@@ -248,11 +248,8 @@ export class Pbft extends Archived {
 
   #propose(): void {
     const { batch: batchMax, underway } = this.#limits;
-    while (
-      this.#isPrimary() &&
-      this.#ordering.hasRoom &&
-      this.#ordering.nextSequence - this.#execution.sequence <= underway
-    ) {
+    const hasCapacity = () => this.#ordering.nextSequence - this.#execution.sequence <= underway;
+    while (this.#isPrimary() && this.#ordering.isWindowOpen && hasCapacity()) {
       const batch = this.#pending.takeBatch(this.#views.view, batchMax);
       if (batch.length === 0) return;
       this.#ordering.propose(this.#views.view, batch);
@@ -262,7 +259,7 @@ export class Pbft extends Archived {
   #execute(): void {
     for (;;) {
       const sequence = this.#execution.sequence + 1;
-      const committed = this.#ordering.committedAt(sequence);
+      const committed = this.#ordering.getCommittedBatch(sequence);
       if (committed === null) return;
       const requests = this.#execution.execute(committed.batch);
       this.#outbox.put({ type: 'executed', sequence, digest: committed.digest, requests });
@@ -279,7 +276,7 @@ export class Pbft extends Archived {
     for (const client of this.#pending.clients()) {
       const executedRequest = this.#pending.removeExecuted(client, this.#execution.lastReply(client)?.timestamp ?? 0);
       if (executedRequest === null) continue;
-      waitedUs = Math.max(waitedUs, this.#nowUs - executedRequest.sinceUs);
+      waitedUs = Math.max(waitedUs, this.#nowUs - executedRequest.waitingSinceUs);
       if (executedRequest.proposedInView === view && !this.#isPrimary())
         this.#slowPrimary.onExecuted(this.#nowUs, executedRequest, timeoutUs);
     }
@@ -292,7 +289,7 @@ export class Pbft extends Archived {
     const { member } = this.#options;
     const { view } = this.#views;
     const reply = this.#proofs.sign<Reply>({ type: 'reply', member, view, client, timestamp, result });
-    this.#outbox.put({ type: 'reply', reply, after: this.#lastMark });
+    this.#outbox.put({ type: 'reply', reply, after: this.#lastWriteSeq });
   }
 
   // ── checkpoints and the transfer of state (§4.3) ──────────────────────────────────────────────────────────
@@ -304,32 +301,32 @@ export class Pbft extends Archived {
   #checkpoint(): void {
     const { sequence, digest } = this.#execution.takeSnapshot();
     this.#persist(this.#buildImage());
-    if (this.#checkpoints.announce(sequence, digest)) this.#onStable();
+    if (this.#checkpoints.announce(sequence, digest)) this.#onStableCheckpoint();
   }
 
-  #onStable(): void {
-    const { stable, digest, proof } = this.#checkpoints;
+  #onStableCheckpoint(): void {
+    const { stableSequence, digest, proof } = this.#checkpoints;
     this.#persist({ type: 'stable', proof });
-    const ownSnapshot = this.#execution.snapshots.find(({ sequence }) => sequence === stable);
+    const ownSnapshot = this.#execution.snapshots.find(({ sequence }) => sequence === stableSequence);
     assert(ownSnapshot === undefined || ownSnapshot.digest === digest, 'a correct member has the state of the quorum');
-    this.#ordering.raiseLowWatermark(stable, this.#execution.sequence);
-    this.#execution.dropSnapshotsBefore(stable);
+    this.#ordering.raiseLowWatermark(stableSequence, this.#execution.sequence);
+    this.#execution.dropSnapshotsBefore(stableSequence);
   }
 
   /** Whether this member is behind a stable checkpoint. The others may have deleted the batches in between. */
-  #isBehind(): boolean {
-    return this.#checkpoints.stable > this.#execution.sequence && this.#rules.transfersState();
+  #needsStateTransfer(): boolean {
+    return this.#checkpoints.stableSequence > this.#execution.sequence && this.#rules.transfersState();
   }
 
   #missingDigests(): string[] {
-    if (!this.#isBehind()) {
+    if (!this.#needsStateTransfer()) {
       this.#transfer = null;
       return this.#ordering.missingDigests();
     }
-    const { stable, digest } = this.#checkpoints;
-    if (this.#transfer?.sequence !== stable) {
+    const { stableSequence, digest } = this.#checkpoints;
+    if (this.#transfer?.sequence !== stableSequence) {
       const cachedParts = this.#transfer?.contents ?? this.#execution.snapshots.at(-1)?.contents ?? new Map();
-      this.#transfer = new Transfer(stable, digest, cachedParts);
+      this.#transfer = new StateTransfer(stableSequence, digest, cachedParts);
     }
     return this.#transfer.missingDigests();
   }
@@ -345,13 +342,13 @@ export class Pbft extends Archived {
       this.#ordering.onBatch(digest, batchCodec.decode(new ByteReader(bytes)));
   }
 
-  #install(transfer: Transfer): void {
+  #install(transfer: StateTransfer): void {
     this.#transfer = null;
     if (transfer.sequence <= this.#execution.sequence) return;
     this.#execution.install(transfer.sequence, transfer.assembleState());
     this.#transferCount++;
     // A later checkpoint may be stable by now.
-    this.#ordering.raiseLowWatermark(this.#checkpoints.stable, transfer.sequence);
+    this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, transfer.sequence);
     this.#persist(this.#buildImage());
     this.#removeExecuted();
   }
@@ -377,7 +374,7 @@ export class Pbft extends Archived {
     const wasPaused = this.#nowUs > this.#nextStatusAtUs + this.#timing.viewTimeoutUs / 2;
     return (
       wasPaused ||
-      this.#isBehind() ||
+      this.#needsStateTransfer() ||
       this.#reports.executedSequence > this.#execution.sequence + MAX_RETRANSMITTED_SEQUENCES
     );
   }
@@ -407,13 +404,13 @@ export class Pbft extends Archived {
   }
 
   #onSuspicion(suspicion: Suspicion): void {
-    if (suspicion.view === this.#views.view) this.#onSuspected(this.#suspicions.add(suspicion));
+    if (suspicion.view === this.#views.view) this.#onSuspicionQuorum(this.#suspicions.add(suspicion));
   }
 
   /** Relays the proof before leaving the view: a faulty member may have sent its suspicion only to this member. */
-  #onSuspected(proof: readonly Suspicion[]): void {
+  #onSuspicionQuorum(proof: readonly Suspicion[]): void {
     const view = proof[0]?.view ?? -1;
-    if (view < this.#views.view || !this.#proofs.isSuspected(proof)) return;
+    if (view < this.#views.view || !this.#proofs.isSuspicionProof(proof)) return;
     this.#suspicions.storeProof(proof);
     this.#broadcast({ type: 'suspected', proof });
     this.#views.startViewChange(view + 1);
@@ -422,20 +419,20 @@ export class Pbft extends Archived {
   #onViewEntered({ view, viewChanges, prePrepares }: NewView): void {
     this.#suspicions.reset();
     const { proof } = this.#proofs.computeViewStart(viewChanges);
-    if (this.#checkpoints.onProof(proof)) this.#onStable();
+    if (this.#checkpoints.onProof(proof)) this.#onStableCheckpoint();
     this.#pending.restartTimers(this.#nowUs);
     this.#ordering.enterView(view, prePrepares);
-    this.#relay();
+    this.#relayRequests();
     if (this.#ordering.missingDigests().length > 0) this.#broadcastStatus();
   }
 
   /**
    * Relays requests to the primary, which may not have received them (§4.1). During a view change they are broadcast.
    */
-  #relay(): void {
+  #relayRequests(): void {
     const { view, active } = this.#views;
     if (this.#isPrimary()) return;
-    const recipients = active ? [this.#proofs.getPrimary(view)] : this.#others;
+    const recipients = active ? [this.#proofs.getPrimary(view)] : this.#peers;
     for (const request of this.#pending.unproposedRequests(view)) for (const id of recipients) this.#send(id, request);
   }
 
@@ -444,7 +441,7 @@ export class Pbft extends Archived {
   /** Reports this member's progress to all peers, and requests missing data from one peer, chosen round-robin. */
   #broadcastStatus(): void {
     this.#nextStatusAtUs = this.#nowUs + this.#timing.statusUs;
-    this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#others.length);
+    this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#peers.length);
     const missing = this.#missingDigests();
     // If the state is unchanged since an earlier checkpoint, this member already has every part of the snapshot.
     if (this.#transfer !== null && missing.length === 0) this.#install(this.#transfer);
@@ -454,11 +451,11 @@ export class Pbft extends Archived {
       view,
       active,
       executed: this.#execution.sequence,
-      stable: this.#checkpoints.stable,
+      stable: this.#checkpoints.stableSequence,
     } as const;
-    for (const [i, other] of this.#others.entries())
+    for (const [i, other] of this.#peers.entries())
       this.#send(other, { ...status, missing: i === this.#lastSourceIndex ? missing : [] });
-    this.#relay();
+    this.#relayRequests();
     this.#broadcastSuspicion();
   }
 
@@ -466,18 +463,18 @@ export class Pbft extends Archived {
   #onStatus(from: number, status: Status): void {
     const nextReplyUs =
       (this.#statusRepliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
-    if (!this.#others.includes(from)) return;
+    if (!this.#peers.includes(from)) return;
     this.#reports.add(from, status);
     if (this.#nowUs < nextReplyUs) return;
     this.#statusRepliedAtUs.set(from, this.#nowUs);
-    const { stable, proof } = this.#checkpoints;
-    if (status.stable < stable) this.#send(from, { type: 'stable', proof });
+    const { stableSequence, proof } = this.#checkpoints;
+    if (status.stable < stableSequence) this.#send(from, { type: 'stable', proof });
     for (const vote of this.#checkpoints.ownVotes()) if (vote.sequence > status.stable) this.#send(from, vote);
     this.#retransmitView(from, status);
     for (let sequence = status.executed + 1; sequence <= status.executed + MAX_RETRANSMITTED_SEQUENCES; sequence++) {
-      for (const message of this.#ordering.messagesFor(sequence)) this.#send(from, message);
+      for (const message of this.#ordering.messagesToRetransmit(sequence)) this.#send(from, message);
     }
-    for (const digest of status.missing.slice(0, MISSING_MAX)) this.#sendContent(from, digest);
+    for (const digest of status.missing.slice(0, MISSING_DIGESTS_MAX)) this.#sendContent(from, digest);
   }
 
   #retransmitView(to: number, { view, active }: Status): void {
@@ -501,13 +498,14 @@ export class Pbft extends Archived {
   // ── the log ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #onStart(records: readonly PbftRecord[]): void {
-    this.#started = true;
+    this.#isStarted = true;
     for (const record of records) this.#recover(record);
     this.#ordering.resume();
     this.#views.resume();
     this.#nextStatusAtUs = this.#nowUs;
     for (const { sequence, digest } of this.#execution.snapshots) {
-      if (sequence > this.#checkpoints.stable && this.#checkpoints.announce(sequence, digest)) this.#onStable();
+      if (sequence > this.#checkpoints.stableSequence && this.#checkpoints.announce(sequence, digest))
+        this.#onStableCheckpoint();
     }
   }
 
@@ -525,7 +523,7 @@ export class Pbft extends Archived {
         return this.#ordering.recoverPrepared(record.certificate);
       case 'stable':
         this.#checkpoints.recover(record.proof);
-        return this.#ordering.raiseLowWatermark(this.#checkpoints.stable, this.#execution.sequence);
+        return this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
       case 'image':
         return this.#recoverImage(record);
       default:
@@ -537,7 +535,7 @@ export class Pbft extends Archived {
     this.#execution.recover(snapshots);
     this.#checkpoints.recover(proof);
     this.#views.recover(view, newView);
-    this.#ordering.raiseLowWatermark(this.#checkpoints.stable, this.#execution.sequence);
+    this.#ordering.raiseLowWatermark(this.#checkpoints.stableSequence, this.#execution.sequence);
     this.#ordering.recoverImage(this.#views.active ? view : null, newView?.prePrepares ?? [], slots);
   }
 
@@ -555,19 +553,19 @@ export class Pbft extends Archived {
   }
 
   #persist(record: PbftRecord): Mark {
-    this.#lastMark++;
+    this.#lastWriteSeq++;
     this.#recordsSinceImage = record.type === 'image' ? 0 : this.#recordsSinceImage + 1;
-    this.#outbox.put({ type: 'persist', mark: this.#lastMark, record });
-    return this.#lastMark;
+    this.#outbox.put({ type: 'persist', mark: this.#lastWriteSeq, record });
+    return this.#lastWriteSeq;
   }
 
   /** Sends a message once all earlier records are durable, because it may depend on any of them. */
   #send(to: number, message: PbftMessage): void {
-    if (to !== this.#options.member) this.#outbox.put({ type: 'send', to, message, after: this.#lastMark });
+    if (to !== this.#options.member) this.#outbox.put({ type: 'send', to, message, after: this.#lastWriteSeq });
   }
 
   #broadcast(message: PbftMessage): void {
-    for (const other of this.#others) this.#send(other, message);
+    for (const other of this.#peers) this.#send(other, message);
   }
 
   /** Call `save` and `load` only between steps. */
@@ -575,8 +573,8 @@ export class Pbft extends Archived {
     const image = this.#buildImage();
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#recover(saved);
-    archivePart(field, this.#execution);
-    for (const each of [
+    archiveObject(field, this.#execution);
+    for (const component of [
       this.#checkpoints,
       this.#ordering,
       this.#views,
@@ -584,17 +582,17 @@ export class Pbft extends Archived {
       this.#slowPrimary,
       this.#reports,
     ])
-      each.archive(field);
+      component.archive(field);
     this.#suspicions.archive(field);
-    this.#started = field(bool, this.#started);
+    this.#isStarted = field(bool, this.#isStarted);
     this.#nowUs = field(varint, this.#nowUs);
-    this.#lastMark = field(varint, this.#lastMark);
+    this.#lastWriteSeq = field(varint, this.#lastWriteSeq);
     this.#recordsSinceImage = field(varint, this.#recordsSinceImage);
     this.#nextStatusAtUs = field(varint, this.#nextStatusAtUs);
     this.#lastExecutedAtUs = field(varint, this.#lastExecutedAtUs);
     this.#lastSourceIndex = field(varint, this.#lastSourceIndex);
     this.#transferCount = field(varint, this.#transferCount);
     this.#statusRepliedAtUs = field(map(varint, varint), this.#statusRepliedAtUs);
-    this.#transfer = field(orNull(part(() => new Transfer(0, '', new Map()))), this.#transfer);
+    this.#transfer = field(orNull(objectCodec(() => new StateTransfer(0, '', new Map()))), this.#transfer);
   }
 }

@@ -1,31 +1,31 @@
-import { type Archive, Archived, map, record, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, map, record, varint, varintOr } from '../codecs.ts';
 import { OPERATION_BYTES_MAX, signedCodec } from './codec.ts';
 import type { Request } from './message.ts';
 
 interface PendingRequest {
   readonly request: Request;
   /** When the request arrived, or when its timer was last restarted. */
-  sinceUs: number;
+  waitingSinceUs: number;
   /** The latest view in which the request was proposed, or -1. */
   proposedInView: number;
   /** When this member learned of that proposal. */
   proposedAtUs: number;
 }
 
-const PENDING_REQUEST = record<PendingRequest>({
+const pendingRequestCodec = record<PendingRequest>({
   request: signedCodec('request'),
-  sinceUs: varint,
+  waitingSinceUs: varint,
   proposedInView: varintOr(-1),
   proposedAtUs: varint,
 });
 
 /** Size at which a batch is full. The last request may take the batch over this size. */
-const BATCH_BYTES = 512 * 1_024;
+const BATCH_TARGET_BYTES = 512 * 1_024;
 /** Maximum size of a batch. It fits into one frame together with its commit certificate. */
-export const BATCH_BYTES_MAX = BATCH_BYTES + OPERATION_BYTES_MAX;
+export const BATCH_BYTES_MAX = BATCH_TARGET_BYTES + OPERATION_BYTES_MAX;
 
 /** The requests that this member knows and has not executed, at most one per client, oldest first. */
-export class PendingRequests extends Archived {
+export class PendingRequests extends Archivable {
   #requests = new Map<number, PendingRequest>();
 
   get count(): number {
@@ -38,7 +38,7 @@ export class PendingRequests extends Archived {
 
   /** When the oldest request arrived, or Infinity if there is none. */
   get oldestArrivalUs(): number {
-    for (const { sinceUs } of this.#requests.values()) return sinceUs;
+    for (const { waitingSinceUs } of this.#requests.values()) return waitingSinceUs;
     return Number.POSITIVE_INFINITY;
   }
 
@@ -53,7 +53,7 @@ export class PendingRequests extends Archived {
       return false;
     }
     this.#requests.delete(request.client);
-    this.#requests.set(request.client, { request, sinceUs: nowUs, proposedInView, proposedAtUs: nowUs });
+    this.#requests.set(request.client, { request, waitingSinceUs: nowUs, proposedInView, proposedAtUs: nowUs });
     return true;
   }
 
@@ -66,11 +66,11 @@ export class PendingRequests extends Archived {
   }
 
   /** Returns the next batch to propose. A request is proposed at most once per view. */
-  takeBatch(view: number, max: number): Request[] {
+  takeBatch(view: number, maxRequests: number): Request[] {
     const batch: Request[] = [];
     let bytes = 0;
     for (const pending of this.#requests.values()) {
-      if (batch.length === max || bytes > BATCH_BYTES) break;
+      if (batch.length === maxRequests || bytes > BATCH_TARGET_BYTES) break;
       if (pending.proposedInView === view) continue;
       pending.proposedInView = view;
       bytes += pending.request.operation.length;
@@ -88,10 +88,10 @@ export class PendingRequests extends Archived {
 
   /** Restarts the timers of all requests, so that a new primary gets a full timeout. */
   restartTimers(nowUs: number): void {
-    for (const pending of this.#requests.values()) pending.sinceUs = nowUs;
+    for (const pending of this.#requests.values()) pending.waitingSinceUs = nowUs;
   }
 
   archive(field: Archive): void {
-    this.#requests = field(map(varint, PENDING_REQUEST), this.#requests);
+    this.#requests = field(map(varint, pendingRequestCodec), this.#requests);
   }
 }

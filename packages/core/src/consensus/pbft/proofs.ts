@@ -22,7 +22,7 @@ export interface ProofsOptions {
   readonly member: number;
   readonly members: readonly number[];
   readonly signer: Signer;
-  readonly window: number;
+  readonly windowSize: number;
   readonly rules: PbftRules;
 }
 
@@ -31,14 +31,14 @@ export interface ProofsOptions {
  * it.
  */
 export interface ViewStart {
-  readonly stable: number;
+  readonly stableSequence: number;
   readonly proof: readonly Checkpoint[];
   readonly digests: readonly string[];
 }
 
 export class Proofs {
   /** f, the maximum number of faulty members. */
-  readonly faults: number;
+  readonly maxFaults: number;
   readonly quorum: number;
   /**
    * Digest of the empty batch (the null request of §4.4). A new view uses it for sequence numbers at which no batch
@@ -50,8 +50,8 @@ export class Proofs {
   constructor(options: ProofsOptions) {
     const { members, rules, signer } = options;
     this.#options = options;
-    this.faults = rules.faults(members.length);
-    this.quorum = rules.quorum(members.length, this.faults);
+    this.maxFaults = rules.faults(members.length);
+    this.quorum = rules.quorum(members.length, this.maxFaults);
     this.emptyBatchDigest = signer.digest(encodeBatch([]));
   }
 
@@ -70,7 +70,7 @@ export class Proofs {
     return { ...statement, signature: this.#options.signer.sign(bytesToSign(statement)) } as unknown as S;
   }
 
-  isSigned(statement: Statement): boolean {
+  hasValidSignature(statement: Statement): boolean {
     const { members, signer } = this.#options;
     if (!members.includes(statement.member)) return false;
     return signer.verify(statement.member, bytesToSign(statement), statement.signature);
@@ -84,26 +84,34 @@ export class Proofs {
   }
 
   /** Whether these signed checkpoint messages prove that a checkpoint is stable. */
-  isStable(proof: readonly Checkpoint[]): boolean {
+  isCheckpointProof(proof: readonly Checkpoint[]): boolean {
     const [first] = proof;
     if (first === undefined) return false;
     const areEqual = proof.every(({ sequence, digest }) => sequence === first.sequence && digest === first.digest);
-    const quorumSize = this.#options.rules.stableQuorum(this.quorum, this.faults);
-    return areEqual && this.#countVoters(proof) >= quorumSize && proof.every((checkpoint) => this.isSigned(checkpoint));
+    const quorumSize = this.#options.rules.stableQuorum(this.quorum, this.maxFaults);
+    return (
+      areEqual &&
+      this.#countVoters(proof) >= quorumSize &&
+      proof.every((checkpoint) => this.hasValidSignature(checkpoint))
+    );
   }
 
   /** Whether a quorum has suspected the primary of the same view at the same executed sequence number. */
-  isSuspected(proof: readonly Suspicion[]): boolean {
+  isSuspicionProof(proof: readonly Suspicion[]): boolean {
     const [first] = proof;
     const areEqual = proof.every(({ view, executed }) => view === first?.view && executed === first.executed);
-    return areEqual && this.#countVoters(proof) >= this.quorum && proof.every((suspicion) => this.isSigned(suspicion));
+    return (
+      areEqual &&
+      this.#countVoters(proof) >= this.quorum &&
+      proof.every((suspicion) => this.hasValidSignature(suspicion))
+    );
   }
 
   /** Whether a quorum has committed the same batch at the same sequence number and view. */
-  isCommitted(commits: readonly Vote[]): boolean {
+  isCommitProof(commits: readonly Vote[]): boolean {
     const [first] = commits;
     if (first === undefined || !commits.every((vote) => votesMatch(vote, first))) return false;
-    return this.#countVoters(commits) >= this.quorum && commits.every((vote) => this.isSigned(vote));
+    return this.#countVoters(commits) >= this.quorum && commits.every((vote) => this.hasValidSignature(vote));
   }
 
   /** Returns a quorum of matching commits, or null if there is none. */
@@ -124,15 +132,15 @@ export class Proofs {
   }
 
   isValidViewChange(change: ViewChange): boolean {
-    if (!this.isSigned(change)) return false;
+    if (!this.hasValidSignature(change)) return false;
     if (!this.#options.rules.checksProofs()) return true;
     const { stable, proof, prepared, view } = change;
-    const isProven = stable === 0 ? proof.length === 0 : proof[0]?.sequence === stable && this.isStable(proof);
+    const isProven = stable === 0 ? proof.length === 0 : proof[0]?.sequence === stable && this.isCheckpointProof(proof);
     if (!isProven) return false;
     return prepared.every((certificate, i) => {
       const { sequence } = certificate.prePrepare;
       const previous = i === 0 ? stable : (prepared[i - 1]?.prePrepare.sequence ?? 0);
-      const inOrder = sequence > previous && sequence <= stable + this.#options.window;
+      const inOrder = sequence > previous && sequence <= stable + this.#options.windowSize;
       return inOrder && certificate.prePrepare.view < view && this.#isPrepared(certificate);
     });
   }
@@ -140,24 +148,28 @@ export class Proofs {
   #isPrepared({ prePrepare, prepares }: Certificate): boolean {
     if (prePrepare.member !== this.getPrimary(prePrepare.view)) return false;
     const areAllMatching = this.buildPreparedCertificate(prePrepare, prepares)?.prepares.length === prepares.length;
-    return areAllMatching && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
+    return (
+      areAllMatching && this.hasValidSignature(prePrepare) && prepares.every((vote) => this.hasValidSignature(vote))
+    );
   }
 
   /** Validates V and recomputes O, as every backup must (§4.4). */
   isValidNewView(newView: NewView): boolean {
     const { view, member, viewChanges, prePrepares } = newView;
-    if (member !== this.getPrimary(view) || !this.isSigned(newView)) return false;
-    const areSigned = prePrepares.every((vote) => vote.view === view && vote.member === member && this.isSigned(vote));
+    if (member !== this.getPrimary(view) || !this.hasValidSignature(newView)) return false;
+    const areSigned = prePrepares.every(
+      (vote) => vote.view === view && vote.member === member && this.hasValidSignature(vote),
+    );
     if (!areSigned) return false;
     const hasQuorum =
       viewChanges.every((change) => change.view === view && this.isValidViewChange(change)) &&
       this.#countVoters(viewChanges) >= this.quorum;
     if (!hasQuorum) return false;
     if (!this.#options.rules.checksNewView()) return true;
-    const { stable, digests } = this.computeViewStart(viewChanges);
+    const { stableSequence, digests } = this.computeViewStart(viewChanges);
     return (
       digests.length === prePrepares.length &&
-      prePrepares.every(({ sequence, digest }, i) => sequence === stable + 1 + i && digest === digests[i])
+      prePrepares.every(({ sequence, digest }, i) => sequence === stableSequence + 1 + i && digest === digests[i])
     );
   }
 
@@ -166,22 +178,22 @@ export class Proofs {
    * 2).
    */
   computeViewStart(viewChanges: readonly ViewChange[]): ViewStart {
-    let highestStableChange: ViewChange | null = null;
+    let baseViewChange: ViewChange | null = null;
     for (const change of viewChanges)
-      if (highestStableChange === null || change.stable > highestStableChange.stable) highestStableChange = change;
-    const stable = highestStableChange?.stable ?? 0;
+      if (baseViewChange === null || change.stable > baseViewChange.stable) baseViewChange = change;
+    const stableSequence = baseViewChange?.stable ?? 0;
     const latestPrePrepares = new Map<number, Vote>();
-    let highest = stable;
+    let highest = stableSequence;
     for (const { prePrepare } of viewChanges.flatMap(({ prepared }) => prepared)) {
       const { sequence, view } = prePrepare;
-      if (sequence <= stable) continue;
+      if (sequence <= stableSequence) continue;
       highest = Math.max(highest, sequence);
       if (view > (latestPrePrepares.get(sequence)?.view ?? -1)) latestPrePrepares.set(sequence, prePrepare);
     }
-    const digests = Array.from({ length: highest - stable }, (_, i) => {
-      return latestPrePrepares.get(stable + 1 + i)?.digest ?? this.emptyBatchDigest;
+    const digests = Array.from({ length: highest - stableSequence }, (_, i) => {
+      return latestPrePrepares.get(stableSequence + 1 + i)?.digest ?? this.emptyBatchDigest;
     });
-    return { stable, proof: highestStableChange?.proof ?? [], digests };
+    return { stableSequence, proof: baseViewChange?.proof ?? [], digests };
   }
 
   #countVoters(votes: readonly { readonly member: number }[]): number {

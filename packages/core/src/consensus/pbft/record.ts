@@ -36,15 +36,15 @@ export type PbftRecord =
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }
   | Image;
 
-const STORED_SLOT = record<StoredSlot>({
+const storedSlotCodec = record<StoredSlot>({
   accepted: orNull(signedCodec('prePrepare')),
   prepared: orNull(certificateCodec),
   batches: list(batchCodec),
 });
 
-const TYPES = ['left', 'entered', 'accepted', 'prepared', 'stable', 'image'] as const;
+const RECORD_TYPES = ['left', 'entered', 'accepted', 'prepared', 'stable', 'image'] as const;
 
-export const recordCodec = messages<PbftRecord>(TYPES, {
+export const recordCodec = messages<PbftRecord>(RECORD_TYPES, {
   left: { view: varint },
   entered: { newView: signedCodec('newView') },
   accepted: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
@@ -55,7 +55,7 @@ export const recordCodec = messages<PbftRecord>(TYPES, {
     newView: orNull(signedCodec('newView')),
     proof: proofCodec,
     snapshots: list(record({ sequence: varint, state: bytes })),
-    slots: list(pair(varint, STORED_SLOT)),
+    slots: list(pair(varint, storedSlotCodec)),
   },
 });
 

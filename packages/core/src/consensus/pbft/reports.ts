@@ -2,23 +2,23 @@
  * The latest status report of another member (TOCS §5.2). The reports show whether this member is too far behind to
  * blame the primary for delays.
  */
-import { type Archive, Archived, bool, map, record, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, map, record, varint } from '../codecs.ts';
 import type { Status } from './message.ts';
 
 type Report = Pick<Status, 'view' | 'active' | 'executed'>;
 
-const REPORT = record<Report>({ view: varint, active: bool, executed: varint });
+const reportCodec = record<Report>({ view: varint, active: bool, executed: varint });
 
-export interface ReportsOptions {
+export interface StatusReportsOptions {
   readonly quorum: number;
-  readonly faults: number;
+  readonly maxFaults: number;
 }
 
-export class Reports extends Archived {
-  readonly #options: ReportsOptions;
+export class StatusReports extends Archivable {
+  readonly #options: StatusReportsOptions;
   #reports = new Map<number, Report>();
 
-  constructor(options: ReportsOptions) {
+  constructor(options: StatusReportsOptions) {
     super();
     this.#options = options;
   }
@@ -35,7 +35,7 @@ export class Reports extends Archived {
   /** The highest sequence number that some correct member has certainly executed. */
   get executedSequence(): number {
     const descending = [...this.#reports.values()].map(({ executed }) => executed).sort((a, b) => b - a);
-    return descending[this.#options.faults] ?? 0;
+    return descending[this.#options.maxFaults] ?? 0;
   }
 
   /** The view in which a quorum of the other members is active, or null. */
@@ -46,6 +46,6 @@ export class Reports extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#reports = field(map(varint, REPORT), this.#reports);
+    this.#reports = field(map(varint, reportCodec), this.#reports);
   }
 }

@@ -6,11 +6,11 @@
 
 import { assert } from '../../base/assert.ts';
 import { ByteReader, encodeToBytes } from '../../base/bytes.ts';
-import { type Archive, Archived, bytes, list, map, string, varint } from '../codecs.ts';
-import { digestCodec, MISSING_MAX } from './codec.ts';
+import { Archivable, type Archive, bytes, list, map, string, varint } from '../codecs.ts';
+import { digestCodec, MISSING_DIGESTS_MAX } from './codec.ts';
 import type { Signer } from './contract.ts';
 
-const PARTS = list(digestCodec);
+const partDigestsCodec = list(digestCodec);
 
 export class Snapshot {
   readonly sequence: number;
@@ -30,13 +30,13 @@ export class Snapshot {
     for (let from = 0; from < state.length; from += partBytes) parts.push(add(state.subarray(from, from + partBytes)));
     this.sequence = sequence;
     this.state = state;
-    this.digest = add(encodeToBytes((writer) => PARTS.encode(writer, parts)));
+    this.digest = add(encodeToBytes((writer) => partDigestsCodec.encode(writer, parts)));
     this.contents = contents;
   }
 }
 
 /** An incoming state transfer. */
-export class Transfer extends Archived {
+export class StateTransfer extends Archivable {
   sequence: number;
   digest: string;
   #contents = new Map<string, Uint8Array>();
@@ -57,7 +57,7 @@ export class Transfer extends Archived {
   missingDigests(): string[] {
     const parts = this.#partDigests();
     if (parts === null) return [this.digest];
-    return [...new Set(parts)].filter((part) => !this.#contents.has(part)).slice(0, MISSING_MAX);
+    return [...new Set(parts)].filter((part) => !this.#contents.has(part)).slice(0, MISSING_DIGESTS_MAX);
   }
 
   /** Stores a received part. Returns false if it was not needed. */
@@ -81,7 +81,7 @@ export class Transfer extends Archived {
   #partDigests(): string[] | null {
     const encodedDigests = this.#contents.get(this.digest);
     // Safe to decode: a quorum has signed the digest, so a correct member wrote this content.
-    return encodedDigests === undefined ? null : PARTS.decode(new ByteReader(encodedDigests));
+    return encodedDigests === undefined ? null : partDigestsCodec.decode(new ByteReader(encodedDigests));
   }
 
   archive(field: Archive): void {

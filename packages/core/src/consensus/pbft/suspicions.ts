@@ -6,20 +6,20 @@
  * A member cannot return to a view that it has left. Sending a suspicion does not leave the view, so a false
  * suspicion is harmless.
  */
-import { type Archive, Archived, bool, map, orNull, record, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, map, orNull, record, varint } from '../codecs.ts';
 import { signedCodec, suspicionsCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Suspicion } from './message.ts';
 
 /** Tracks the primary's silence since its connection closed. */
 interface Disconnect {
-  closedUs: number;
+  closedAtUs: number;
   silentSinceUs: number;
   /** Whether the primary has been silent long enough to be suspected. */
   isConfirmed: boolean;
 }
 
-const DISCONNECT = record<Disconnect>({ closedUs: varint, silentSinceUs: varint, isConfirmed: bool });
+const disconnectCodec = record<Disconnect>({ closedAtUs: varint, silentSinceUs: varint, isConfirmed: bool });
 /**
  * Number of status intervals for which the primary must be silent. It exceeds 1 because a status message may be lost
  * during a reconnect.
@@ -30,25 +30,25 @@ const SILENT_INTERVALS = 1.5;
  * Collects suspicions of the current primary. The caller resets it on each view change, and reports only events that
  * concern that primary.
  */
-export class Suspicions extends Archived {
+export class Suspicions extends Archivable {
   readonly #context: Context;
-  readonly #statusUs: number;
+  readonly #statusIntervalUs: number;
   #disconnect: Disconnect | null = null;
   /** The latest suspicion of each member in this view. */
-  #latest = new Map<number, Suspicion>();
+  #latestByMember = new Map<number, Suspicion>();
   /** The quorum of suspicions that most recently made this member leave a view. */
   #proof: readonly Suspicion[] = [];
 
-  constructor(context: Context, statusUs: number) {
+  constructor(context: Context, statusIntervalUs: number) {
     super();
     this.#context = context;
-    this.#statusUs = statusUs;
+    this.#statusIntervalUs = statusIntervalUs;
   }
 
   /** When this member will start to suspect the primary, unless a message from the primary arrives first. */
   get deadlineUs(): number {
     if (this.#disconnect === null || this.#disconnect.isConfirmed) return Number.POSITIVE_INFINITY;
-    return this.#disconnect.silentSinceUs + Math.ceil(SILENT_INTERVALS * this.#statusUs);
+    return this.#disconnect.silentSinceUs + Math.ceil(SILENT_INTERVALS * this.#statusIntervalUs);
   }
 
   get proof(): readonly Suspicion[] {
@@ -57,7 +57,7 @@ export class Suspicions extends Archived {
 
   onConnectionClosed(): void {
     const nowUs = this.#context.nowUs();
-    this.#disconnect = { silentSinceUs: nowUs, isConfirmed: false, ...this.#disconnect, closedUs: nowUs };
+    this.#disconnect = { silentSinceUs: nowUs, isConfirmed: false, ...this.#disconnect, closedAtUs: nowUs };
   }
 
   /**
@@ -65,7 +65,7 @@ export class Suspicions extends Archived {
    * primary died.
    */
   onPrimaryMessage(): void {
-    if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs)
+    if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedAtUs >= this.#statusIntervalUs)
       this.#disconnect = null;
     this.restartSilenceTimer();
   }
@@ -86,9 +86,13 @@ export class Suspicions extends Archived {
   /** Records a suspicion. Returns all suspicions that match it, which may now form a quorum. */
   add(suspicion: Suspicion): readonly Suspicion[] {
     const { member, executed } = suspicion;
-    if ((this.#latest.get(member)?.executed ?? -1) >= executed || !this.#context.proofs.isSigned(suspicion)) return [];
-    this.#latest.set(member, suspicion);
-    return [...this.#latest.values()].filter((other) => other.executed === executed);
+    if (
+      (this.#latestByMember.get(member)?.executed ?? -1) >= executed ||
+      !this.#context.proofs.hasValidSignature(suspicion)
+    )
+      return [];
+    this.#latestByMember.set(member, suspicion);
+    return [...this.#latestByMember.values()].filter((other) => other.executed === executed);
   }
 
   /** Stores the proof, to retransmit it to members that missed it. */
@@ -99,12 +103,12 @@ export class Suspicions extends Archived {
   /** Resets the state for a new primary. */
   reset(): void {
     this.#disconnect = null;
-    this.#latest.clear();
+    this.#latestByMember.clear();
   }
 
   archive(field: Archive): void {
-    this.#disconnect = field(orNull(DISCONNECT), this.#disconnect);
-    this.#latest = field(map(varint, signedCodec('suspicion')), this.#latest);
+    this.#disconnect = field(orNull(disconnectCodec), this.#disconnect);
+    this.#latestByMember = field(map(varint, signedCodec('suspicion')), this.#latestByMember);
     this.#proof = field(suspicionsCodec, this.#proof);
   }
 }

@@ -4,7 +4,7 @@
  *   in view v ── a request waits too long, or f + 1 others have left ──► waiting for view v + 1
  *   waiting ── a quorum has left v: timer starts ── NEW-VIEW in time ──► in view v + 1 ── else ──► waiting for v + 2
  */
-import { type Archive, Archived, map, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, map, varint, varintOr } from '../codecs.ts';
 import { signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, Checkpoint, NewView, ViewChange, Vote } from './message.ts';
@@ -21,18 +21,18 @@ export interface ViewsHooks {
   readonly onViewEntered: (newView: NewView) => void;
 }
 
-export class Views extends Archived {
+export class Views extends Archivable {
   readonly #context: Context;
   readonly #hooks: ViewsHooks;
   readonly #timing: PbftTiming;
   #view = 0;
-  #active = true;
+  #isActive = true;
   /** The NEW-VIEW that started the current view. Null in the first view and during a view change. */
   #newView: NewView | null = null;
   /** The latest view change of each member. */
   #viewChanges = new Map<number, ViewChange>();
   /** The exponent of the view timeout's backoff. */
-  #failures = 0;
+  #backoffExponent = 0;
   /** The deadline for the NEW-VIEW message. Infinity until a quorum has left the previous view. */
   #deadlineUs = Number.POSITIVE_INFINITY;
 
@@ -48,7 +48,7 @@ export class Views extends Archived {
   }
 
   get active(): boolean {
-    return this.#active;
+    return this.#isActive;
   }
 
   get newView(): NewView | null {
@@ -62,17 +62,17 @@ export class Views extends Archived {
   /** Maximum time that a request may wait in this view. */
   get timeoutUs(): number {
     const { viewTimeoutUs, longestTimeoutUs } = this.#timing;
-    return Math.min(longestTimeoutUs, this.#context.rules.timeoutUs(viewTimeoutUs, this.#failures));
+    return Math.min(longestTimeoutUs, this.#context.rules.timeoutUs(viewTimeoutUs, this.#backoffExponent));
   }
 
   /** This member's own view change while it waits for a new view, otherwise null. */
   get ownViewChange(): ViewChange | null {
-    return this.#active ? null : (this.#viewChanges.get(this.#context.member) ?? null);
+    return this.#isActive ? null : (this.#viewChanges.get(this.#context.member) ?? null);
   }
 
   /** Halves the view timeout if the request that just executed waited at most a quarter of that timeout. */
   onProgress(waitedUs: number): void {
-    if (this.#active && this.#failures > 0 && waitedUs * 4 <= this.timeoutUs) this.#failures--;
+    if (this.#isActive && this.#backoffExponent > 0 && waitedUs * 4 <= this.timeoutUs) this.#backoffExponent--;
   }
 
   onTick(): void {
@@ -81,9 +81,9 @@ export class Views extends Archived {
 
   startViewChange(view: number): void {
     const { member, proofs, persist, broadcast } = this.#context;
-    if (this.timeoutUs < this.#timing.longestTimeoutUs) this.#failures++;
+    if (this.timeoutUs < this.#timing.longestTimeoutUs) this.#backoffExponent++;
     this.#view = view;
-    this.#active = false;
+    this.#isActive = false;
     this.#newView = null;
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     persist({ type: 'left', view });
@@ -96,7 +96,7 @@ export class Views extends Archived {
 
   onViewChange(change: ViewChange): void {
     const { member, view } = change;
-    if (view < this.#view || (view === this.#view && this.#active)) return;
+    if (view < this.#view || (view === this.#view && this.#isActive)) return;
     if ((this.#viewChanges.get(member)?.view ?? -1) >= view || !this.#context.proofs.isValidViewChange(change)) return;
     this.#viewChanges.set(member, change);
     this.#maybeJoinViewChange();
@@ -105,25 +105,25 @@ export class Views extends Archived {
 
   onNewView(newView: NewView): void {
     const { view } = newView;
-    if (view < this.#view || (view === this.#view && this.#active)) return;
-    if (this.#context.proofs.isValidNewView(newView)) this.#enter(newView);
+    if (view < this.#view || (view === this.#view && this.#isActive)) return;
+    if (this.#context.proofs.isValidNewView(newView)) this.#enterView(newView);
   }
 
   /** Restores the last view in the log. `newView` is null if the member was waiting for that view. */
   recover(view: number, newView: NewView | null): void {
     this.#view = view;
     this.#newView = newView;
-    this.#active = view === 0 || newView !== null;
+    this.#isActive = view === 0 || newView !== null;
   }
 
   /** Signs this member's view change again after a restart. In a single-member cluster that completes the change. */
   resume(): void {
     const { member, proofs } = this.#context;
-    if (this.#active) return;
-    const ownState = this.#hooks.viewChangeContents();
+    if (this.#isActive) return;
+    const contents = this.#hooks.viewChangeContents();
     this.#viewChanges.set(
       member,
-      proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }),
+      proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...contents }),
     );
     this.#maybeBeginView();
   }
@@ -137,7 +137,7 @@ export class Views extends Archived {
     const laterViewChanges = [...this.#viewChanges.values()].filter(
       (change) => change.member !== member && change.view > this.#view,
     );
-    if (rules.joins(laterViewChanges.length, proofs.faults))
+    if (rules.joins(laterViewChanges.length, proofs.maxFaults))
       this.startViewChange(Math.min(...laterViewChanges.map(({ view }) => view)));
   }
 
@@ -147,7 +147,7 @@ export class Views extends Archived {
    * NEW-VIEW only from VIEW-CHANGE messages for exactly that view.
    */
   #maybeBeginView(): void {
-    if (this.#active) return;
+    if (this.#isActive) return;
     const { member, proofs, nowUs } = this.#context;
     const view = this.#view;
     const currentViewChanges = [...this.#viewChanges.values()].filter((change) => change.view >= view);
@@ -155,20 +155,20 @@ export class Views extends Archived {
     if (this.#deadlineUs === Number.POSITIVE_INFINITY) this.#deadlineUs = nowUs() + this.timeoutUs;
     const changes = currentViewChanges.filter((change) => change.view === view);
     if (changes.length < proofs.quorum || proofs.getPrimary(view) !== member) return;
-    const { stable, digests } = proofs.computeViewStart(changes);
+    const { stableSequence, digests } = proofs.computeViewStart(changes);
     const prePrepares = digests.map((digest, i) => {
-      return proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest });
+      return proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stableSequence + 1 + i, digest });
     });
     const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges: changes, prePrepares });
     // Persist before broadcasting. Otherwise, after a crash, this member could start the same view with different
     // proposals.
-    this.#enter(newView);
+    this.#enterView(newView);
     this.#context.broadcast(newView);
   }
 
-  #enter(newView: NewView): void {
+  #enterView(newView: NewView): void {
     this.#view = newView.view;
-    this.#active = true;
+    this.#isActive = true;
     this.#newView = newView;
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     for (const [member, { view }] of this.#viewChanges) if (view <= this.#view) this.#viewChanges.delete(member);
@@ -178,7 +178,7 @@ export class Views extends Archived {
 
   /** The view number is not archived here, because the log's image record contains it. */
   archive(field: Archive): void {
-    this.#failures = field(varint, this.#failures);
+    this.#backoffExponent = field(varint, this.#backoffExponent);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);
     this.#viewChanges = field(map(varint, signedCodec('viewChange')), this.#viewChanges);
   }

@@ -53,7 +53,7 @@ export class AppendEntries {
       return context.sendOnceDurable(from, reply);
     }
 
-    if (previousIndex > 0 || entries.length > 0) clusterIdentity.follow(cluster);
+    if (previousIndex > 0 || entries.length > 0) clusterIdentity.adoptLeaderId(cluster);
     for (const entry of entries) {
       if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffersError();
       if (entry.index < log.firstIndex) continue; // The entry is compacted, so it was committed.

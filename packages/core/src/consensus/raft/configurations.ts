@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, list, record, varint } from '../codecs.ts';
+import { Archivable, type Archive, list, record, varint } from '../codecs.ts';
 import { configurationCodec } from '../configuration.ts';
 import type { Configuration } from '../replica.ts';
 
@@ -8,13 +8,13 @@ interface ConfigurationEntry {
   readonly configuration: Configuration;
 }
 
-const CONFIGURATION_ENTRY = record<ConfigurationEntry>({ index: varint, configuration: configurationCodec });
+const configurationEntryCodec = record<ConfigurationEntry>({ index: varint, configuration: configurationCodec });
 
 /**
  * The configurations in the log, plus the last configuration before the log's first entry. A member uses the newest,
  * committed or not (§6). Truncating a configuration entry restores the previous configuration (zoo rule R14).
  */
-export class Configurations extends Archived {
+export class Configurations extends Archivable {
   #entries: ConfigurationEntry[];
 
   constructor(initial: Configuration) {
@@ -23,14 +23,14 @@ export class Configurations extends Archived {
   }
 
   get latest(): Configuration {
-    return this.#last.configuration;
+    return this.#latestEntry.configuration;
   }
 
   get latestIndex(): number {
-    return this.#last.index;
+    return this.#latestEntry.index;
   }
 
-  get #last(): ConfigurationEntry {
+  get #latestEntry(): ConfigurationEntry {
     return defined(this.#entries.at(-1), 'there is always a configuration');
   }
 
@@ -78,12 +78,12 @@ export class Configurations extends Archived {
     this.#entries = [...base, ...laterEntries];
   }
 
-  compact(through: number): void {
-    const base = this.#entries.findLastIndex(({ index }) => index <= through);
+  compact(throughIndex: number): void {
+    const base = this.#entries.findLastIndex(({ index }) => index <= throughIndex);
     if (base > 0) this.#entries = this.#entries.slice(base);
   }
 
   archive(field: Archive): void {
-    this.#entries = field(list(CONFIGURATION_ENTRY), this.#entries);
+    this.#entries = field(list(configurationEntryCodec), this.#entries);
   }
 }

@@ -22,9 +22,9 @@ it('a proposal that is forwarded three times is in the log three times and takes
   cluster.run(100_000);
   // Both late copies are committed entries, so only the session table can drop them.
   expect(commitIndex() - previousCommitIndex).toBe(2);
-  const read = cluster.read(follower, { type: 'range', key: utf8('k') });
-  expect(cluster.runUntil(() => cluster.outcome(read).type === 'answer', 2_000_000)).toBe(true);
-  const outcome = cluster.outcome(read);
+  const readId = cluster.read(follower, { type: 'range', key: utf8('k') });
+  expect(cluster.runUntil(() => cluster.outcome(readId).type === 'answer', 2_000_000)).toBe(true);
+  const outcome = cluster.outcome(readId);
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') {
     throw new Error('the read returned no range response');
   }

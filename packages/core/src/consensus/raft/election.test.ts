@@ -22,10 +22,10 @@ describe('a vote', () => {
   it('for oneself must be durable before the candidate counts it or requests votes (R2, RI1)', () => {
     const member = new RaftBench();
     const requests = sendEffects(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
-    expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
-    member.vote(2);
+    expect(requests.map((send) => send.after)).toEqual([member.lastWriteSeq, member.lastWriteSeq]);
+    member.receiveVote(2);
     expect(member.role).toBe('candidate');
-    member.confirmPersisted(member.lastMark - 1);
+    member.confirmPersisted(member.lastWriteSeq - 1);
     expect(member.role).toBe('candidate');
     member.confirmPersisted();
     expect(member.role).toBe('leader');
@@ -55,21 +55,21 @@ describe('a vote', () => {
     };
     expect([isGranted(false), isGranted(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.
-    const byIndex = isGranted(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
-    const byTerm = isGranted(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
-    expect(byIndex === granted && byTerm === granted).toBe(lastLogIndex === 3);
+    const isGrantedByIndex = isGranted(false, { isUpToDate: (candidate, voter) => candidate.index >= voter.index });
+    const isGrantedByTerm = isGranted(false, { isUpToDate: (candidate, voter) => candidate.term >= voter.term });
+    expect(isGrantedByIndex === granted && isGrantedByTerm === granted).toBe(lastLogIndex === 3);
   });
 
   it('is counted once per voter (R4, RI3)', () => {
     const candidate = new RaftBench({ members: 5 });
     candidate.campaign([2, 2]);
     expect(candidate.role).toBe('precandidate');
-    candidate.vote(3, true);
+    candidate.receiveVote(3, true);
     expect(candidate.role).toBe('candidate');
     candidate.confirmPersisted();
-    for (let i = 0; i < 3; i++) candidate.vote(2);
+    for (let i = 0; i < 3; i++) candidate.receiveVote(2);
     expect(candidate.role).toBe('candidate');
-    candidate.vote(3);
+    candidate.receiveVote(3);
     expect(candidate.role).toBe('leader');
   });
 
@@ -82,7 +82,7 @@ describe('a vote', () => {
       candidate.receive(from, { type: 'voteReply', term: candidate.term + 1, preVote: true, granted: true });
     }
     expect(candidate.status()).toMatchObject({ role: 'candidate', term: 1 });
-    for (const from of [2, 3]) candidate.vote(from);
+    for (const from of [2, 3]) candidate.receiveVote(from);
     expect(candidate.role).toBe('leader');
   });
 
@@ -94,7 +94,7 @@ describe('a vote', () => {
     expect(candidate.term).toBe(2);
     candidate.receive(3, { type: 'voteReply', term: 1, preVote: false, granted: true });
     expect(candidate.role).toBe('candidate');
-    candidate.vote(3);
+    candidate.receiveVote(3);
     expect(candidate.role).toBe('leader');
   });
 });
@@ -159,11 +159,11 @@ describe('disruption', () => {
   it('a leader that does not hear from a majority for an election timeout steps down (R11, RI5)', () => {
     const leader = new RaftBench({ members: 5 }).leadAndCommit();
     leader.advanceClock(ELECTION_US);
-    leader.ackFrom(2);
-    leader.ackFrom(3);
+    leader.receiveAck(2);
+    leader.receiveAck(3);
     leader.advanceClock(ELECTION_US);
     expect(leader.role).toBe('leader');
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.advanceClock(ELECTION_US);
     expect(leader.role).not.toBe('leader');
   });
@@ -173,15 +173,15 @@ describe('disruption', () => {
     leader.propose(1);
     leader.confirmPersisted();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
-    leader.ackFrom(3);
+    leader.receiveAck(3);
     expect(leader.commitIndex).toBe(2);
     leader.propose(2);
     expect(leader.lastIndex).toBe(2);
     expect(leader.sentMessages('timeoutNow')).toEqual([]);
-    expect(sendEffects(leader.ackFrom(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
+    expect(sendEffects(leader.receiveAck(2), 'timeoutNow').map((send) => send.to)).toEqual([2]);
     // The target never campaigned, so the leader continues after a timeout.
     for (let i = 0; i < 2; i++) {
-      leader.ackFrom(2);
+      leader.receiveAck(2);
       leader.advanceClock(ELECTION_US);
     }
     expect(leader.status()).toMatchObject({ role: 'leader', lastIndex: 3 });

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { type Archive, Archived, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
+import { Archivable, type Archive, bool, oneOf, sortedMap, varint, varintOr } from '../codecs.ts';
 import type { Mark, Role } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
 import { randomEarlyCampaignDelayUs, randomElectionTimeoutUs } from '../timing.ts';
@@ -30,11 +30,11 @@ export interface ElectionCallbacks {
  *      │  └──────────────────────────────┴── current leader or higher term ────────────────────────┤
  *      └───────────────────────────────────────────── no majority heard (check-quorum) ────────────┘
  */
-export class Election extends Archived {
+export class Election extends Archivable {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #options: RaftOptions;
   readonly #rules: RaftRules;
-  readonly #leaseReads: boolean;
+  readonly #usesLeases: boolean;
   readonly #log: RaftLog;
   readonly #membership: Membership;
   readonly #callbacks: ElectionCallbacks;
@@ -46,7 +46,7 @@ export class Election extends Archived {
   #votedFor = 0;
   #leader = 0;
   #lastLeaderContactUs = Number.NEGATIVE_INFINITY;
-  #startedUs = 0;
+  #startedAtUs = 0;
   #deadlineUs = 0;
 
   constructor(
@@ -60,7 +60,7 @@ export class Election extends Archived {
     this.#context = context;
     this.#options = options;
     this.#rules = options.rules ?? RAFT_RULES;
-    this.#leaseReads = options.leaseReads ?? false;
+    this.#usesLeases = options.leaseReads ?? false;
     this.#log = log;
     this.#membership = membership;
     this.#callbacks = callbacks;
@@ -86,11 +86,11 @@ export class Election extends Archived {
   recover(term: number, votedFor: number): void {
     this.#term = term;
     this.#votedFor = votedFor;
-    this.#startedUs = this.#context.nowUs;
+    this.#startedAtUs = this.#context.nowUs;
     this.#resetDeadline();
     // A sole voter need not wait, because there can be no other leader.
     const isOnlyVoter = this.#membership.electorate.hasQuorum('elect', (member) => member === this.#context.member);
-    if (isOnlyVoter && !this.#leaseReads) this.#deadlineUs = this.#startedUs;
+    if (isOnlyVoter && !this.#usesLeases) this.#deadlineUs = this.#startedAtUs;
   }
 
   // ── terms (§5.1) ──────────────────────────────────────────────────────────────────────────────────────────
@@ -150,7 +150,7 @@ export class Election extends Archived {
       return this.#context.send(from, { type: 'voteReply', term: granted ? term : this.#term, preVote, granted });
     }
     // Unlike in Figure 2, a precandidate does not vote, even if it has not voted in this term.
-    const mayVoteNow = this.#role === 'follower' && !(this.#leaseReads && this.#disregardsVoteRequest(message));
+    const mayVoteNow = this.#role === 'follower' && !(this.#usesLeases && this.#disregardsVoteRequest(message));
     const granted = mayVoteNow && isUpToDate && this.#rules.mayGrantVote(this.#votedFor, from);
     if (granted && this.#votedFor === 0) {
       this.#votedFor = from;
@@ -169,11 +169,11 @@ export class Election extends Archived {
     const { nowUs, timing } = this.#context;
     if (message.transfer || !this.#rules.sticksToLeader()) return false;
     if (this.#role === 'leader') return true;
-    const hasJustStarted = nowUs - this.#startedUs < timing.electionTimeoutUs;
-    if (this.#leaseReads && this.#rules.waitsOutLeases() && hasJustStarted) return true;
+    const hasJustStarted = nowUs - this.#startedAtUs < timing.electionTimeoutUs;
+    if (this.#usesLeases && this.#rules.waitsOutLeases() && hasJustStarted) return true;
     // With leases, keep ignoring candidates even after learning of a later term, because the old leader's lease relies
     // on this member's reply (zoo rule R25).
-    return (this.#leaseReads || this.#leader !== 0) && nowUs - this.#lastLeaderContactUs < timing.electionTimeoutUs;
+    return (this.#usesLeases || this.#leader !== 0) && nowUs - this.#lastLeaderContactUs < timing.electionTimeoutUs;
   }
 
   // ── followers (§5.2) ──────────────────────────────────────────────────────────────────────────────────────
@@ -201,7 +201,7 @@ export class Election extends Archived {
    * member campaigns early.
    */
   onUnreachable(peer: number): void {
-    if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
+    if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#usesLeases) return;
     this.#lastLeaderContactUs = Number.NEGATIVE_INFINITY;
     this.#campaignSoon();
   }
@@ -211,7 +211,7 @@ export class Election extends Archived {
    * With leases the full timeout must elapse, because the leader's lease relies on it.
    */
   #campaignSoon(): void {
-    if (this.#leaseReads) return;
+    if (this.#usesLeases) return;
     const { nowUs, timing } = this.#context;
     const campaignAtUs = nowUs + randomEarlyCampaignDelayUs(timing, this.#options.random, this.#options.reluctance);
     if (campaignAtUs < this.#deadlineUs) this.#deadlineUs = campaignAtUs;
@@ -252,19 +252,19 @@ export class Election extends Archived {
 
   #requestVotes(term: number, preVote: boolean, transfer: boolean, after: Mark): void {
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
-    for (const peer of this.#membership.others) {
+    for (const peer of this.#membership.otherMembers) {
       this.#context.send(peer, { type: 'requestVote', term, preVote, transfer, lastLogIndex, lastLogTerm }, after);
     }
   }
 
   #mayCampaign(): boolean {
     const { member } = this.#context;
-    return this.#rules.mayCampaign(this.#membership.mayVote(member), this.#membership.mayStillVote(member));
+    return this.#rules.mayCampaign(this.#membership.mayVote(member), this.#membership.isPossibleVoter(member));
   }
 
   /** A learner that hears from no leader may have been removed. Peers that know of the removal reply with `removed`. */
   #askWhetherRemoved(): void {
-    for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
+    for (const peer of this.#membership.otherMembers) this.#context.send(peer, { type: 'register' });
   }
 
   onVoteReply(from: number, message: MessageOf<'voteReply'>): void {
@@ -312,7 +312,7 @@ export class Election extends Archived {
     this.#term = field(varint, this.#term);
     this.#votedFor = field(varint, this.#votedFor);
     this.#leader = field(varint, this.#leader);
-    this.#startedUs = field(varint, this.#startedUs);
+    this.#startedAtUs = field(varint, this.#startedAtUs);
     this.#deadlineUs = field(varint, this.#deadlineUs);
     this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
     this.#votes.archive(field);
@@ -320,40 +320,41 @@ export class Election extends Archived {
 }
 
 /** The replies in one election or pre-vote. A voter counts once, however often it replies (zoo rule R4). */
-class Votes extends Archived {
-  #granted = new Map<number, boolean>();
+class Votes extends Archivable {
+  #isGrantedByVoter = new Map<number, boolean>();
   /**
    * Sequence number of the write that stores the candidate's own vote. That vote, like any other, counts only once it
    * is durable (zoo rule R2).
    */
-  #ownVoteMark: Mark = 0;
+  #ownVoteWriteSeq: Mark = 0;
 
   reset(): void {
-    this.#granted = new Map();
-    this.#ownVoteMark = 0;
+    this.#isGrantedByVoter = new Map();
+    this.#ownVoteWriteSeq = 0;
   }
 
-  awaitOwnVote(mark: Mark): void {
-    this.#ownVoteMark = mark;
+  awaitOwnVote(writeSeq: Mark): void {
+    this.#ownVoteWriteSeq = writeSeq;
   }
 
   /** Returns whether the candidate's own vote became durable just now. */
-  onPersisted(mark: Mark, self: number): boolean {
-    if (this.#ownVoteMark === 0 || mark < this.#ownVoteMark || this.#granted.has(self)) return false;
-    this.#granted.set(self, true);
+  onPersisted(durableWriteSeq: Mark, self: number): boolean {
+    if (this.#ownVoteWriteSeq === 0 || durableWriteSeq < this.#ownVoteWriteSeq || this.#isGrantedByVoter.has(self))
+      return false;
+    this.#isGrantedByVoter.set(self, true);
     return true;
   }
 
   record(voter: number, granted: boolean): void {
-    this.#granted.set(voter, granted);
+    this.#isGrantedByVoter.set(voter, granted);
   }
 
   isGrantedBy(voter: number): boolean {
-    return this.#granted.get(voter) === true;
+    return this.#isGrantedByVoter.get(voter) === true;
   }
 
   archive(field: Archive): void {
-    this.#ownVoteMark = field(varint, this.#ownVoteMark);
-    this.#granted = field(sortedMap(bool), this.#granted);
+    this.#ownVoteWriteSeq = field(varint, this.#ownVoteWriteSeq);
+    this.#isGrantedByVoter = field(sortedMap(bool), this.#isGrantedByVoter);
   }
 }

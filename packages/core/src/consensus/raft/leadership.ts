@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, bool, list, map, part, record, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, list, map, objectCodec, record, varint } from '../codecs.ts';
 import { encodeConfiguration } from '../configuration.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
@@ -28,7 +28,7 @@ const COMMIT_DELAY_DIVISOR = 20;
 
 export interface LeadershipOptions {
   readonly context: ReplicaContext<RaftMessage>;
-  readonly options: RaftOptions;
+  readonly raftOptions: RaftOptions;
   readonly election: Election;
   readonly log: RaftLog;
   readonly membership: Membership;
@@ -39,17 +39,17 @@ export interface LeadershipOptions {
 
 interface Round {
   readonly round: number;
-  readonly sentUs: number;
+  readonly sentAtUs: number;
 }
 
-const ROUND = record<Round>({ round: varint, sentUs: varint });
-const PROGRESS = part(() => new Progress(0, 1));
+const roundCodec = record<Round>({ round: varint, sentAtUs: varint });
+const progressCodec = objectCodec(() => new Progress(0, 1));
 
 /**
  * The rules for "Leaders" in Figure 2 of the Raft paper. An instance lives from winning an election until stepping
  * down.
  */
-export class Leadership extends Archived implements ReadLeader {
+export class Leadership extends Archivable implements ReadLeader {
   readonly #options: LeadershipOptions;
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #term: number;
@@ -77,7 +77,7 @@ export class Leadership extends Archived implements ReadLeader {
   /** No other leader can be elected before this time. 0 if this is not known, or leases are off. */
   #leaseUntilUs = 0;
   /** Rounds that no majority has acknowledged yet. Used for leases. */
-  #rounds: Round[] = [];
+  #unackedRounds: Round[] = [];
   /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
   /** The target of the leadership transfer, or 0 if none is in progress. */
@@ -86,12 +86,12 @@ export class Leadership extends Archived implements ReadLeader {
   /** The member that was asked to campaign in the transfer in progress, or 0. */
   #timeoutNowSentTo = 0;
   /** Whether a TimeoutNow was sent in this term. It may still arrive, however late. */
-  #transferSent = false;
+  #hasSentTimeoutNow = false;
 
   constructor(options: LeadershipOptions) {
     super();
     const { context, election, log, membership, rules } = options;
-    const { leaseReads = false, snapshots } = options.options;
+    const { leaseReads = false, snapshots } = options.raftOptions;
     const { electionTimeoutUs } = context.timing;
     this.#options = options;
     this.#context = context;
@@ -109,7 +109,7 @@ export class Leadership extends Archived implements ReadLeader {
   #trackPeers(): void {
     const previousProgress = this.#progress;
     this.#progress = new Map();
-    for (const peer of this.#membership.others) {
+    for (const peer of this.#membership.otherMembers) {
       this.#progress.set(peer, previousProgress.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
     }
     for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#snapshotSender.end(peer);
@@ -183,13 +183,13 @@ export class Leadership extends Archived implements ReadLeader {
     let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
-        if (progress.state === 'probe' ? progress.isProbeInFlight : !progress.windowOpen) break;
+        if (progress.state === 'probe' ? progress.isProbeInFlight : !progress.isWindowOpen) break;
         this.#sendAppend(progress, true);
       }
       const hasNewRound = progress.sentRound < this.round;
-      const hasNewCommit = progress.state === 'replicate' && progress.sentCommit < this.#context.commitIndex;
+      const hasNewCommit = progress.state === 'replicate' && progress.sentCommitIndex < this.#context.commitIndex;
       if (hasNewRound) this.#sendAppend(progress, false);
-      else if (hasNewCommit && (isCommitBroadcastDue || progress.awaitsCommit))
+      else if (hasNewCommit && (isCommitBroadcastDue || progress.isAwaitingCommit))
         this.#sendAppend(progress, false, NO_REPLY);
       else if (hasNewCommit) isCommitDelayed = true;
     }
@@ -227,7 +227,7 @@ export class Leadership extends Archived implements ReadLeader {
     let previousTerm = this.#log.termAt(previousIndex);
     if (previousTerm === undefined && progress.state !== 'snapshot') {
       // The previous entry is compacted. That is not a conflict (zoo rule R18): the peer needs the snapshot.
-      progress.become('snapshot', progress.nextIndex);
+      progress.transitionTo('snapshot', progress.nextIndex);
       this.#snapshotSender.start(progress.peer);
     }
     const canReplicate = progress.state !== 'snapshot' && previousTerm !== undefined;
@@ -242,8 +242,8 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress.state === 'probe') progress.isProbeInFlight = true;
     else if (last !== undefined) progress.onSent(last.index, commandBytes(entries));
     if (round !== NO_REPLY) progress.sentRound = round;
-    progress.sentCommit = this.#context.commitIndex;
-    progress.awaitsCommit = false;
+    progress.sentCommitIndex = this.#context.commitIndex;
+    progress.isAwaitingCommit = false;
     // The message need not wait for this member's disk: the leader counts its own copy only once durable (dissertation §10.2.1).
     this.#context.send(progress.peer, message);
   }
@@ -284,7 +284,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   #resumeLogReplication(progress: Progress, state: 'probe' | 'replicate'): void {
     this.#snapshotSender.endUnlessRequested(progress.peer);
-    progress.become(state, progress.matchIndex + 1);
+    progress.transitionTo(state, progress.matchIndex + 1);
   }
 
   /** "If AppendEntries fails because of log inconsistency: decrement nextIndex and retry" (§5.3), a whole term at a time. */
@@ -297,7 +297,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (progress.state === 'probe' && previousIndex !== progress.nextIndex - 1) return;
     const afterHintTerm = hintTerm > 0 ? this.#log.lastIndexOfTerm(hintTerm, previousIndex) + 1 : 0;
     const next = afterHintTerm > 1 ? afterHintTerm : hintIndex;
-    progress.become('probe', Math.max(progress.matchIndex + 1, Math.min(next, previousIndex)));
+    progress.transitionTo('probe', Math.max(progress.matchIndex + 1, Math.min(next, previousIndex)));
   }
 
   /**
@@ -307,7 +307,7 @@ export class Leadership extends Archived implements ReadLeader {
   #detectLostEntries(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
     // The peer rejected a stale term, not an entry.
     if (previousIndex === 0) return false;
-    if (progress.isQuiet && progress.lossCheckRound === 0) progress.lossCheckRound = this.round + 1;
+    if (progress.isStalled && progress.lossCheckRound === 0) progress.lossCheckRound = this.round + 1;
     if (progress.lossCheckRound === 0 || round < progress.lossCheckRound) return false;
     this.#context.emit(lostEntriesWarning(progress, Math.min(hintIndex, previousIndex)));
     // The peer does not count towards a majority until it has the entries again (SPEC.md, "Lost confirmations").
@@ -320,8 +320,8 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.isRecentlyActive = true;
-    this.#snapshotSender.onResponse(from, this.#log.firstIndex);
-    progress.round = Math.max(progress.round, round);
+    this.#snapshotSender.recordActivity(from, this.#log.firstIndex);
+    progress.ackedRound = Math.max(progress.ackedRound, round);
     return progress;
   }
 
@@ -356,18 +356,18 @@ export class Leadership extends Archived implements ReadLeader {
   /** Records that a client of the peer is waiting for the commit index. */
   markAwaitingCommit(peer: number): void {
     const progress = this.#progress.get(peer);
-    if (progress !== undefined) progress.awaitsCommit = true;
+    if (progress !== undefined) progress.isAwaitingCommit = true;
   }
 
   startRound(): void {
     this.round++;
-    if (this.#leaseUs > 0) this.#rounds.push({ round: this.round, sentUs: this.#context.nowUs });
+    if (this.#leaseUs > 0) this.#unackedRounds.push({ round: this.round, sentAtUs: this.#context.nowUs });
   }
 
   /** The newest round that a majority has acknowledged. */
   get confirmedRound(): number {
     return this.#membership.electorate.getQuorumValue('read', (member) =>
-      member === this.#context.member ? this.round : (this.#progress.get(member)?.round ?? 0),
+      member === this.#context.member ? this.round : (this.#progress.get(member)?.ackedRound ?? 0),
     );
   }
 
@@ -387,11 +387,15 @@ export class Leadership extends Archived implements ReadLeader {
   renewLease(): void {
     if (this.#leaseUs === 0) return;
     const confirmed = this.confirmedRound;
-    for (let next = this.#rounds[0]; next !== undefined && next.round <= confirmed; next = this.#rounds[0]) {
-      this.#rounds.shift();
-      this.#leaseUntilUs = this.#rules.leaseFromUs(next.sentUs, this.#context.nowUs) + this.#leaseUs;
+    for (
+      let next = this.#unackedRounds[0];
+      next !== undefined && next.round <= confirmed;
+      next = this.#unackedRounds[0]
+    ) {
+      this.#unackedRounds.shift();
+      this.#leaseUntilUs = this.#rules.leaseFromUs(next.sentAtUs, this.#context.nowUs) + this.#leaseUs;
     }
-    const isTransferring = this.#transferTo !== 0 || this.#transferSent;
+    const isTransferring = this.#transferTo !== 0 || this.#hasSentTimeoutNow;
     if (isTransferring && !this.#rules.keepsLeaseInTransfer()) this.#leaseUntilUs = 0;
   }
 
@@ -467,7 +471,7 @@ export class Leadership extends Archived implements ReadLeader {
    * Starts a leadership transfer, which is abandoned after an election timeout. Does nothing unless `to` is a voting
    * peer.
    */
-  transfer(to: number): void {
+  startTransfer(to: number): void {
     if (!this.#membership.mayVote(to) || !this.#progress.has(to)) return;
     this.#transferTo = to;
     this.#transferDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
@@ -479,7 +483,7 @@ export class Leadership extends Archived implements ReadLeader {
     const progress = defined(this.#progress.get(this.#transferTo), 'the target is a peer');
     if (this.#timeoutNowSentTo === this.#transferTo || progress.matchIndex < this.#log.lastIndex) return;
     this.#timeoutNowSentTo = this.#transferTo;
-    this.#transferSent = true;
+    this.#hasSentTimeoutNow = true;
     this.#context.send(this.#transferTo, { type: 'timeoutNow', term: this.#term });
   }
 
@@ -502,7 +506,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
     const progress = this.#recordResponse(from, NO_REPLY);
-    if (!message.installed) return this.#snapshotSender.onReply(from, message.index, message.nextOffset);
+    if (!message.installed) return this.#snapshotSender.onSnapshotReply(from, message.index, message.nextOffset);
     this.#snapshotSender.end(from);
     if (progress?.state !== 'snapshot') return;
     progress.onMatch(message.index);
@@ -521,7 +525,7 @@ export class Leadership extends Archived implements ReadLeader {
     );
     const retainedIndex = this.#rules.mayForget(through, index);
     if (retainedIndex === through) return through;
-    return Math.max(retainedIndex, Math.min(through, this.#log.indexRetainingBytes(maxBytes)));
+    return Math.max(retainedIndex, Math.min(through, this.#log.compactionIndexFor(maxBytes)));
   }
 
   archive(field: Archive): void {
@@ -533,17 +537,17 @@ export class Leadership extends Archived implements ReadLeader {
     this.#commitBroadcastDeadlineUs = field(varint, this.#commitBroadcastDeadlineUs);
     this.#changeId = field(varint, this.#changeId);
     this.#timeoutNowSentTo = field(varint, this.#timeoutNowSentTo);
-    this.#transferSent = field(bool, this.#transferSent);
+    this.#hasSentTimeoutNow = field(bool, this.#hasSentTimeoutNow);
     this.#leaseUntilUs = field(varint, this.#leaseUntilUs);
-    this.#rounds = field(list(ROUND), this.#rounds);
-    this.#progress = field(map(varint, PROGRESS), this.#progress);
+    this.#unackedRounds = field(list(roundCodec), this.#unackedRounds);
+    this.#progress = field(map(varint, progressCodec), this.#progress);
     this.#snapshotSender.archive(field);
   }
 }
 
-function lostEntriesWarning({ peer, matchIndex }: Progress, from: number): Effect<never> {
+function lostEntriesWarning({ peer, matchIndex }: Progress, fromIndex: number): Effect<never> {
   const message =
-    `Member ${peer} has lost log entries from index ${from} on, although it had confirmed all up to ${matchIndex}: its disk ` +
+    `Member ${peer} has lost log entries from index ${fromIndex} on, although it had confirmed all up to ${matchIndex}: its disk ` +
     'did not keep what it had synced. The leader sends them again. Until then the cluster tolerates one fewer failure. ' +
     'Check the disk of that member. If it is faulty, replace the member: polder member replace NAME.';
   return { type: 'warning', code: 'LostEntries', member: peer, message };

@@ -6,7 +6,7 @@ import { RaftBench } from './raft-bench.test-support.ts';
 function leaderWithLease(): RaftBench {
   const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
   leader.advanceClock(HEARTBEAT_US);
-  leader.ackFrom(2);
+  leader.receiveAck(2);
   return leader;
 }
 
@@ -14,7 +14,7 @@ describe('lease reads', () => {
   it('are off by default, so each read needs a heartbeat round', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
   });
 
@@ -29,7 +29,7 @@ describe('lease reads', () => {
     const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
     leader.nowUs += ELECTION_US * 0.9 - 1;
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(1), 'readReady')).toHaveLength(1);
     leader.nowUs += 1;
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
@@ -37,14 +37,14 @@ describe('lease reads', () => {
 
   it('a leader that has asked another member to campaign has no lease for the rest of its term (R25, RI30)', () => {
     const leader = leaderWithLease();
-    leader.ackFrom(3);
+    leader.receiveAck(3);
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(leader.sentMessages('timeoutNow')).toHaveLength(1);
     expect(effectsOfType(leader.read(1), 'readReady')).toEqual([]);
     leader.advanceClock(ELECTION_US - 1);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.advanceClock(HEARTBEAT_US);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.read(2), 'readReady')).toEqual([]);
   });
 

@@ -12,7 +12,7 @@ import { Raft, type RaftMessage } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
-const add = (id: number): MembershipChange => ({
+const addLearner = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
   directory: directoryOf(id),
@@ -20,7 +20,7 @@ const add = (id: number): MembershipChange => ({
 });
 
 /** Builds a change that reserves a member ID by adding a learner whose process has not started yet. */
-const reserve = (id: number): MembershipChange => ({
+const reserveId = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
   directory: RESERVED_FOR_VOTER,
@@ -33,9 +33,9 @@ function requestChange(bench: RaftBench, id: number, ...changes: readonly Member
 
 /** Returns the outcome of change `id`. */
 function changeOutcome(bench: RaftBench, id: number): string {
-  const [done] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
-  const [rejected] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
-  return rejected?.reason ?? (done === undefined ? 'under way' : 'changed');
+  const [completion] = effectsOfType(bench.effects, 'changed').filter((effect) => effect.id === id);
+  const [rejection] = effectsOfType(bench.effects, 'rejected').filter((effect) => effect.id === id);
+  return rejection?.reason ?? (completion === undefined ? 'under way' : 'changed');
 }
 
 /** Lists the member IDs, with the suffix `v` for a voter and `o` for an old voter of a joint configuration. */
@@ -46,16 +46,16 @@ function formatMembers(configuration: Configuration): string {
 /** Persists the leader's whole log, and delivers acknowledgements for it from `peers`. */
 function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
   bench.confirmPersisted();
-  for (const peer of peers) bench.ackFrom(peer);
+  for (const peer of peers) bench.receiveAck(peer);
 }
 
 /** Returns member 1 as the leader of three voters and the given learners. */
 function leaderWithLearners(...learners: readonly number[]): RaftBench {
   const bench = new RaftBench().leadAndCommit();
   learners.forEach((learner, i) => {
-    requestChange(bench, 100 + i, add(learner));
+    requestChange(bench, 100 + i, addLearner(learner));
     persistAndAck(bench, 2, 3);
-    bench.ackFrom(learner);
+    bench.receiveAck(learner);
   });
   return bench;
 }
@@ -68,24 +68,24 @@ function configurationEntry(index: number, term: number, configuration: Configur
 describe('a membership change', () => {
   it('is made by the leader only', () => {
     const follower = new RaftBench();
-    requestChange(follower, 1, add(4));
+    requestChange(follower, 1, addLearner(4));
     expect(changeOutcome(follower, 1)).toBe('NotLeader');
   });
 
   it('begins only after the leader has committed an entry of its own term (R13, RI24)', () => {
-    const leader = new RaftBench({ log: [1, 1] }).lead();
-    requestChange(leader, 1, add(4));
+    const leader = new RaftBench({ log: [1, 1] }).becomeLeader();
+    requestChange(leader, 1, addLearner(4));
     expect(changeOutcome(leader, 1)).toBe('ChangeUnderWay');
     persistAndAck(leader, 2);
-    requestChange(leader, 2, add(4));
+    requestChange(leader, 2, addLearner(4));
     persistAndAck(leader, 2);
     expect(changeOutcome(leader, 2)).toBe('changed');
   });
 
   it('begins only after the previous change is committed (RI24)', () => {
     const leader = new RaftBench().leadAndCommit();
-    requestChange(leader, 1, add(4));
-    requestChange(leader, 2, add(5));
+    requestChange(leader, 1, addLearner(4));
+    requestChange(leader, 2, addLearner(5));
     expect([changeOutcome(leader, 1), changeOutcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
@@ -102,7 +102,7 @@ describe('a membership change', () => {
     persistAndAck(leader, 2, 3);
     requestChange(leader, 9001, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 9001)).toBe('LearnerBehind');
-    leader.ackFrom(4);
+    leader.receiveAck(4);
     requestChange(leader, 9002, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 9002)).toBe('under way');
   });
@@ -129,7 +129,7 @@ describe('a membership change', () => {
 
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
     const leader = new RaftBench().leadAndCommit();
-    requestChange(leader, 1, add(4));
+    requestChange(leader, 1, addLearner(4));
     persistAndAck(leader, 2, 3);
     requestChange(leader, 2, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 2)).toBe('LearnerBehind');
@@ -149,7 +149,7 @@ describe('a membership change', () => {
     // Members 1, 4 and 5 are a majority of the new voters, but not of the old ones.
     persistAndAck(leader, 4, 5);
     expect(leader.commitIndex).toBeLessThan(jointIndex);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(leader.commitIndex).toBe(jointIndex);
     expect(formatMembers(leader.status().configuration)).toBe('1v 4v 5v');
     expect(changeOutcome(leader, 1)).toBe('under way');
@@ -166,10 +166,10 @@ describe('a membership change', () => {
     member.append(2, { entries: [configurationEntry(1, member.term, joint)] });
     member.campaign();
     expect(member.role).toBe('precandidate');
-    member.vote(3, true);
+    member.receiveVote(3, true);
     member.confirmPersisted();
     expect(member.role).toBe('candidate');
-    member.vote(2);
+    member.receiveVote(2);
     expect(member.role).toBe('leader');
   });
 
@@ -180,7 +180,7 @@ describe('a membership change', () => {
     nextLeader.append(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
     nextLeader.campaign([1, 3]);
     nextLeader.confirmPersisted();
-    for (const voter of [1, 3, 4]) nextLeader.vote(voter);
+    for (const voter of [1, 3, 4]) nextLeader.receiveVote(voter);
     expect(nextLeader.role).toBe('leader');
     persistAndAck(nextLeader, 1, 3, 4);
     expect(formatMembers(nextLeader.status().configuration)).toBe('1v 2v 3v 4v');
@@ -212,7 +212,7 @@ describe('a membership change', () => {
 
   it('ends as Unknown if the leader steps down before completing it', () => {
     const leader = new RaftBench().leadAndCommit();
-    requestChange(leader, 1, add(4));
+    requestChange(leader, 1, addLearner(4));
     leader.append(2, { term: leader.term + 1 });
     expect(changeOutcome(leader, 1)).toBe('Unknown');
   });
@@ -220,7 +220,7 @@ describe('a membership change', () => {
 
 describe('the initial members of a cluster', () => {
   it('are logged by the first leader, so later edits to a member list have no effect (R14, RI33)', () => {
-    const leader = new RaftBench().lead();
+    const leader = new RaftBench().becomeLeader();
     const [initialEntry] = persistEffects(leader.effects, 'entry').map(
       ({ record }) => record.type === 'entry' && record.entry,
     );
@@ -231,7 +231,7 @@ describe('the initial members of a cluster', () => {
     // The next leader does not write the configuration again.
     misconfiguredMember.campaign([1]);
     misconfiguredMember.confirmPersisted();
-    misconfiguredMember.vote(1);
+    misconfiguredMember.receiveVote(1);
     expect(misconfiguredMember.status()).toMatchObject({ role: 'leader', lastIndex: 2, configurationIndex: 1 });
   });
 
@@ -260,7 +260,7 @@ describe('the initial members of a cluster', () => {
 
 describe('an initial member that restarts with a list of all current members', () => {
   it('accepts messages from members that were added later (RI33)', () => {
-    const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [add(4)]))];
+    const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]))];
     const knownDirectories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new RaftBench({ members: 4, entries, directories: knownDirectories });
     expect(sendEffects(restarted.append(4, { term: 2, round: 1 }), 'appended', 4)).toHaveLength(1);
@@ -275,9 +275,9 @@ describe('a leader that removes itself', () => {
     expect(leader.status().configuration.joint).toBe(false);
     leader.confirmPersisted();
     // Member 2 alone is not a majority of voters 2 and 3, and the leader's own copy does not count.
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(leader.role).toBe('leader');
-    const effects = leader.ackFrom(3);
+    const effects = leader.receiveAck(3);
     expect(changeOutcome(leader, 1)).toBe('changed');
     expect(sendEffects(effects, 'timeoutNow')).toHaveLength(1);
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
@@ -289,9 +289,9 @@ describe('a leader that removes itself', () => {
     bench.append(2, { entries: [configurationEntry(1, bench.term, finalConfiguration)] });
     bench.campaign();
     expect(bench.role).toBe('precandidate');
-    const other = new RaftBench();
-    const effects = other.append(2, {
-      entries: [configurationEntry(1, other.term, finalConfiguration)],
+    const removedMember = new RaftBench();
+    const effects = removedMember.append(2, {
+      entries: [configurationEntry(1, removedMember.term, finalConfiguration)],
       commitIndex: 1,
     });
     expect(effectsOfType(effects, 'stop')[0]?.code).toBe('Removed');
@@ -352,11 +352,11 @@ describe('a member that was removed', () => {
 
   it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
     const leader = new RaftBench().leadAndCommit();
-    requestChange(leader, 1, reserve(4));
+    requestChange(leader, 1, reserveId(4));
     persistAndAck(leader, 2);
     expect([changeOutcome(leader, 1), formatMembers(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
     // A process that has not claimed the ID yet is ignored, but not rejected.
-    expect(sendEffects(leader.ackFrom(4), 'refused')).toEqual([]);
+    expect(sendEffects(leader.receiveAck(4), 'refused')).toEqual([]);
     requestChange(leader, 2, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 2)).toBe('InvalidChange');
     requestChange(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES });
@@ -366,13 +366,13 @@ describe('a member that was removed', () => {
     expect(changeOutcome(leader, 4)).toBe('LearnerBehind');
     requestChange(leader, 5, { type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES });
     expect(changeOutcome(leader, 5)).toBe('InvalidChange');
-    leader.ackFrom(4);
+    leader.receiveAck(4);
     requestChange(leader, 6, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 6)).toBe('under way');
   });
 
   it('a member follows a leader even if it missed that leader’s claim of a reserved ID (RI29)', () => {
-    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
+    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
     const bench = new RaftBench();
     bench.append(2, { term: 1, entries: [configurationEntry(1, 1, reserved)], commitIndex: 1 });
     const claimed = applyChanges(reserved, [{ type: 'claim', id: 4, directory: directoryOf(4), context: EMPTY_BYTES }]);
@@ -405,7 +405,7 @@ describe('a member that joins a running cluster', () => {
 
   it("accepts the leader's entries before any configuration contains it", () => {
     const bench = createJoiningMember();
-    const configuration = applyChanges(initialConfiguration([1, 2, 3]), [add(4)]);
+    const configuration = applyChanges(initialConfiguration([1, 2, 3]), [addLearner(4)]);
     bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     bench.confirmPersisted();
     expect(bench.sentMessages('appended', 1).at(-1)).toMatchObject({ matchIndex: 1 });
@@ -437,7 +437,7 @@ describe('a member that joins a running cluster', () => {
 
   it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
     const bench = createJoiningMember();
-    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
+    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserveId(4)]);
     const effectsWhileReserved = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
     expect(effectsOfType(effectsWhileReserved, 'stop')).toEqual([]);
     const claimedByOther = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: EMPTY_BYTES }]);

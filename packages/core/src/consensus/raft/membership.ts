@@ -1,7 +1,7 @@
 import { defined } from '../../base/assert.ts';
 import type { SenderStatus } from '../admission.ts';
 import type { BootstrapState } from '../cluster-identity.ts';
-import { type Archive, Archived, bool } from '../codecs.ts';
+import { Archivable, type Archive, bool } from '../codecs.ts';
 import {
   applyChanges,
   decodeConfiguration,
@@ -29,27 +29,27 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
  *   simple ── change of voters ──► joint: both sets must agree ── committed ──► simple: appended automatically by the leader
  *      └───── change of learners ────────────────────────────────────────────────►┘
  */
-export class Membership extends Archived {
+export class Membership extends Archivable {
   readonly #context: ReplicaContext<RaftMessage>;
-  readonly #directory: number;
+  readonly #directoryId: number;
   #isJoining: boolean;
   readonly #rules: RaftRules;
   #configurations: Configurations;
   #electorate: Electorate;
-  #others: readonly number[];
+  #otherMembers: readonly number[];
   #initialPeers: readonly number[];
 
   constructor(context: ReplicaContext<RaftMessage>, options: RaftOptions) {
     super();
     const { directory, members, contextOf, rules = RAFT_RULES } = options;
     this.#context = context;
-    this.#directory = directory;
+    this.#directoryId = directory;
     this.#isJoining = members.length === 0;
     this.#rules = rules;
     const initial = initialConfiguration(members, contextOf);
     this.#configurations = new Configurations(initial);
     this.#electorate = new Electorate(initial, rules);
-    this.#others = this.#listOthers(initial);
+    this.#otherMembers = this.#listOthers(initial);
     this.#initialPeers = initialPeers(initial, context.member);
   }
 
@@ -88,8 +88,8 @@ export class Membership extends Archived {
   }
 
   /** All other members, including learners and those that are about to leave. */
-  get others(): readonly number[] {
-    return this.#others;
+  get otherMembers(): readonly number[] {
+    return this.#otherMembers;
   }
 
   mayVote(id: number): boolean {
@@ -101,7 +101,7 @@ export class Membership extends Archived {
    * That member may hold the only copy of the newest configuration, so the others may need it to lead once more (zoo rule R16;
    * dissertation §4.2.2).
    */
-  mayStillVote(id: number): boolean {
+  isPossibleVoter(id: number): boolean {
     return this.#configurations
       .configurationsSince(this.#context.commitIndex)
       .some((configuration) => mayVote(configuration, id));
@@ -160,7 +160,7 @@ export class Membership extends Archived {
 
   #applyLatest(): void {
     this.#electorate = new Electorate(this.latest, this.#rules);
-    this.#others = this.#listOthers(this.latest);
+    this.#otherMembers = this.#listOthers(this.latest);
     this.#initialPeers = initialPeers(this.latest, this.#context.member);
   }
 
@@ -170,14 +170,14 @@ export class Membership extends Archived {
 
   /** Stops this member if the configuration binds its ID to another data directory. */
   #stopIfReplaced(): void {
-    const ownEntry = memberOf(this.latest, this.#context.member);
-    if (ownEntry === undefined || isUnclaimed(ownEntry) || ownEntry.directory === this.#directory) return;
-    if (this.#isJoining || ownEntry.directory !== 0) this.stopAsReplaced();
+    const ownMember = memberOf(this.latest, this.#context.member);
+    if (ownMember === undefined || isUnclaimed(ownMember) || ownMember.directory === this.#directoryId) return;
+    if (this.#isJoining || ownMember.directory !== 0) this.stopAsReplaced();
   }
 
   /** Stops this member, because its ID is permanently bound to another data directory (zoo rule R26). */
   stopAsReplaced(): void {
-    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directory));
+    this.#context.emit(stopAsReplacedEffect(this.#context.member, this.#directoryId));
   }
 
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
@@ -196,7 +196,7 @@ export class Membership extends Archived {
 
   /** Whether this member is joining and the configuration does not list its directory yet. */
   get isAwaitingAdmission(): boolean {
-    return this.#isJoining && memberOf(this.latest, this.#context.member)?.directory !== this.#directory;
+    return this.#isJoining && memberOf(this.latest, this.#context.member)?.directory !== this.#directoryId;
   }
 
   get isRemoved(): boolean {
@@ -261,21 +261,21 @@ export class Membership extends Archived {
  */
 export class Electorate {
   readonly #rules: RaftRules;
-  readonly #sets: readonly (readonly number[])[];
+  readonly #voterSets: readonly (readonly number[])[];
   /** One reusable sort buffer per voter set, with a slot for each voter. */
-  readonly #scratch: readonly Float64Array[];
+  readonly #sortBuffers: readonly Float64Array[];
 
   constructor(configuration: Configuration, rules: RaftRules) {
     this.#rules = rules;
-    this.#sets = rules.votingSets(configuration);
-    this.#scratch = this.#sets.map((set) => new Float64Array(set.length));
+    this.#voterSets = rules.votingSets(configuration);
+    this.#sortBuffers = this.#voterSets.map((set) => new Float64Array(set.length));
   }
 
   hasQuorum(purpose: QuorumPurpose, hasAgreed: (member: number) => boolean): boolean {
-    return this.#sets.every((set) => {
-      let agreeing = 0;
-      for (const member of set) if (hasAgreed(member)) agreeing++;
-      return agreeing >= this.#majoritySize(set, purpose);
+    return this.#voterSets.every((set) => {
+      let voteCount = 0;
+      for (const member of set) if (hasAgreed(member)) voteCount++;
+      return voteCount >= this.#majoritySize(set, purpose);
     });
   }
 
@@ -286,8 +286,8 @@ export class Electorate {
   /** Returns the highest value that a majority of every set has reached. */
   getQuorumValue(purpose: QuorumPurpose, valueOf: (member: number) => number): number {
     let quorumValue = Number.POSITIVE_INFINITY;
-    for (const [i, set] of this.#sets.entries()) {
-      const values = defined(this.#scratch[i], 'each set has a sort buffer');
+    for (const [i, set] of this.#voterSets.entries()) {
+      const values = defined(this.#sortBuffers[i], 'each set has a sort buffer');
       // Insertion sort, which is several times faster than `sort` for so few values.
       for (let j = 0; j < set.length; j++) {
         const value = valueOf(set[j] as number);

@@ -70,7 +70,7 @@ export type RaftMessage =
 export type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { type: T }>;
 
 /** The messages that only registered members exchange. */
-export type ElectorateMessage = Exclude<RaftMessage, RegistrationMessage | { type: 'removed' | 'stranger' }>;
+export type PeerMessage = Exclude<RaftMessage, RegistrationMessage | { type: 'removed' | 'stranger' }>;
 
 /** A message type's index in this list is its wire tag. In a frame, the tag follows the sender's directory ID. */
 export const RAFT_MESSAGE_TYPES = [

@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
-import { type Archive, Archived, bool, oneOf, varint } from '../codecs.ts';
-import { Window } from '../window.ts';
+import { Archivable, type Archive, bool, oneOf, varint } from '../codecs.ts';
+import { SendWindow } from '../window.ts';
 
-const MAX_QUIET_HEARTBEATS = 10;
+const STALL_HEARTBEATS = 10;
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
 
 /**
@@ -11,7 +11,7 @@ const STATES = ['probe', 'replicate', 'snapshot'] as const;
  * - `replicate`: the leader knows the match point, and sends without waiting for replies;
  * - `snapshot`: the peer needs entries that are compacted away, so it receives a snapshot instead.
  */
-export class Progress extends Archived {
+export class Progress extends Archivable {
   peer: number;
   matchIndex = 0;
   nextIndex: number;
@@ -21,13 +21,13 @@ export class Progress extends Archived {
   /** Whether the peer has responded since the last check-quorum. */
   isRecentlyActive = true;
   /** The newest heartbeat round that the peer has acknowledged. */
-  round = 0;
+  ackedRound = 0;
   sentRound = 0;
-  sentCommit = 0;
+  sentCommitIndex = 0;
   /** Whether a client of the peer is waiting for the newest commit index. */
-  awaitsCommit = false;
+  isAwaitingCommit = false;
   /** Number of heartbeats since the peer last acknowledged entries, capped at `STALL_HEARTBEATS`. */
-  #quietHeartbeats = 0;
+  #heartbeatsSinceAck = 0;
   /**
    * The first round whose reply can confirm that the peer has lost acknowledged entries. 0 if the leader suspects no
    * loss.
@@ -35,7 +35,7 @@ export class Progress extends Archived {
   lossCheckRound = 0;
   /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */
   minTrustedRound = 0;
-  readonly #window = new Window();
+  readonly #window = new SendWindow();
 
   constructor(peer: number, nextIndex: number) {
     super();
@@ -43,7 +43,7 @@ export class Progress extends Archived {
     this.nextIndex = nextIndex;
   }
 
-  get windowOpen(): boolean {
+  get isWindowOpen(): boolean {
     return this.#window.isOpen;
   }
 
@@ -54,7 +54,7 @@ export class Progress extends Archived {
   }
 
   onMatch(matchIndex: number): void {
-    this.#quietHeartbeats = 0;
+    this.#heartbeatsSinceAck = 0;
     this.lossCheckRound = 0;
     if (matchIndex > this.matchIndex) this.matchIndex = matchIndex;
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
@@ -62,14 +62,14 @@ export class Progress extends Archived {
   }
 
   onHeartbeat(): void {
-    if (this.#quietHeartbeats < MAX_QUIET_HEARTBEATS) this.#quietHeartbeats++;
+    if (this.#heartbeatsSinceAck < STALL_HEARTBEATS) this.#heartbeatsSinceAck++;
   }
 
   /**
    * Whether the peer has gone so long without acknowledging entries that a rejection from it is unlikely to be stale.
    */
-  get isQuiet(): boolean {
-    return this.#quietHeartbeats === MAX_QUIET_HEARTBEATS;
+  get isStalled(): boolean {
+    return this.#heartbeatsSinceAck === STALL_HEARTBEATS;
   }
 
   /**
@@ -78,12 +78,12 @@ export class Progress extends Archived {
    */
   resetMatchIndex(): void {
     this.matchIndex = 0;
-    this.#quietHeartbeats = 0;
+    this.#heartbeatsSinceAck = 0;
     this.minTrustedRound = this.lossCheckRound;
     this.lossCheckRound = 0;
   }
 
-  become(state: Progress['state'], nextIndex: number): void {
+  transitionTo(state: Progress['state'], nextIndex: number): void {
     this.state = state;
     this.nextIndex = nextIndex;
     this.isProbeInFlight = false;
@@ -98,11 +98,11 @@ export class Progress extends Archived {
     this.state = field(oneOf(STATES), this.state);
     this.isProbeInFlight = field(bool, this.isProbeInFlight);
     this.isRecentlyActive = field(bool, this.isRecentlyActive);
-    this.round = field(varint, this.round);
+    this.ackedRound = field(varint, this.ackedRound);
     this.sentRound = field(varint, this.sentRound);
-    this.sentCommit = field(varint, this.sentCommit);
-    this.awaitsCommit = field(bool, this.awaitsCommit);
-    this.#quietHeartbeats = field(varint, this.#quietHeartbeats);
+    this.sentCommitIndex = field(varint, this.sentCommitIndex);
+    this.isAwaitingCommit = field(bool, this.isAwaitingCommit);
+    this.#heartbeatsSinceAck = field(varint, this.#heartbeatsSinceAck);
     this.lossCheckRound = field(varint, this.lossCheckRound);
     this.minTrustedRound = field(varint, this.minTrustedRound);
     this.#window.archive(field);

@@ -23,18 +23,18 @@ export interface RaftBenchOptions extends BenchOptions {
   readonly directories?: ReadonlyMap<number, number>;
   readonly snapshots?: Partial<SnapshotTransferOptions>;
   /** Whether the member is connected to the peer. */
-  readonly reaches?: (peer: number) => boolean;
+  readonly isConnectedTo?: (peer: number) => boolean;
   /** Index of the last entry in the recovered state. */
   readonly snapshotIndex?: number;
 }
 
 export class RaftBench extends Bench<RaftMessage> {
   constructor(options: RaftBenchOptions = {}) {
-    const { leaseReads = false, reluctance = 0, snapshots = {}, reaches = () => false } = options;
+    const { leaseReads = false, reluctance = 0, snapshots = {}, isConnectedTo = () => false } = options;
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
       const baseOptions = { member, members, directory: directoryOf(member), random: { below: () => 0 } };
-      return new Raft({ ...baseOptions, leaseReads, reluctance, snapshots, reaches, rules }, outbox);
+      return new Raft({ ...baseOptions, leaseReads, reluctance, snapshots, reaches: isConnectedTo, rules }, outbox);
     });
     const { log = [], votedFor = 0, registered = true, snapshotIndex = 0, chosenIndex = 0, directories } = options;
     const entries = options.entries ?? log.map((term, i) => entry(i + 1, term));
@@ -44,7 +44,7 @@ export class RaftBench extends Bench<RaftMessage> {
     this.start(directories === undefined ? recovered : { ...recovered, directories });
   }
 
-  vote(from: number, preVote = false): RaftEffect[] {
+  receiveVote(from: number, preVote = false): RaftEffect[] {
     const term = this.term + (preVote ? 1 : 0);
     return this.receive(from, { type: 'voteReply', term, preVote, granted: true });
   }
@@ -56,7 +56,7 @@ export class RaftBench extends Bench<RaftMessage> {
   }
 
   /** Delivers the peer's acknowledgement of `matchIndex` and of the newest round that it was sent. */
-  ackFrom(from: number, matchIndex = this.lastIndex): RaftEffect[] {
+  receiveAck(from: number, matchIndex = this.lastIndex): RaftEffect[] {
     const round = Math.max(0, ...this.sentMessages('append', from).map((append) => append.round));
     return this.receive(from, { type: 'appended', term: this.term, round, matchIndex });
   }
@@ -65,24 +65,24 @@ export class RaftBench extends Bench<RaftMessage> {
   campaign(preVoters: readonly number[] = []): RaftEffect[] {
     const previousEffectCount = this.effects.length;
     this.advanceClock(ELECTION_US);
-    for (const voter of preVoters) this.vote(voter, true);
+    for (const voter of preVoters) this.receiveVote(voter, true);
     return this.effects.slice(previousEffectCount);
   }
 
   /** Wins an election. The leader's no-op is not yet replicated. */
-  lead(): this {
-    const voters = this.others.slice(0, this.members.length >> 1);
+  becomeLeader(): this {
+    const voters = this.peers.slice(0, this.members.length >> 1);
     this.campaign(voters);
     this.confirmPersisted();
-    for (const voter of voters) this.vote(voter);
+    for (const voter of voters) this.receiveVote(voter);
     this.expectLeader();
     return this;
   }
 
   /** Becomes leader, and gets the whole log committed. */
   leadAndCommit(): this {
-    this.lead().confirmPersisted();
-    for (const peer of this.others) this.ackFrom(peer);
+    this.becomeLeader().confirmPersisted();
+    for (const peer of this.peers) this.receiveAck(peer);
     return this;
   }
 }

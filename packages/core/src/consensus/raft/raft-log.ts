@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { type Archive, Archived, list, varint } from '../codecs.ts';
+import { Archivable, type Archive, list, varint } from '../codecs.ts';
 import { entryCodec } from '../entry-codec.ts';
 import type { Entry, Mark } from '../replica.ts';
 import type { ReplicaContext } from '../replica-context.ts';
@@ -8,23 +8,23 @@ import type { ReplicaContext } from '../replica-context.ts';
 const ENTRY_OVERHEAD_BYTES = 128;
 
 /** The uncompacted entries (`log[]` in Figure 2), each with the sequence number of the write that persists it. */
-export class RaftLog extends Archived {
+export class RaftLog extends Archivable {
   readonly #context: ReplicaContext<never>;
   /** Called before an entry is written. */
-  readonly #onAppend: () => void;
+  readonly #beforeAppend: () => void;
   /** Index of the entry just before the first one in memory. Its term stays known for the next AppendEntries. */
   #baseIndex = 0;
   #baseTerm = 0;
   #entries: Entry[] = [];
-  #marks: Mark[] = [];
+  #writeSeqs: Mark[] = [];
   #durableIndex = 0;
   /** The highest index that the log on disk records as committed. */
   #persistedCommitIndex = 0;
 
-  constructor(context: ReplicaContext<never>, onAppend: () => void) {
+  constructor(context: ReplicaContext<never>, beforeAppend: () => void) {
     super();
     this.#context = context;
-    this.#onAppend = onAppend;
+    this.#beforeAppend = beforeAppend;
   }
 
   get firstIndex(): number {
@@ -64,7 +64,7 @@ export class RaftLog extends Archived {
     this.#baseIndex = index;
     this.#baseTerm = term;
     this.#entries = [];
-    this.#marks = [];
+    this.#writeSeqs = [];
     this.#durableIndex = index;
   }
 
@@ -78,12 +78,12 @@ export class RaftLog extends Archived {
     return defined(this.#entries[index - this.#baseIndex - 1], 'the entry is in memory');
   }
 
-  markAt(index: number): Mark {
-    return defined(this.#marks[index - this.#baseIndex - 1], 'the entry is in memory');
+  writeSeqAt(index: number): Mark {
+    return defined(this.#writeSeqs[index - this.#baseIndex - 1], 'the entry is in memory');
   }
 
   append(entry: Entry): void {
-    this.#onAppend();
+    this.#beforeAppend();
     const { commitIndex } = this.#context;
     // The commit index is synced together with the entry, so that after a restart this member knows what was committed
     // without asking its peers.
@@ -92,37 +92,38 @@ export class RaftLog extends Archived {
     this.#push(entry, this.#context.persist({ type: 'entry', entry }));
   }
 
-  #push(entry: Entry, mark: Mark): void {
+  #push(entry: Entry, writeSeq: Mark): void {
     assert(entry.index === this.lastIndex + 1, 'entries are appended without a gap');
     assert(entry.term >= this.lastTerm, 'terms never decrease along a log');
     this.#entries.push(entry);
-    this.#marks.push(mark);
+    this.#writeSeqs.push(writeSeq);
   }
 
   /** Removes the entries from `index` on. A late fsync of a removed entry has no effect (zoo rule R19). */
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.lastIndex, 'only entries in memory are truncated');
     this.#entries.splice(index - this.#baseIndex - 1);
-    this.#marks.splice(index - this.#baseIndex - 1);
+    this.#writeSeqs.splice(index - this.#baseIndex - 1);
     this.#durableIndex = Math.min(this.#durableIndex, index - 1);
   }
 
-  onPersisted(mark: Mark): void {
-    while (this.#durableIndex < this.lastIndex && this.markAt(this.#durableIndex + 1) <= mark) this.#durableIndex++;
+  onPersisted(durableWriteSeq: Mark): void {
+    while (this.#durableIndex < this.lastIndex && this.writeSeqAt(this.#durableIndex + 1) <= durableWriteSeq)
+      this.#durableIndex++;
   }
 
-  compact(through: number): void {
-    if (through <= this.#baseIndex) return;
-    assert(through <= this.lastIndex, 'compaction stays within the log');
-    this.#baseTerm = defined(this.termAt(through), 'the entry is in memory');
-    this.#entries.splice(0, through - this.#baseIndex);
-    this.#marks.splice(0, through - this.#baseIndex);
-    this.#baseIndex = through;
-    this.#durableIndex = Math.max(this.#durableIndex, through);
+  compact(throughIndex: number): void {
+    if (throughIndex <= this.#baseIndex) return;
+    assert(throughIndex <= this.lastIndex, 'compaction stays within the log');
+    this.#baseTerm = defined(this.termAt(throughIndex), 'the entry is in memory');
+    this.#entries.splice(0, throughIndex - this.#baseIndex);
+    this.#writeSeqs.splice(0, throughIndex - this.#baseIndex);
+    this.#baseIndex = throughIndex;
+    this.#durableIndex = Math.max(this.#durableIndex, throughIndex);
   }
 
   /** Returns the lowest compaction index that retains at most `maxBytes` bytes of entries. */
-  indexRetainingBytes(maxBytes: number): number {
+  compactionIndexFor(maxBytes: number): number {
     let bytes = 0;
     for (let index = this.lastIndex; index > this.#baseIndex; index--) {
       bytes += this.entryAt(index).command.length + ENTRY_OVERHEAD_BYTES;
@@ -171,6 +172,6 @@ export class RaftLog extends Archived {
     this.#durableIndex = field(varint, this.#durableIndex);
     this.#persistedCommitIndex = field(varint, this.#persistedCommitIndex);
     this.#entries = field(list(entryCodec), this.#entries);
-    this.#marks = field(list(varint), this.#marks);
+    this.#writeSeqs = field(list(varint), this.#writeSeqs);
   }
 }

@@ -17,7 +17,7 @@
 import { assert, unreachable } from '../../base/assert.ts';
 import { Admission } from '../admission.ts';
 import { ClusterIdentity } from '../cluster-identity.ts';
-import { type Archive, Archived, bool, orNull, part, varint } from '../codecs.ts';
+import { Archivable, type Archive, bool, objectCodec, orNull, varint } from '../codecs.ts';
 import { encodeConfiguration, memberOf } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
@@ -32,7 +32,7 @@ import { AppendEntries } from './append-entries.ts';
 import { Election } from './election.ts';
 import { Leadership, type LeadershipOptions } from './leadership.ts';
 import { Membership } from './membership.ts';
-import type { ElectorateMessage, MessageOf, RaftMessage } from './message.ts';
+import type { MessageOf, PeerMessage, RaftMessage } from './message.ts';
 import { RaftLog } from './raft-log.ts';
 import type { RaftOptions } from './rules.ts';
 import { RAFT_RULES } from './rules.ts';
@@ -47,30 +47,30 @@ const STOP_STATE_LOST = {
 } as const;
 
 /** The Raft state machine of one member. A learner is a follower that does not campaign. */
-export class Raft extends Archived implements Replica<RaftMessage> {
+export class Raft extends Archivable implements Replica<RaftMessage> {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #log: RaftLog;
   readonly #proposals: Proposals;
   readonly #reads: Reads;
   readonly #clusterIdentity: ClusterIdentity;
-  readonly #registration: Registration<ElectorateMessage>;
-  readonly #admission: Admission<ElectorateMessage>;
+  readonly #registration: Registration<PeerMessage>;
+  readonly #admission: Admission<PeerMessage>;
   readonly #membership: Membership;
   readonly #election: Election;
   readonly #eligibility: Eligibility;
   readonly #appendEntries: AppendEntries;
   readonly #leadershipOptions: LeadershipOptions;
   readonly #snapshots: SnapshotReceiver<RaftMessage>;
-  #started = false;
+  #isStarted = false;
   /** Null unless this member leads. */
   #leadership: Leadership | null = null;
   #heartbeatDeadlineUs = 0;
 
-  constructor(options: RaftOptions, outbox: Outbox<RaftMessage>) {
+  constructor(raftOptions: RaftOptions, outbox: Outbox<RaftMessage>) {
     super();
-    const { member, members, directory, reaches = () => false } = options;
+    const { member, members, directory, reaches = () => false } = raftOptions;
     assert(member > 0 && (members.length === 0 || members.includes(member)), 'the member list includes this member');
-    const context = new ReplicaContext(member, { ...DEFAULT_TIMING, ...options.timing }, outbox);
+    const context = new ReplicaContext(member, { ...DEFAULT_TIMING, ...raftOptions.timing }, outbox);
     this.#context = context;
     this.#proposals = new Proposals(context);
     this.#reads = new Reads(context);
@@ -85,30 +85,30 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     });
     this.#registration = new Registration(context, {
       directory,
-      peers: () => this.#membership.initialPeers,
+      initialPeers: () => this.#membership.initialPeers,
       isConnectedTo: reaches,
-      onRejected: () => this.#onRefused(),
+      onRejected: () => this.#onRegistrationRejected(),
       onRegistered: () => this.#election.onRegistered(),
     });
-    this.#admission = new Admission<ElectorateMessage>({
+    this.#admission = new Admission<PeerMessage>({
       context,
       clusterIdentity: this.#clusterIdentity,
       registration: this.#registration,
       classifySender: (from, directory) => this.#membership.classifySender(from, directory),
-      leader: () => this.#election.leader,
+      getLeader: () => this.#election.leader,
       leaderTypes: ['append', 'snapshotChunk'],
       voterTypes: ['append', 'requestVote', 'snapshotChunk'],
       transferType: 'timeoutNow',
     });
     this.#log = new RaftLog(context, () => this.#clusterIdentity.persistId());
-    this.#membership = new Membership(context, options);
-    this.#election = new Election(context, options, this.#log, this.#membership, {
+    this.#membership = new Membership(context, raftOptions);
+    this.#election = new Election(context, raftOptions, this.#log, this.#membership, {
       isReady: () => this.#registration.isRegistered && !this.#snapshots.isInstalling && this.#eligibility.mayCampaign,
       onElected: () => this.#onElected(),
       onDeposed: () => this.#onDeposed(),
       onLeaderChanged: () => this.#onLeaderChanged(),
     });
-    const rules = options.rules ?? RAFT_RULES;
+    const rules = raftOptions.rules ?? RAFT_RULES;
     this.#snapshots = new SnapshotReceiver({
       context,
       election: this.#election,
@@ -126,7 +126,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       this.#clusterIdentity.onCommittedAsLeader();
       this.#commit(index);
     };
-    this.#leadershipOptions = { ...parts, commit: commitAsLeader, options };
+    this.#leadershipOptions = { ...parts, commit: commitAsLeader, raftOptions };
   }
 
   get timing(): Timing {
@@ -134,7 +134,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   step(nowUs: number, event: ReplicaEvent<RaftMessage>): void {
-    assert(this.#started !== (event.type === 'start'), 'start is the first event, and occurs only once');
+    assert(this.#isStarted !== (event.type === 'start'), 'start is the first event, and occurs only once');
     const context = this.#context;
     context.nowUs = nowUs;
     switch (event.type) {
@@ -182,14 +182,14 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #onCommand(command: ReplicaCommand): void {
-    if (command.type === 'transferLeadership') return this.#leadership?.transfer(command.to);
+    if (command.type === 'transferLeadership') return this.#leadership?.startTransfer(command.to);
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
   }
 
   deadlineUs(): number {
-    if (!this.#started) return Number.POSITIVE_INFINITY;
+    if (!this.#isStarted) return Number.POSITIVE_INFINITY;
     const hasRemoteLeader = this.#election.leader !== 0 && this.#leadership === null;
     const requestDeadlineUs = Math.min(
       this.#proposals.deadlineUs(hasRemoteLeader),
@@ -220,7 +220,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   #onStart({ recovered, configuration, isStateLost = false }: Event<'start'>): void {
-    this.#started = true;
+    this.#isStarted = true;
     this.#eligibility.knowsMembers = !isStateLost;
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
@@ -231,7 +231,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#registration.recover(recovered.directories, recovered.registered);
     this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
-    const { goesOnAs } = this.#leadershipOptions.options;
+    const { goesOnAs } = this.#leadershipOptions.raftOptions;
     if (goesOnAs !== undefined && isStateLost) this.#context.emit(STOP_STATE_LOST);
     else if (goesOnAs !== undefined) this.#forceNewCluster(goesOnAs);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
@@ -265,7 +265,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     if (message !== null) this.#onMessage(event.from, message, event.cluster);
   }
 
-  #onRefused(): void {
+  #onRegistrationRejected(): void {
     if (!this.#registration.isRegistered || this.#membership.isAwaitingAdmission) this.#membership.stopAsReplaced();
   }
 
@@ -273,12 +273,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
    * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
    * votes, so it does not vote until it has learned the membership from the log (zoo rule R26).
    */
-  get #isBlank(): boolean {
+  get #isEmptyJoiner(): boolean {
     return this.#membership.isJoining && this.#log.lastIndex === 0;
   }
 
-  #onMessage(from: number, message: ElectorateMessage, cluster: number | undefined): void {
-    if (message.type === 'requestVote' && this.#isBlank) return;
+  #onMessage(from: number, message: PeerMessage, cluster: number | undefined): void {
+    if (message.type === 'requestVote' && this.#isEmptyJoiner) return;
     if ('term' in message && !this.#election.observeTerm(from, message)) return;
     switch (message.type) {
       case 'requestVote':
@@ -333,12 +333,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const leadership = this.#leadership;
     if (leadership === null) return;
     const successor = this.#eligibility.nextSuccessor(() => leadership.successors());
-    if (successor !== 0) leadership.transfer(successor);
+    if (successor !== 0) leadership.startTransfer(successor);
   }
 
   #onElected(): void {
     this.#heartbeatDeadlineUs = this.#context.nowUs + this.#context.timing.heartbeatUs;
-    if (this.#membership.bootstrapState === 'none') this.#clusterIdentity.generate();
+    if (this.#membership.bootstrapState === 'none') this.#clusterIdentity.generateId();
     this.#leadership = new Leadership(this.#leadershipOptions);
     this.#leadership.start();
   }
@@ -377,7 +377,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     const previousCommitIndex = this.#context.commitIndex;
     for (let index = previousCommitIndex + 1; index <= commitIndex; index++) {
       const entry = this.#log.entryAt(index);
-      this.#context.emit({ type: 'apply', entry, after: this.#log.markAt(index) });
+      this.#context.emit({ type: 'apply', entry, after: this.#log.writeSeqAt(index) });
       this.#proposals.onCommitted(entry);
     }
     this.#context.commitIndex = commitIndex;
@@ -399,7 +399,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   #onSnapshotChunk(from: number, message: MessageOf<'snapshotChunk'>, cluster: number | undefined): void {
     if (this.#appendEntries.rejectIfStaleTerm(from, message.term)) return;
     this.#election.followLeader(from);
-    this.#clusterIdentity.followSnapshot(cluster);
+    this.#clusterIdentity.adoptSnapshotId(cluster);
     this.#snapshots.onChunk(message);
   }
 
@@ -435,12 +435,12 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   archive(field: Archive): void {
-    this.#started = field(bool, this.#started);
+    this.#isStarted = field(bool, this.#isStarted);
     this.#heartbeatDeadlineUs = field(varint, this.#heartbeatDeadlineUs);
     const coreParts = [this.#context, this.#membership, this.#election, this.#log, this.#clusterIdentity];
-    for (const each of [...coreParts, this.#proposals, this.#reads, this.#registration, this.#snapshots])
-      each.archive(field);
+    for (const component of [...coreParts, this.#proposals, this.#reads, this.#registration, this.#snapshots])
+      component.archive(field);
     this.#eligibility.archive(field);
-    this.#leadership = field(orNull(part(() => new Leadership(this.#leadershipOptions))), this.#leadership);
+    this.#leadership = field(orNull(objectCodec(() => new Leadership(this.#leadershipOptions))), this.#leadership);
   }
 }

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, entry, PROPOSAL_US, sendEffects } from '../bench.test-support.ts';
+import { ELECTION_US, effectsOfType, entry, PROPOSAL_TIMEOUT_US, sendEffects } from '../bench.test-support.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
 describe('a linearizable read', () => {
   it('is answered only after the leader has committed an entry of its own term (R8, RI11)', () => {
     const leaderAfterAcks = (rules: Partial<RaftRules>): RaftBench => {
-      const leader = new RaftBench({ log: [1, 1], rules }).lead();
+      const leader = new RaftBench({ log: [1, 1], rules }).becomeLeader();
       leader.read(1);
-      leader.ackFrom(2, 0);
-      leader.ackFrom(3, 0);
+      leader.receiveAck(2, 0);
+      leader.receiveAck(3, 0);
       return leader;
     };
     const leader = leaderAfterAcks({});
@@ -18,8 +18,8 @@ describe('a linearizable read', () => {
       { type: 'readReady', id: 1, index: 0 },
     ]);
     leader.confirmPersisted();
-    leader.ackFrom(2);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
+    leader.receiveAck(2);
     expect(effectsOfType(leader.effects, 'readReady')).toEqual([{ type: 'readReady', id: 1, index: 3 }]);
   });
 
@@ -27,7 +27,7 @@ describe('a linearizable read', () => {
     const isolatedLeader = (majority: RaftRules['majority']): RaftBench => {
       const leader = new RaftBench({ rules: { majority } }).leadAndCommit();
       leader.read(1);
-      for (let us = 0; us < PROPOSAL_US; us += ELECTION_US) leader.advanceClock(ELECTION_US);
+      for (let us = 0; us < PROPOSAL_TIMEOUT_US; us += ELECTION_US) leader.advanceClock(ELECTION_US);
       return leader;
     };
     const leader = isolatedLeader(RAFT_RULES.majority);
@@ -45,9 +45,9 @@ describe('a linearizable read', () => {
     leader.read(1);
     for (let peer = 2; peer <= acks + 1; peer++) {
       expect(effectsOfType(leader.effects, 'readReady')).toEqual([]);
-      leader.ackFrom(peer);
+      leader.receiveAck(peer);
       // A second reply from the same peer does not count.
-      if (peer <= acks) leader.ackFrom(peer);
+      if (peer <= acks) leader.receiveAck(peer);
     }
     expect(effectsOfType(leader.effects, 'readReady')).toHaveLength(1);
   });
@@ -56,12 +56,12 @@ describe('a linearizable read', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.read(1);
     leader.read(2);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     const { term, lastIndex: matchIndex } = leader.status();
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
     leader.receive(3, { type: 'appended', term, round: 1, matchIndex });
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1]);
-    leader.ackFrom(3);
+    leader.receiveAck(3);
     expect(effectsOfType(leader.effects, 'readReady').map((ready) => ready.id)).toEqual([1, 2]);
   });
 
@@ -81,7 +81,7 @@ describe('a linearizable read', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sentMessages('readIndexReply')).toEqual([]);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     expect(leader.sentMessages('readIndexReply', 3)).toEqual([{ type: 'readIndexReply', boot: 6, batch: 9, index: 1 }]);
   });
 });
@@ -91,7 +91,7 @@ describe('a proposal', () => {
     const follower = new RaftBench({ term: 1 });
     follower.append(2);
     expect(sendEffects(follower.propose(1), 'forward', 2)).toHaveLength(1);
-    expect(effectsOfType(follower.advanceClock(PROPOSAL_US - 1), 'rejected')).toEqual([]);
+    expect(effectsOfType(follower.advanceClock(PROPOSAL_TIMEOUT_US - 1), 'rejected')).toEqual([]);
     expect(effectsOfType(follower.advanceClock(1), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'Unknown' },
     ]);
@@ -101,7 +101,7 @@ describe('a proposal', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
     leader.append(2, { term: leader.term + 1 });
-    expect(effectsOfType(leader.advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+    expect(effectsOfType(leader.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'Unknown' },
     ]);
   });
@@ -115,19 +115,19 @@ describe('a proposal', () => {
       follower.append(2, { entries: [{ ...entry(1, 1, 'command 1'), origin }], commitIndex: 1 });
       return follower;
     };
-    expect(effectsOfType(followerWithCommit().advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+    expect(effectsOfType(followerWithCommit().advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'Unknown' },
     ]);
     const healthyFollower = followerWithCommit();
     healthyFollower.confirmPersisted();
     healthyFollower.step({ type: 'applied', index: 1 });
-    expect(effectsOfType(healthyFollower.advanceClock(PROPOSAL_US), 'rejected')).toEqual([]);
+    expect(effectsOfType(healthyFollower.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([]);
   });
 
   it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {
     const isolatedMember = new RaftBench();
     expect(isolatedMember.propose(1)).toEqual([]);
-    expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_US), 'rejected')).toEqual([
+    expect(effectsOfType(isolatedMember.advanceClock(PROPOSAL_TIMEOUT_US), 'rejected')).toEqual([
       { type: 'rejected', id: 1, reason: 'NoLeader' },
     ]);
     expect(isolatedMember.sentMessages('forward')).toEqual([]);

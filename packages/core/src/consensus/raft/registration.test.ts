@@ -49,7 +49,7 @@ describe('a member with a new data directory', () => {
       members: 5,
       registered: false,
       directories: NO_BINDINGS,
-      reaches: (peer) => connectedPeers.includes(peer),
+      isConnectedTo: (peer) => connectedPeers.includes(peer),
     });
     const countRegistrations = (): number => persistEffects(newMember.effects, 'registered').length;
     newMember.advanceClock(HEARTBEAT_US);
@@ -60,12 +60,12 @@ describe('a member with a new data directory', () => {
     newMember.advanceClock(HEARTBEAT_US);
     expect(countRegistrations()).toBe(1);
 
-    const inGracePeriod = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
-    for (const peer of [2, 3, 4]) inGracePeriod.receive(peer, { type: 'registered', directory: directoryOf(1) });
-    inGracePeriod.advanceClock(ELECTION_US);
-    expect(persistEffects(inGracePeriod.effects, 'registered'), 'member 5 may still start').toEqual([]);
+    const waitingMember = new RaftBench({ members: 5, registered: false, directories: NO_BINDINGS });
+    for (const peer of [2, 3, 4]) waitingMember.receive(peer, { type: 'registered', directory: directoryOf(1) });
+    waitingMember.advanceClock(ELECTION_US);
+    expect(persistEffects(waitingMember.effects, 'registered'), 'member 5 may still start').toEqual([]);
     expect(
-      persistEffects(inGracePeriod.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered'),
+      persistEffects(waitingMember.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered'),
     ).toHaveLength(1);
   });
 
@@ -79,10 +79,10 @@ describe('a member with a new data directory', () => {
     const member = new RaftBench({ registered: false, directories: NO_BINDINGS });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
-    const first = register(7);
-    const [binding] = persistEffects(first, 'directory');
+    const firstEffects = register(7);
+    const [binding] = persistEffects(firstEffects, 'directory');
     expect(binding?.record).toEqual({ type: 'directory', member: 2, directory: 7 });
-    expect(sendEffects(first, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
+    expect(sendEffects(firstEffects, 'registered', 2).map((send) => send.after)).toEqual([binding?.mark]);
     expect(sendEffects(register(8), 'refused', 2)).toHaveLength(1);
     expect(persistEffects(register(7), 'directory')).toEqual([]);
     expect(sendEffects(register(7), 'registered', 2)).toHaveLength(1);
@@ -118,10 +118,12 @@ describe('a member with a new data directory', () => {
 
   it('grants no vote if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
     const request = { type: 'requestVote', term: 5, transfer: false, lastLogIndex: 9, lastLogTerm: 4 } as const;
-    const blank = new RaftBench({ members: 0 });
-    for (const preVote of [true, false]) expect(blank.receive(2, { ...request, preVote })).toEqual([]);
-    const added = new RaftBench({ members: 0, log: [1] });
-    expect(sendEffects(added.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(true);
+    const emptyJoiner = new RaftBench({ members: 0 });
+    for (const preVote of [true, false]) expect(emptyJoiner.receive(2, { ...request, preVote })).toEqual([]);
+    const joinerWithLog = new RaftBench({ members: 0, log: [1] });
+    expect(sendEffects(joinerWithLog.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(
+      true,
+    );
   });
 
   it('stops with DirectoryReplaced if it is rejected before it is registered (R26, RI20)', () => {

@@ -10,43 +10,43 @@ import { RaftLog } from './raft-log.ts';
 describe('commitment', () => {
   it('the leader does not count replicas of entries from earlier terms (Figure 8) (R1, RI6)', () => {
     const withOldEntryEverywhere = (rules: Partial<RaftRules>): RaftBench => {
-      const leader = new RaftBench({ log: [1, 2], term: 3, rules }).lead();
+      const leader = new RaftBench({ log: [1, 2], term: 3, rules }).becomeLeader();
       expect(leader.status()).toMatchObject({ term: 4, lastIndex: 3 });
-      leader.ackFrom(2, 2);
-      leader.ackFrom(3, 2);
+      leader.receiveAck(2, 2);
+      leader.receiveAck(3, 2);
       return leader;
     };
     const leader = withOldEntryEverywhere({});
     expect(leader.commitIndex).toBe(0);
     expect(withOldEntryEverywhere({ mayCommit: () => true }).commitIndex).toBe(2);
     // An entry of its own term commits the older ones too.
-    leader.ackFrom(2, 3);
+    leader.receiveAck(2, 3);
     expect(leader.commitIndex).toBe(0);
     leader.confirmPersisted();
     expect(leader.commitIndex).toBe(3);
   });
 
   it('the leader counts its own copy only once it is durable (R2, RI7)', () => {
-    const leader = new RaftBench({ members: 5 }).lead();
-    leader.ackFrom(2);
-    leader.ackFrom(3, 0);
+    const leader = new RaftBench({ members: 5 }).becomeLeader();
+    leader.receiveAck(2);
+    leader.receiveAck(3, 0);
     expect(leader.commitIndex).toBe(0);
     leader.confirmPersisted();
-    leader.ackFrom(3, 0);
+    leader.receiveAck(3, 0);
     expect(leader.commitIndex).toBe(0);
-    leader.ackFrom(3);
+    leader.receiveAck(3);
     expect(leader.commitIndex).toBe(1);
   });
 
   it('a member applies an entry only once its own copy is durable (R28, RI15)', () => {
-    const leader = new RaftBench().lead();
+    const leader = new RaftBench().becomeLeader();
     leader.propose(1);
     // Both followers persist the entry before the leader does.
-    leader.ackFrom(2);
-    const applied = effectsOfType(leader.ackFrom(3), 'apply');
-    const marks = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
-    expect(applied.map((apply) => apply.after)).toEqual(marks);
-    expect(applied.map((apply) => apply.entry.index)).toEqual([1, 2]);
+    leader.receiveAck(2);
+    const applyEffects = effectsOfType(leader.receiveAck(3), 'apply');
+    const writeSeqs = persistEffects(leader.effects, 'entry').map((persist) => persist.mark);
+    expect(applyEffects.map((apply) => apply.after)).toEqual(writeSeqs);
+    expect(applyEffects.map((apply) => apply.entry.index)).toEqual([1, 2]);
 
     const follower = new RaftBench({ term: 1 });
     const effects = follower.append(2, { entries: [entry(1, 1), entry(2, 1)], commitIndex: 1 });
@@ -66,7 +66,7 @@ describe('a new commit index', () => {
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
     leader.confirmPersisted();
-    const commitEffects = leader.ackFrom(2);
+    const commitEffects = leader.receiveAck(2);
     expect([leader.commitIndex, sentCommitIndexes(commitEffects, 2), sentCommitIndexes(commitEffects, 3)]).toEqual([
       2,
       [2],
@@ -74,7 +74,7 @@ describe('a new commit index', () => {
     ]);
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.confirmPersisted();
-    const localCommitEffects = leader.ackFrom(2);
+    const localCommitEffects = leader.receiveAck(2);
     expect([
       leader.commitIndex,
       sentCommitIndexes(localCommitEffects, 2),
@@ -87,10 +87,10 @@ describe('a new commit index', () => {
   it('is sent immediately to a peer that requests a read index', () => {
     const leader = new RaftBench({ leaseReads: true }).leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.propose(1);
     leader.confirmPersisted();
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     const effects = leader.receive(3, { type: 'readIndex', boot: 1, batch: 1 });
     expect([sentCommitIndexes(effects, 2), sentCommitIndexes(effects, 3)]).toEqual([[], [2]]);
   });
@@ -103,7 +103,9 @@ describe('a follower', () => {
     const [reply] = sendEffects(effects, 'appended', 2);
     expect(reply?.after).toBe(persistEffects(effects, 'entry').at(-1)?.mark);
     // The duplicate appends nothing, but its acknowledgement must also wait until the original is durable.
-    expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(follower.lastMark);
+    expect(sendEffects(follower.append(2, { entries: [entry(1, 1)] }), 'appended')[0]?.after).toBe(
+      follower.lastWriteSeq,
+    );
   });
 
   it('truncates nothing for a stale or reordered append (R5, RI8)', () => {
@@ -119,16 +121,16 @@ describe('a follower', () => {
   });
 
   it('replaces an entry and all later entries only if the entry’s term differs (R5, RI8)', () => {
-    const afterConflict = (rules: Partial<RaftRules>): RaftBench => {
+    const followerAfterConflict = (rules: Partial<RaftRules>): RaftBench => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 2, rules });
       follower.append(2, { previousIndex: 1, previousTerm: 1, entries: [entry(2, 2)], commitIndex: 2 });
       return follower;
     };
-    const follower = afterConflict({});
+    const follower = followerAfterConflict({});
     expect(follower.lastIndex).toBe(2);
     expect(effectsOfType(follower.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 2]);
-    const broken = afterConflict({ conflicts: () => false, mayTruncate: () => false });
-    expect(effectsOfType(broken.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
+    const mutant = followerAfterConflict({ conflicts: () => false, mayTruncate: () => false });
+    expect(effectsOfType(mutant.effects, 'apply').map((apply) => apply.entry.term)).toEqual([1, 1]);
   });
 
   it('stops rather than truncate committed entries (R5, RI8)', () => {
@@ -196,15 +198,15 @@ describe('a leader', () => {
   it('ignores a stale acknowledgement of a lower index (R7, RI10)', () => {
     const leader = new RaftBench().leadAndCommit();
     leader.propose(1);
-    leader.ackFrom(2, 2);
-    leader.ackFrom(2, 1);
+    leader.receiveAck(2, 2);
+    leader.receiveAck(2, 1);
     expect(leader.commitIndex).toBe(1);
     leader.confirmPersisted();
     expect(leader.commitIndex).toBe(2);
   });
 
   it('backs up to the hint after a conflict, but not below the match index (R7, RI10)', () => {
-    const leader = new RaftBench({ log: [1, 2, 2, 3], term: 4 }).lead();
+    const leader = new RaftBench({ log: [1, 2, 2, 3], term: 4 }).becomeLeader();
     const { term } = leader;
     const effects = leader.receive(2, {
       type: 'conflict',
@@ -216,8 +218,8 @@ describe('a leader', () => {
     });
     const [probe] = sendEffects(effects, 'append', 2);
     expect(probe?.message).toMatchObject({ previousIndex: 1, previousTerm: 1 });
-    leader.ackFrom(2, 4);
-    const laterSends = sendEffects(leader.ackFrom(2, 4), 'append', 2);
+    leader.receiveAck(2, 4);
+    const laterSends = sendEffects(leader.receiveAck(2, 4), 'append', 2);
     expect(laterSends.every((send) => send.message.previousIndex >= 4)).toBe(true);
   });
 
@@ -225,7 +227,7 @@ describe('a leader', () => {
     const leader = new RaftBench({ members: 5, log: [1, 1, 1, 1] }).leadAndCommit();
     leader.propose(1);
     leader.confirmPersisted();
-    leader.ackFrom(2, 6);
+    leader.receiveAck(2, 6);
     const deliverRejection = (): RaftEffect[] => {
       const { round, previousIndex } = leader.sentMessages('append', 2).at(-1) as MessageOf<'append'>;
       return leader.receive(2, { type: 'conflict', term: 2, round, previousIndex, hintTerm: 0, hintIndex: 4 });
@@ -239,10 +241,10 @@ describe('a leader', () => {
     expect(effectsOfType(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sendEffects(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
-    leader.ackFrom(3, 6);
+    leader.receiveAck(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
     expect(leader.commitIndex).toBe(5);
-    leader.ackFrom(2, 6);
+    leader.receiveAck(2, 6);
     expect(leader.commitIndex).toBe(6);
   });
 
@@ -260,9 +262,9 @@ describe('a leader', () => {
 
   it('sends only a snapshot and heartbeats to a peer that needs compacted entries (R18, RI17)', () => {
     // A peer that fell behind needs everything from index 1 on.
-    const leader = new RaftBench({ log: [1, 1, 1] }).lead();
+    const leader = new RaftBench({ log: [1, 1, 1] }).becomeLeader();
     leader.confirmPersisted();
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
     const conflict = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     const effects = leader.receive(3, { type: 'conflict', term: leader.term, ...conflict });
@@ -296,7 +298,7 @@ describe('a restarted member', () => {
     expect(persistEffects(append(3, 2), 'chosen')).toEqual([]);
     expect(persistEffects(append(4, 3), 'chosen').map(({ record }) => record.index)).toEqual([2]);
     const restarted = new RaftBench({ log: [1, 1, 1, 1], chosenIndex: 2 });
-    expect(effectsOfType(restarted.effects, 'apply').map((each) => each.entry.index)).toEqual([1, 2]);
+    expect(effectsOfType(restarted.effects, 'apply').map((apply) => apply.entry.index)).toEqual([1, 2]);
     expect([restarted.role, restarted.commitIndex]).toEqual(['follower', 2]);
   });
 

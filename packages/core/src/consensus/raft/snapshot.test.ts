@@ -11,28 +11,32 @@ const EMPTY_BYTES = new Uint8Array(0);
 
 describe('a snapshot received from the leader', () => {
   const chunk = { type: 'snapshotChunk', term: 3, index: 9, snapshotTerm: 2 } as const;
-  const stored = { type: 'snapshotStored', index: 9, term: 2, whole: false } as const;
-  const installed = { type: 'snapshotInstalled', configuration: EMPTY_BYTES, settled: containsNoProposal } as const;
+  const storedEvent = { type: 'snapshotStored', index: 9, term: 2, whole: false } as const;
+  const installedEvent = {
+    type: 'snapshotInstalled',
+    configuration: EMPTY_BYTES,
+    settled: containsNoProposal,
+  } as const;
 
   /** Receives the whole snapshot, so that its installation begins. */
-  function receiveWhole(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
+  function receiveSnapshot(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
     follower.receive(2, { ...chunk, index, snapshotTerm: term, offset: 0, data: utf8('abc'), done: true });
-    return follower.step({ ...stored, index, term, nextOffset: 3, whole: true });
+    return follower.step({ ...storedEvent, index, term, nextOffset: 3, whole: true });
   }
 
   it('is stored in chunks, and acknowledged once it is installed (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
-    const first = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
-    expect(effectsOfType(first, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
-    expect(sendEffects(first, 'snapshotReply')).toEqual([]);
-    const afterFirstChunk = follower.step({ ...stored, nextOffset: 2 });
+    const firstEffects = follower.receive(2, { ...chunk, offset: 0, data: utf8('ab'), done: false });
+    expect(effectsOfType(firstEffects, 'storeSnapshot')).toMatchObject([{ index: 9, term: 2, offset: 0, done: false }]);
+    expect(sendEffects(firstEffects, 'snapshotReply')).toEqual([]);
+    const afterFirstChunk = follower.step({ ...storedEvent, nextOffset: 2 });
     expect(sendEffects(afterFirstChunk, 'snapshotReply', 2)[0]?.message).toMatchObject({
       nextOffset: 2,
       installed: false,
     });
     expect(effectsOfType(afterFirstChunk, 'installSnapshot')).toEqual([]);
     follower.receive(2, { ...chunk, offset: 2, data: utf8('c'), done: true });
-    const afterLastChunk = follower.step({ ...stored, nextOffset: 3, whole: true });
+    const afterLastChunk = follower.step({ ...storedEvent, nextOffset: 3, whole: true });
     expect(effectsOfType(afterLastChunk, 'installSnapshot')).toEqual([{ type: 'installSnapshot', index: 9, term: 2 }]);
     // During the installation this member changes nothing else, but answers its leader's heartbeats.
     expect(follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] })).toEqual([]);
@@ -42,7 +46,7 @@ describe('a snapshot received from the leader', () => {
     });
     expect(follower.receive(2, { ...chunk, offset: 0, data: utf8('x'), done: false })).toEqual([]);
     expect(follower.status()).toMatchObject({ lastIndex: 2, commitIndex: 0 });
-    const effects = follower.step({ ...installed, index: 9, term: 2 });
+    const effects = follower.step({ ...installedEvent, index: 9, term: 2 });
     expect(follower.status()).toMatchObject({ firstIndex: 10, lastIndex: 9, commitIndex: 9 });
     expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 9, installed: true });
     follower.append(2, { previousIndex: 9, previousTerm: 2, entries: [entry(10, 3)], commitIndex: 10 });
@@ -53,7 +57,7 @@ describe('a snapshot received from the leader', () => {
     const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
     follower.receive(2, { ...chunk, index: 3, snapshotTerm: 1, offset: 0, data: utf8('a'), done: true });
     follower.append(2, { previousIndex: 3, previousTerm: 1, commitIndex: 3 });
-    const lateEffects = follower.step({ ...stored, index: 3, term: 1, nextOffset: 1, whole: true });
+    const lateEffects = follower.step({ ...storedEvent, index: 3, term: 1, nextOffset: 1, whole: true });
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
     expect(sendEffects(lateEffects, 'snapshotReply', 2)[0]?.message).toMatchObject({ index: 3, installed: true });
     const duplicateEffects = follower.receive(2, {
@@ -71,8 +75,8 @@ describe('a snapshot received from the leader', () => {
 
   it('is requested again from the start if it is damaged, while the member keeps running (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
-    receiveWhole(follower);
-    const effects = follower.step({ ...stored, nextOffset: 0 });
+    receiveSnapshot(follower);
+    const effects = follower.step({ ...storedEvent, nextOffset: 0 });
     expect(sendEffects(effects, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
     follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
     expect(follower.lastIndex).toBe(3);
@@ -81,8 +85,8 @@ describe('a snapshot received from the leader', () => {
   it("keeps later entries only if the log contains the snapshot's last entry (R17, RI18)", () => {
     const lastIndexAfterInstall = (term: number): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
-      receiveWhole(follower, 2, term);
-      follower.step({ ...installed, index: 2, term });
+      receiveSnapshot(follower, 2, term);
+      follower.step({ ...installedEvent, index: 2, term });
       return follower.lastIndex;
     };
     expect([lastIndexAfterInstall(1), lastIndexAfterInstall(2)]).toEqual([3, 2]);
@@ -90,7 +94,7 @@ describe('a snapshot received from the leader', () => {
 
   it('is not installed by a member that has begun to campaign (R17, RI18)', () => {
     const installing = new RaftBench({ log: [1, 1], term: 3 });
-    receiveWhole(installing);
+    receiveSnapshot(installing);
     installing.receive(2, { type: 'timeoutNow', term: 3 });
     expect(installing.role).toBe('follower');
     // The disk was slow, so this member is already a candidate when the last chunk is written.
@@ -98,7 +102,7 @@ describe('a snapshot received from the leader', () => {
     candidate.receive(2, { ...chunk, index: 2, snapshotTerm: 1, offset: 0, data: utf8('abc'), done: true });
     candidate.receive(2, { type: 'timeoutNow', term: 3 });
     expect(candidate.role).toBe('candidate');
-    const lateEffects = candidate.step({ ...stored, index: 2, term: 1, nextOffset: 3, whole: true });
+    const lateEffects = candidate.step({ ...storedEvent, index: 2, term: 1, nextOffset: 3, whole: true });
     expect(effectsOfType(lateEffects, 'installSnapshot')).toEqual([]);
   });
 
@@ -107,15 +111,15 @@ describe('a snapshot received from the leader', () => {
     follower.append(2);
     follower.propose(1);
     follower.propose(2);
-    receiveWhole(follower);
-    const effects = follower.step({ ...installed, index: 9, term: 2, settled: (id) => id === 1 });
+    receiveSnapshot(follower);
+    const effects = follower.step({ ...installedEvent, index: 9, term: 2, settled: (id) => id === 1 });
     expect(effectsOfType(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
 });
 
 describe('a leader that sends a snapshot', () => {
-  const SIZE = 10;
-  const STALLED_US = ELECTION_US;
+  const SNAPSHOT_BYTES = 10;
+  const STALL_TIMEOUT_US = ELECTION_US;
   const requestedChunks = (effects: readonly RaftEffect[]) =>
     effectsOfType(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
 
@@ -125,29 +129,33 @@ describe('a leader that sends a snapshot', () => {
    */
   function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
-    const leader = new RaftBench({ log: [1, 1, 1], snapshots }).lead();
+    const leader = new RaftBench({ log: [1, 1, 1], snapshots }).becomeLeader();
     leader.confirmPersisted();
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 4, term: leader.term, through: 4 });
     const { term } = leader;
     leader.receive(3, { type: 'conflict', term, round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 });
     const read = (offset: number, index = 4) => {
       const data = utf8('ab');
-      return leader.step({ type: 'snapshotRead', to: 3, index, term, offset, data, sizeBytes: SIZE });
+      return leader.step({ type: 'snapshotRead', to: 3, index, term, offset, data, sizeBytes: SNAPSHOT_BYTES });
     };
     const reply = (nextOffset: number, installed = false, index = 4) =>
       leader.receive(3, { type: 'snapshotReply', term, index, nextOffset, installed });
-    return { leader, read, reply, first: read(0) };
+    return { leader, read, reply, firstEffects: read(0) };
   }
 
   it('reads the newest snapshot, keeps a window of chunks in flight, then resumes the log (R18, RI17, RI31)', () => {
-    const { leader, read, reply, first } = startSending();
+    const { leader, read, reply, firstEffects } = startSending();
     expect(requestedChunks(leader.effects)).toEqual([
       [0, 0],
       [4, 2],
       [4, 4],
     ]);
-    expect(sendEffects(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
+    expect(sendEffects(firstEffects, 'snapshotChunk', 3)[0]?.message).toMatchObject({
+      index: 4,
+      offset: 0,
+      done: false,
+    });
     expect(requestedChunks(read(2))).toEqual([]);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     expect(requestedChunks(reply(6))).toEqual([[4, 8]]);
@@ -171,7 +179,7 @@ describe('a leader that sends a snapshot', () => {
       [4, 6],
     ]);
     expect(requestedChunks(reply(2))).toEqual([]);
-    expect(requestedChunks(leader.advanceClock(STALLED_US - 1))).toEqual([]);
+    expect(requestedChunks(leader.advanceClock(STALL_TIMEOUT_US - 1))).toEqual([]);
     expect(requestedChunks(leader.advanceClock(HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
@@ -195,7 +203,7 @@ describe('a leader that sends a snapshot', () => {
     reply(6);
     // The peer lost everything, then received a late first chunk and continues after it.
     expect(requestedChunks(reply(2))).toEqual([]);
-    expect(requestedChunks(leader.advanceClock(STALLED_US + HEARTBEAT_US))).toEqual([
+    expect(requestedChunks(leader.advanceClock(STALL_TIMEOUT_US + HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
@@ -226,14 +234,14 @@ describe('a leader that sends a snapshot', () => {
   it('sends the last chunk again if everything is acknowledged but not installed (R18, RI31)', () => {
     const { leader, reply } = startSending();
     reply(10);
-    expect(requestedChunks(leader.advanceClock(STALLED_US))).toEqual([[4, 8]]);
+    expect(requestedChunks(leader.advanceClock(STALL_TIMEOUT_US))).toEqual([[4, 8]]);
   });
 
   it('finishes sending an outdated snapshot, and retains the entries after it (R18, RI32)', () => {
     const { leader, reply } = startSending();
     for (let id = 1; id <= 5; id++) leader.propose(id);
     leader.confirmPersisted();
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
     expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
@@ -241,7 +249,7 @@ describe('a leader that sends a snapshot', () => {
     expect(sendEffects(effects, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
-    leader.ackFrom(3);
+    leader.receiveAck(3);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(10);
   });
@@ -250,7 +258,7 @@ describe('a leader that sends a snapshot', () => {
     const { leader } = startSending({ heldBytes: 400 });
     for (let id = 1; id <= 5; id++) leader.propose(id);
     leader.confirmPersisted();
-    leader.ackFrom(2);
+    leader.receiveAck(2);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBeGreaterThan(6);
   });
@@ -268,16 +276,16 @@ describe('a member that is saved and reloaded', () => {
    * clock advances.
    */
   function run(seed: number, reloadEvery: number): Uint8Array[] {
-    let draws = 0;
-    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
+    let randomCount = 0;
+    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, randomCount++), bound);
     const benches = [1, 2, 3].map((member) => new RaftBench({ member }));
     const deliveredCounts = [0, 0, 0];
     const inFlight: { to: number; from: number; message: Parameters<RaftBench['receive']>[1] }[] = [];
     for (let step = 1; step <= 600; step++) {
       const memberIndex = randomBelow(3);
       const bench = benches[memberIndex] as RaftBench;
-      act(bench, randomBelow, step);
-      bench.confirmPersisted(Math.max(0, bench.lastMark - (randomBelow(4) === 0 ? 1 : 0)));
+      takeRandomAction(bench, randomBelow, step);
+      bench.confirmPersisted(Math.max(0, bench.lastWriteSeq - (randomBelow(4) === 0 ? 1 : 0)));
       for (const send of effectsOfType(bench.effects.slice(deliveredCounts[memberIndex]), 'send')) {
         if (randomBelow(10) > 0) inFlight.push({ to: send.to, from: memberIndex + 1, message: send.message });
       }
@@ -293,7 +301,7 @@ describe('a member that is saved and reloaded', () => {
     return benches.map((bench) => bench.saveState());
   }
 
-  function act(bench: RaftBench, randomBelow: (bound: number) => number, step: number): void {
+  function takeRandomAction(bench: RaftBench, randomBelow: (bound: number) => number, step: number): void {
     const action = randomBelow(8);
     if (action === 0) bench.propose(step);
     else if (action === 1) bench.read(step);

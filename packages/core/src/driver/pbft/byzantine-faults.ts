@@ -48,7 +48,7 @@ export class ByzantineBehavior {
   #sentFrames: Uint8Array[] = [];
   /** The votes that this member has already echoed, keyed by half, view, sequence and digest. */
   #echoedVotes: string[] = [];
-  #delayed: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
+  #delayedFrames: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
   #replayIndex = 0;
   #firstResult: Uint8Array | null = null;
 
@@ -58,12 +58,12 @@ export class ByzantineBehavior {
 
   /** When `onTick` must send the next delayed frame. */
   get deadlineUs(): number {
-    return this.#delayed[0]?.atUs ?? Number.POSITIVE_INFINITY;
+    return this.#delayedFrames[0]?.atUs ?? Number.POSITIVE_INFINITY;
   }
 
   onTick(): void {
     while (this.deadlineUs <= this.#options.nowUs()) {
-      const delayed = this.#delayed.shift();
+      const delayed = this.#delayedFrames.shift();
       if (delayed !== undefined) this.#options.send(delayed.to, delayed.frame);
     }
   }
@@ -72,10 +72,10 @@ export class ByzantineBehavior {
   onIncoming(from: number, message: PbftMessage): void {
     const { fault, member, members } = this.#options;
     if (fault !== 'equivocate' || (message.type !== 'prepare' && message.type !== 'commit')) return;
-    const variant = `${this.#getHalf(from)} ${message.view} ${message.sequence} ${message.digest}`;
+    const voteKey = `${this.#getHalf(from)} ${message.view} ${message.sequence} ${message.digest}`;
     // Echo only once, because another equivocating member would echo it back.
-    if (message.member !== from || this.#echoedVotes.includes(variant)) return;
-    this.#echoedVotes = [...this.#echoedVotes.slice(1 - HISTORY_SIZE), variant];
+    if (message.member !== from || this.#echoedVotes.includes(voteKey)) return;
+    this.#echoedVotes = [...this.#echoedVotes.slice(1 - HISTORY_SIZE), voteKey];
     for (const to of members) {
       if (to === member || this.#getHalf(to) !== this.#getHalf(from)) continue;
       for (const type of ['prepare', 'commit'] as const) this.#send(to, this.#sign<Vote>({ ...message, type, member }));
@@ -87,7 +87,7 @@ export class ByzantineBehavior {
     // Requests from the member's own callers pass through unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
     if (this.#options.fault === 'slow' && message.type === 'proposal') {
-      this.#delayed.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
+      this.#delayedFrames.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
       return;
     }
     for (const variant of this.#tamper(to, message)) this.#send(to, variant);
@@ -112,7 +112,7 @@ export class ByzantineBehavior {
       case 'equivocate':
         return this.#getHalf(to) === this.#getHalf(member) ? [message] : this.#rewriteForOtherHalf(message);
       case 'forge':
-        return 'member' in message ? [{ ...message, member: this.#pickVictim(to) }] : [message];
+        return 'member' in message ? [{ ...message, member: this.#pickForgedSender(to) }] : [message];
       case 'stale':
         if (message.type !== 'reply') return [message];
         this.#firstResult ??= message.result;
@@ -148,7 +148,7 @@ export class ByzantineBehavior {
     return this.#options.members.indexOf(member) % 2;
   }
 
-  #pickVictim(recipient: number): number {
+  #pickForgedSender(recipient: number): number {
     const { members, member } = this.#options;
     return members.find((other) => other !== recipient && other !== member) ?? member;
   }

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { ByteReader, encodeToBytes, equalBytes } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { fixedClusterId } from '../../consensus/cluster-identity.ts';
-import { type Archive, Archived, archivePart, list, map, varint } from '../../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, list, map, varint } from '../../consensus/codecs.ts';
 import { initialConfiguration } from '../../consensus/configuration.ts';
 import {
   PBFT_MESSAGE_TYPES,
@@ -33,7 +33,7 @@ import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
-import { CLIENT_POOL_SIZE, CONFIRMED_BATCH, type ConfirmedBatch, Requests } from './requests.ts';
+import { CLIENT_POOL_SIZE, type ConfirmedBatch, confirmedBatchCodec, RequestBatcher } from './requests.ts';
 
 /** The lowest client ID. Member IDs are below it. */
 const FIRST_CLIENT_ID = 2 ** 20;
@@ -51,7 +51,7 @@ const CHECKPOINT_EVERY = 256;
  * Limits the votes in a NEW-VIEW message, which must fit into one frame and grows with the square of the number of
  * members.
  */
-const VOTES_MAX = 16 * 16 * 128;
+const NEW_VIEW_VOTES_MAX = 16 * 16 * 128;
 /** How many times the view timeout may double while views make no progress. */
 const MAX_BACKOFF_DOUBLINGS = 5;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -77,7 +77,7 @@ export interface PbftDriverOptions<Result, Query, Answer>
 
 type Input = { readonly id: number; readonly command: Uint8Array | null };
 
-export class PbftDriver<Result, Query, Answer> extends Archived {
+export class PbftDriver<Result, Query, Answer> extends Archivable {
   readonly #options: PbftDriverOptions<Result, Query, Answer>;
   readonly #host: PbftHost;
   readonly #signer: Signer;
@@ -87,22 +87,22 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
    * recorded in the log applies.
    */
   #members: readonly number[];
-  #requests: Requests;
+  #requests: RequestBatcher;
   #configuration: Configuration;
   #nextId = 1;
   #boot = 0;
   #inbox: Input[] = [];
   /** Ids of requested membership changes, which are rejected in the next iteration. */
-  #changes: number[] = [];
+  #changeIdsToReject: number[] = [];
   #queries = new Map<number, Query>();
   /** Batches that have a confirmed receipt, but that this member has not executed yet. */
   #confirmedBatches: ConfirmedBatch[] = [];
-  #stopped = false;
+  #isStopped = false;
   /** Used only for status reporting, because the other members replace a primary whose disk hangs. Not saved. */
   readonly #stallDetector: StallDetector;
   #diskResultCount = 0;
   /** The injected fault, or null if this member is correct. */
-  #byzantine: ByzantineBehavior | null = null;
+  #injectedFault: ByzantineBehavior | null = null;
 
   constructor(options: PbftDriverOptions<Result, Query, Answer>) {
     super();
@@ -118,7 +118,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#signer = {
       digest: (bytes) => options.seals.digest(bytes),
       sign: (bytes) => options.seals.sign(bytes),
-      verify: (signer, ...signed) => options.seals.verify(this.#getOwner(signer), ...signed),
+      verify: (signer, ...args) => options.seals.verify(this.#getOwner(signer), ...args),
     };
     this.#executor = new Executor({
       member,
@@ -142,16 +142,16 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#configuration = initialConfiguration(members, options.contextOf);
   }
 
-  #newRequests(): Requests {
+  #newRequests(): RequestBatcher {
     const { viewTimeoutUs, proposalTimeoutUs } = pbftTiming(this.#options.timing ?? {});
-    return new Requests({
+    return new RequestBatcher({
       members: this.#members,
-      seals: this.#signer,
-      retryUs: viewTimeoutUs / 4,
+      signer: this.#signer,
+      retryTimeoutUs: viewTimeoutUs / 4,
       timeoutUs: proposalTimeoutUs,
       getClientId: (client) => this.#clientId(client),
       send: (to, request) => this.#send(to, encodeRequest(request)),
-      reject: (...rejected) => this.#reject(...rejected),
+      reject: (...args) => this.#reject(...args),
     });
   }
 
@@ -175,8 +175,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   onFrame(from: number, frame: Uint8Array): void {
     if (frame[0] !== REPLY_TAG) {
-      const message = this.#byzantine === null ? null : tryDecode(frame);
-      if (message !== null && message.type !== 'reply') this.#byzantine?.onIncoming(from, message);
+      const message = this.#injectedFault === null ? null : tryDecode(frame);
+      if (message !== null && message.type !== 'reply') this.#injectedFault?.onIncoming(from, message);
       return this.#host.onFrame(from, frame);
     }
     const reply = tryDecode(frame);
@@ -220,7 +220,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   changeMembership(_changes: readonly MembershipChange[]): number {
-    this.#changes.push(this.#nextId);
+    this.#changeIdsToReject.push(this.#nextId);
     return this.#nextId++;
   }
 
@@ -238,11 +238,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   status(): DriverStatus {
     const { phase, active, primary, followed, founded } = this.#host.status();
-    const { term, timekeeper } = this.#executor;
+    const { term, timekeeperId } = this.#executor;
     const { member, stateMachine } = this.#options;
     const index = stateMachine.appliedIndex();
     // A new primary leads once it has begun its term.
-    const isLeader = active && primary === member && timekeeper === member;
+    const isLeader = active && primary === member && timekeeperId === member;
     // A member that started a view change alone still follows the others' primary, which keeps serving this member's
     // callers.
     const isFollower = followed !== 0 && followed !== member;
@@ -273,9 +273,9 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Injects a Byzantine fault for testing, or removes it with null. Not part of the saved state. */
   corrupt(fault: ByzantineFault | null): void {
     const { member, seals, world, timing = {} } = this.#options;
-    if (fault === null) this.#byzantine = null;
+    if (fault === null) this.#injectedFault = null;
     else
-      this.#byzantine = new ByzantineBehavior({
+      this.#injectedFault = new ByzantineBehavior({
         fault,
         member,
         members: this.#members,
@@ -290,29 +290,29 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   // ── one iteration ──────────────────────────────────────────────────────────────────────────────────────────
 
   turn(): void {
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     const { world, stateMachine, timekeeper } = this.#options;
     const nowUs = world.clock.monotonicUs();
     this.#takeInputs(nowUs);
     const { view, active } = this.#host.status();
     if (active) this.#requests.setView(view);
     if (this.#boot > 0) this.#requests.tick(nowUs);
-    this.#byzantine?.onTick();
+    this.#injectedFault?.onTick();
     this.#host.turn();
-    if (this.#stopped) return;
+    if (this.#isStopped) return;
     this.#startServing();
     this.#checkDiskStall(nowUs);
     // Order matters: a member that has just lost leadership must not renew a lease in `#respondToCallers`.
     if (this.#boot > 0) this.#runTimekeeper(nowUs);
     this.#respondToCallers();
-    const isBusy = stateMachine.continueCompaction?.() === true || this.#requests.canSend;
+    const hasMoreWork = stateMachine.continueCompaction?.() === true || this.#requests.canSend;
     const dueUs = Math.min(
       this.#host.deadlineUs(),
       this.#requests.deadlineUs,
       timekeeper?.dueUs ?? NEVER,
-      this.#byzantine?.deadlineUs ?? NEVER,
+      this.#injectedFault?.deadlineUs ?? NEVER,
     );
-    world.clock.wakeAt(isBusy ? 0 : dueUs);
+    world.clock.wakeAt(hasMoreWork ? 0 : dueUs);
   }
 
   #checkDiskStall(nowUs: number): void {
@@ -332,8 +332,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     // Send a probe if this primary has left its view but its backups have not: idle backups notice only when a request
     // times out.
     if (!active && followed === member) this.#requests.probe();
-    const isNewPrimary = active && primary === member && this.#executor.timekeeper !== member;
-    if (isNewPrimary) this.#requests.beginTerm(this.#executor.term + 1);
+    const isNewPrimary = active && primary === member && this.#executor.timekeeperId !== member;
+    if (isNewPrimary) this.#requests.requestTerm(this.#executor.term + 1);
     const commands = timekeeper?.onTurn(nowUs, this.status(), stateMachine) ?? [];
     for (const command of commands) this.#requests.add(nowUs, this.#nextId++, command);
   }
@@ -341,7 +341,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #takeInputs(nowUs: number): void {
     const inputs = this.#inbox;
     this.#inbox = [];
-    for (const id of this.#changes.splice(0)) {
+    for (const id of this.#changeIdsToReject.splice(0)) {
       this.#options.clients.onChanged(id, { type: 'rejected', reason: 'FixedMembership' });
     }
     for (const { id, command } of inputs) {
@@ -355,7 +355,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { phase, boot } = this.#host.status();
     if (this.#boot > 0 || phase !== 'running') return;
     this.#boot = boot;
-    this.#executor.begin(boot);
+    this.#executor.beginIncarnation(boot);
     this.#requests.begin(boot);
     this.#options.clients.onStarted();
   }
@@ -363,17 +363,17 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Responds to the callers of all confirmed batches that this member has also executed. */
   #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
-    const all = [...this.#confirmedBatches, ...this.#requests.takeConfirmed()];
-    const isDone = ({ receipt }: ConfirmedBatch): boolean => decodeReceipt(receipt).index <= index;
-    this.#confirmedBatches = all.filter((batch) => !isDone(batch));
-    for (const batch of all.filter(isDone)) this.#settle(batch);
+    const batches = [...this.#confirmedBatches, ...this.#requests.takeConfirmed()];
+    const isExecuted = ({ receipt }: ConfirmedBatch): boolean => decodeReceipt(receipt).index <= index;
+    this.#confirmedBatches = batches.filter((batch) => !isExecuted(batch));
+    for (const batch of batches.filter(isExecuted)) this.#settle(batch);
   }
 
-  #settle({ batchId, commands, reads, receipt }: ConfirmedBatch): void {
+  #settle({ batchId, commandIds, readIds, receipt }: ConfirmedBatch): void {
     const { clients } = this.#options;
     const results = this.#executor.takeResults(batchId);
     if (results !== null && !equalBytes(results.receipt, receipt)) return this.#stop(divergedError());
-    for (const [i, id] of commands.entries()) {
+    for (const [i, id] of commandIds.entries()) {
       if (!this.#requests.settle(id)) continue;
       const applied = results?.applied[i] ?? null;
       // There are no results if this member caught up by state transfer.
@@ -381,7 +381,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       else if (applied === null) clients.onProposed(id, { type: 'rejected', reason: 'NotApplied' });
       else clients.onProposed(id, { type: 'applied', ...applied });
     }
-    for (const id of reads) if (this.#requests.settle(id)) this.#answerRead(id);
+    for (const id of readIds) if (this.#requests.settle(id)) this.#answerRead(id);
   }
 
   #answerRead(id: number): void {
@@ -401,8 +401,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 
   #stop(error: Error): void {
-    if (this.#stopped) return;
-    this.#stopped = true;
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     this.#options.world.clock.wakeAt(NEVER);
     this.#options.clients.onStopped(error);
   }
@@ -414,11 +414,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#nextId = field(varint, this.#nextId);
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
-    this.#confirmedBatches = field(list(CONFIRMED_BATCH), this.#confirmedBatches);
+    this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
     // Loading the host may change the members and so replace `#requests`, which must therefore load afterwards.
-    archivePart(field, this.#host);
-    for (const part of [this.#executor, this.#requests]) archivePart(field, part);
-    if (timekeeper !== undefined) archivePart(field, timekeeper);
+    archiveObject(field, this.#host);
+    for (const part of [this.#executor, this.#requests]) archiveObject(field, part);
+    if (timekeeper !== undefined) archiveObject(field, timekeeper);
   }
 
   // ── client and member IDs ───────────────────────────────────────────────────────────────────────────────
@@ -438,7 +438,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#options;
     if (to === member) this.onFrame(member, frame);
-    else if (this.#byzantine !== null) this.#byzantine.onOutgoing(to, frame);
+    else if (this.#injectedFault !== null) this.#injectedFault.onOutgoing(to, frame);
     else if (to !== 0) world.network.send(to, frame);
   }
 }
@@ -478,6 +478,6 @@ export function pbftTiming(timing: Partial<Timing>): PbftTiming & Pick<Timing, '
 }
 
 export function pbftShape(members: number): PbftShape {
-  const window = Math.min(2 * CHECKPOINT_EVERY, Math.floor(VOTES_MAX / members ** 2));
+  const window = Math.min(2 * CHECKPOINT_EVERY, Math.floor(NEW_VIEW_VOTES_MAX / members ** 2));
   return { checkpointEvery: Math.floor(window / 2), window, partBytes: 256 * 1_024 };
 }

@@ -10,7 +10,7 @@
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { type Archive, Archived, bytes, list, map, record, varint } from '../../consensus/codecs.ts';
+import { Archivable, type Archive, bytes, list, map, record, varint } from '../../consensus/codecs.ts';
 import type { Service, Signer } from '../../consensus/pbft/index.ts';
 import type { Codec } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
@@ -48,7 +48,7 @@ interface Receipt {
 /** Maximum number of commands in one batch. */
 export const COMMANDS_MAX = 1_024;
 
-const COMMAND_BATCH = record<CommandBatch>({
+const commandBatchCodec = record<CommandBatch>({
   boot: varint,
   id: varint,
   acknowledgedThrough: varint,
@@ -57,14 +57,14 @@ const COMMAND_BATCH = record<CommandBatch>({
 });
 
 export function encodeCommandBatch(batch: CommandBatch): Uint8Array {
-  return encodeToBytes((writer) => COMMAND_BATCH.encode(writer, batch));
+  return encodeToBytes((writer) => commandBatchCodec.encode(writer, batch));
 }
 
 /** Returns null if the bytes are not a batch, because a Byzantine member may send anything. */
 function decodeCommandBatch(operation: Uint8Array): CommandBatch | null {
   try {
     const reader = new ByteReader(operation);
-    const batch = COMMAND_BATCH.decode(reader);
+    const batch = commandBatchCodec.decode(reader);
     reader.end();
     return batch;
   } catch (error) {
@@ -116,12 +116,12 @@ export interface ExecutorOptions<Result, Query, Answer> {
  * Executes command batches on the state machine. Call `beginIncarnation` before the first batch, and `takeResults`
  * once for each of this member's batches; otherwise their results stay in memory.
  */
-export class Executor<Result, Query, Answer> extends Archived implements Service {
+export class Executor<Result, Query, Answer> extends Archivable implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
   #boot = 0;
   #term = 1;
   /** The member that began the term, or 0. */
-  #timekeeper = 0;
+  #timekeeperId = 0;
   /** Results by batch ID, kept until `takeResults`. */
   #results = new Map<number, BatchResults<Result>>();
 
@@ -134,12 +134,12 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     return this.#term;
   }
 
-  get timekeeper(): number {
-    return this.#timekeeper;
+  get timekeeperId(): number {
+    return this.#timekeeperId;
   }
 
   /** Starts keeping the results of this incarnation's batches for `takeResults`. */
-  begin(boot: number): void {
+  beginIncarnation(boot: number): void {
     this.#boot = boot;
   }
 
@@ -150,7 +150,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     const owner = ownerOf(client);
     if (batch.requestedTerm === this.#term + 1) {
       this.#term++;
-      this.#timekeeper = owner;
+      this.#timekeeperId = owner;
     }
     const applied = batch.commands.map((command) => this.#apply(owner, batch, command));
     const results = encodeToBytes((writer) => plainValueCodec().encode(writer, applied));
@@ -175,7 +175,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
       while (source.prepare?.() === false);
       return encodeToBytes((writer) => {
         writer.varint(this.#term);
-        writer.varint(this.#timekeeper);
+        writer.varint(this.#timekeeperId);
         writer.raw(source.rest());
       });
     } finally {
@@ -186,7 +186,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
   install(snapshot: Uint8Array): void {
     const reader = new ByteReader(snapshot);
     this.#term = reader.varint();
-    this.#timekeeper = reader.varint();
+    this.#timekeeperId = reader.varint();
     const stage = this.#options.stateMachine.stageSnapshot();
     stage.write(reader.rest());
     stage.install();
@@ -236,25 +236,25 @@ function classify(value: unknown): Kind {
   return type;
 }
 
-function write(writer: ByteWriter, value: unknown): void {
+function writeValue(writer: ByteWriter, value: unknown): void {
   const kind = classify(value);
   writer.u8(KINDS.indexOf(kind));
   if (kind === 'number' || kind === 'bigint' || kind === 'string') writer.string(String(value));
   if (value instanceof Uint8Array) writer.bytes(value);
   else if (Array.isArray(value)) {
     writer.varint(value.length);
-    for (const item of value) write(writer, item);
+    for (const item of value) writeValue(writer, item);
   } else if (typeof value === 'object' && value !== null) {
     const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
     writer.varint(fields.length);
     for (const [name, field] of fields) {
       writer.string(name);
-      write(writer, field);
+      writeValue(writer, field);
     }
   }
 }
 
-function read(reader: ByteReader): unknown {
+function readValue(reader: ByteReader): unknown {
   const kind = KINDS[reader.u8()];
   switch (kind) {
     case 'null':
@@ -271,9 +271,9 @@ function read(reader: ByteReader): unknown {
     case 'bytes':
       return reader.bytes();
     case 'list':
-      return Array.from({ length: reader.varint() }, () => read(reader));
+      return Array.from({ length: reader.varint() }, () => readValue(reader));
     case 'record':
-      return Object.fromEntries(Array.from({ length: reader.varint() }, () => [reader.string(), read(reader)]));
+      return Object.fromEntries(Array.from({ length: reader.varint() }, () => [reader.string(), readValue(reader)]));
     default:
       return undefined;
   }
@@ -284,5 +284,5 @@ function read(reader: ByteReader): unknown {
  * state machine they run. Decode only results of a state machine of the same type.
  */
 function plainValueCodec<Result>(): Codec<Result> {
-  return { encode: write, decode: (reader) => read(reader) as Result };
+  return { encode: writeValue, decode: (reader) => readValue(reader) as Result };
 }

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
-import { type Archive, archivePart, bool, list, varint } from '../../consensus/codecs.ts';
+import { type Archive, archiveObject, bool, list, varint } from '../../consensus/codecs.ts';
 import type { PbftEffect } from '../../consensus/pbft/contract.ts';
 import {
   decodePbftRecord,
@@ -56,7 +56,7 @@ const PLACEHOLDER_DIRECTORY = 1;
 export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   readonly #options: PbftHostOptions;
   #pbft: Pbft;
-  #hasAgreement = false;
+  #isBootstrapped = false;
   /** Whether the member list is recorded in the log. */
   #areMembersRecorded = false;
   #members: readonly number[];
@@ -87,7 +87,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
 
   status(): PbftHostStatus {
     const { phase, malformedFrames } = this;
-    return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#hasAgreement, malformedFrames };
+    return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#isBootstrapped, malformedFrames };
   }
 
   /** The replicated state. It is equal on members that have executed the same requests. */
@@ -100,7 +100,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
     const records = entries.map(({ command }) => decodePbftRecord(command));
     this.#adoptMembers(directories.size > 0 ? [...directories.keys()] : inferMembers(records, this.#options));
     this.#areMembersRecorded = directories.size > 0;
-    this.#hasAgreement = this.#areMembersRecorded || records.some(provesAgreement);
+    this.#isBootstrapped = this.#areMembersRecorded || records.some(provesAgreement);
     this.step({ type: 'start', records });
   }
 
@@ -142,10 +142,10 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
       case 'reply':
         return this.journal.send(effect.reply.client, this.#encodeFrame(effect.reply), effect.after);
       case 'persist':
-        this.#hasAgreement ||= provesAgreement(effect.record);
-        if (this.#hasAgreement && !this.#areMembersRecorded)
+        this.#isBootstrapped ||= provesAgreement(effect.record);
+        if (this.#isBootstrapped && !this.#areMembersRecorded)
           for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
-        this.#areMembersRecorded = this.#hasAgreement;
+        this.#areMembersRecorded = this.#isBootstrapped;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
         if (effect.record.type === 'image') this.journal.beginWithLast();
         return;
@@ -166,11 +166,11 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
   archive(field: Archive): void {
     assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between iterations');
     this.#adoptMembers(field(list(varint), [...this.#members]));
-    archivePart(field, this.#pbft);
-    archivePart(field, this.journal);
+    archiveObject(field, this.#pbft);
+    archiveObject(field, this.journal);
     this.phase = field(HOST_PHASE, this.phase);
     this.#boot = field(varint, this.#boot);
-    this.#hasAgreement = field(bool, this.#hasAgreement);
+    this.#isBootstrapped = field(bool, this.#isBootstrapped);
     this.#areMembersRecorded = field(bool, this.#areMembersRecorded);
     this.malformedFrames = field(varint, this.malformedFrames);
   }
@@ -208,13 +208,15 @@ export function inferMembers(
 
 /** The members that signed each proof in a record. */
 function listProofSigners(record: PbftRecord): readonly (readonly number[])[] {
-  const prepared = record.type === 'prepared' ? [record.certificate] : [];
-  const fromImage = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
-  const stable = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];
+  const certificates = record.type === 'prepared' ? [record.certificate] : [];
+  const imageCertificates = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
+  const checkpointProofs = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];
   return [
-    ...[...prepared, ...fromImage].map(({ prePrepare, prepares }) =>
+    ...[...certificates, ...imageCertificates].map(({ prePrepare, prepares }) =>
       [prePrepare, ...prepares].map((vote) => vote.member),
     ),
-    ...stable.filter((proof) => proof.length > 0).map((proof) => proof.map((checkpoint) => checkpoint.member)),
+    ...checkpointProofs
+      .filter((proof) => proof.length > 0)
+      .map((proof) => proof.map((checkpoint) => checkpoint.member)),
   ];
 }

@@ -3,9 +3,9 @@
  * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
+  Archivable,
   type Archive,
-  Archived,
-  archivePart,
+  archiveObject,
   bool,
   bytes,
   list,
@@ -30,13 +30,13 @@ interface PendingRequest {
   readonly deadlineUs: number;
   /** Null for a read. */
   readonly command: Uint8Array | null;
-  sent: boolean;
+  wasSent: boolean;
 }
 
 interface SentBatch {
   readonly batchId: number;
-  readonly commands: readonly number[];
-  readonly reads: readonly number[];
+  readonly commandIds: readonly number[];
+  readonly readIds: readonly number[];
 }
 
 /** A batch for which f + 1 members returned the same receipt (applied index and digest of the results). */
@@ -44,11 +44,17 @@ export interface ConfirmedBatch extends SentBatch {
   readonly receipt: Uint8Array;
 }
 
-const PENDING = record<PendingRequest>({ id: varint, deadlineUs: varint, command: orNull(bytes), sent: bool });
-const SENT_BATCH_FIELDS = { batchId: varint, commands: list(varint), reads: list(varint) };
-export const CONFIRMED_BATCH = record<ConfirmedBatch>({ ...SENT_BATCH_FIELDS, receipt: bytes });
+const pendingRequestCodec = record<PendingRequest>({
+  id: varint,
+  deadlineUs: varint,
+  command: orNull(bytes),
+  wasSent: bool,
+});
+const SENT_BATCH_FIELDS = { batchId: varint, commandIds: list(varint), readIds: list(varint) };
+export const confirmedBatchCodec = record<ConfirmedBatch>({ ...SENT_BATCH_FIELDS, receipt: bytes });
 
-export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'seals' | 'retryUs' | 'send'> {
+export interface RequestBatcherOptions
+  extends Pick<PbftClientOptions, 'members' | 'signer' | 'retryTimeoutUs' | 'send'> {
   /** Returns the client ID for an index in this member's pool. */
   readonly getClientId: (poolIndex: number) => number;
   readonly timeoutUs: number;
@@ -59,8 +65,8 @@ export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'se
  * Call `begin` first, once the log is read. In each iteration the driver passes on replies, calls `tick` and
  * `takeConfirmed`, and calls `settle` for each request that it answers.
  */
-export class Requests extends Archived {
-  readonly #options: RequestsOptions;
+export class RequestBatcher extends Archivable {
+  readonly #options: RequestBatcherOptions;
   #boot = 0;
   #clients: PbftClient[] = [];
   /** Each client's batch in flight. */
@@ -74,12 +80,12 @@ export class Requests extends Archived {
   /** The term to ask for in the next batch, or 0. */
   #termToRequest = 0;
   /** The most recently requested term. */
-  #requestedTerm = 0;
+  #lastRequestedTerm = 0;
   /** Whether a batch is due even if it is empty. */
   #isProbeDue = false;
   #confirmedBatches: ConfirmedBatch[] = [];
 
-  constructor(options: RequestsOptions) {
+  constructor(options: RequestBatcherOptions) {
     super();
     this.#options = options;
   }
@@ -93,14 +99,14 @@ export class Requests extends Archived {
   add(nowUs: number, id: number, command: Uint8Array | null): void {
     this.#highestId = id;
     if (this.#pending.size >= PENDING_MAX) return this.#options.reject(id, 'Overloaded', command === null);
-    const pending = { id, command, deadlineUs: nowUs + this.#options.timeoutUs, sent: false };
+    const pending = { id, command, deadlineUs: nowUs + this.#options.timeoutUs, wasSent: false };
     this.#pending.set(id, pending);
     this.#unsent.push(pending);
   }
 
   /** Requests a new term with this member as the timekeeper, at most once per term. */
-  beginTerm(term: number): void {
-    if (term > this.#requestedTerm) this.#termToRequest = term;
+  requestTerm(term: number): void {
+    if (term > this.#lastRequestedTerm) this.#termToRequest = term;
   }
 
   /** Sends an empty batch, unless another batch is in flight. */
@@ -136,18 +142,18 @@ export class Requests extends Archived {
     for (const [i, client] of this.#clients.entries()) {
       if (!this.#hasWork) return;
       if (!client.isIdle) continue;
-      const { operation, ...sent } = this.#buildNextBatch();
-      this.#batchesInFlight[i] = sent;
+      const { operation, ...sentBatch } = this.#buildNextBatch();
+      this.#batchesInFlight[i] = sentBatch;
       client.submit(nowUs, operation);
     }
   }
 
   /** Rejects the requests with a deadline up to `untilUs`. */
   expire(untilUs: number): void {
-    for (const { id, deadlineUs, sent, command } of this.#pending.values()) {
+    for (const { id, deadlineUs, wasSent, command } of this.#pending.values()) {
       if (deadlineUs > untilUs) break;
       this.#pending.delete(id);
-      this.#options.reject(id, sent && command !== null ? 'Unknown' : 'NoLeader', command === null);
+      this.#options.reject(id, wasSent && command !== null ? 'Unknown' : 'NoLeader', command === null);
     }
     this.#unsent = this.#unsent.filter(({ id }) => this.#pending.has(id));
   }
@@ -171,7 +177,7 @@ export class Requests extends Archived {
 
   #buildNextBatch(): SentBatch & { readonly operation: Uint8Array } {
     const commands: BatchedCommand[] = [];
-    const reads: number[] = [];
+    const readIds: number[] = [];
     let bytes = 0;
     let takenCount = 0;
     for (const pending of this.#unsent) {
@@ -180,8 +186,8 @@ export class Requests extends Archived {
         commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > MAX_BATCH_BYTES);
       if (isFull) break;
       takenCount++;
-      pending.sent = true;
-      if (command === null) reads.push(sequence);
+      pending.wasSent = true;
+      if (command === null) readIds.push(sequence);
       else commands.push({ sequence, command });
       bytes += command?.length ?? 0;
     }
@@ -190,7 +196,7 @@ export class Requests extends Archived {
     const requestedTerm = this.#termToRequest;
     this.#termToRequest = 0;
     this.#isProbeDue = false;
-    this.#requestedTerm = Math.max(this.#requestedTerm, requestedTerm);
+    this.#lastRequestedTerm = Math.max(this.#lastRequestedTerm, requestedTerm);
     const acknowledgedThrough = this.#acknowledgedThrough;
     const operation = encodeCommandBatch({
       boot: this.#boot,
@@ -199,7 +205,7 @@ export class Requests extends Archived {
       requestedTerm,
       commands,
     });
-    return { batchId, commands: commands.map(({ sequence }) => sequence), reads, operation };
+    return { batchId, commandIds: commands.map(({ sequence }) => sequence), readIds, operation };
   }
 
   /** The request ID up to which all requests have a final outcome. */
@@ -209,18 +215,18 @@ export class Requests extends Archived {
   }
 
   #newClient(poolIndex: number): PbftClient {
-    const { members, seals, retryUs, send, getClientId } = this.#options;
+    const { members, signer, retryTimeoutUs, send, getClientId } = this.#options;
     return new PbftClient({
       client: getClientId(poolIndex),
       members,
-      seals,
-      retryUs,
+      signer,
+      retryTimeoutUs,
       send,
       firstTimestamp: this.#boot * TIMESTAMPS_PER_BOOT,
       onResult: (receipt) => {
-        const sent = this.#batchesInFlight[poolIndex];
+        const batch = this.#batchesInFlight[poolIndex];
         this.#batchesInFlight[poolIndex] = null;
-        if (sent !== null && sent !== undefined) this.#confirmedBatches.push({ ...sent, receipt });
+        if (batch !== null && batch !== undefined) this.#confirmedBatches.push({ ...batch, receipt });
       },
     });
   }
@@ -229,14 +235,14 @@ export class Requests extends Archived {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);
     this.#batchesInFlight = field(list(orNull(record<SentBatch>(SENT_BATCH_FIELDS))), this.#batchesInFlight);
-    this.#pending = field(map(varint, PENDING), this.#pending);
-    this.#unsent = [...this.#pending.values()].filter(({ sent }) => !sent);
+    this.#pending = field(map(varint, pendingRequestCodec), this.#pending);
+    this.#unsent = [...this.#pending.values()].filter(({ wasSent }) => !wasSent);
     this.#highestId = field(varint, this.#highestId);
     this.#batchCount = field(varint, this.#batchCount);
     this.#termToRequest = field(varint, this.#termToRequest);
-    this.#requestedTerm = field(varint, this.#requestedTerm);
+    this.#lastRequestedTerm = field(varint, this.#lastRequestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
-    this.#confirmedBatches = field(list(CONFIRMED_BATCH), this.#confirmedBatches);
-    for (const client of this.#clients) archivePart(field, client);
+    this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
+    for (const client of this.#clients) archiveObject(field, client);
   }
 }

@@ -3,8 +3,8 @@
  * memory.
  */
 import type { ByteReader } from '../../base/bytes.ts';
-import { type Archive, Archived, bool, list, varint } from '../../consensus/codecs.ts';
-import { type Caller, ROLE, type Role, USER, type User } from './auth.ts';
+import { Archivable, type Archive, bool, list, varint } from '../../consensus/codecs.ts';
+import { type Caller, type Role, roleCodec, type User, userCodec } from './auth.ts';
 import { Rights } from './rights.ts';
 
 /** Enough for about 10,000 users. The limit exists because each checkpoint writes all of them. */
@@ -13,8 +13,8 @@ const FIRST_REVISION = 1;
 /** Approximate size of an entry besides its names and keys. */
 const ENTRY_OVERHEAD_BYTES = 16;
 
-export class AuthTable extends Archived {
-  #enabled = false;
+export class AuthTable extends Archivable {
+  #isEnabled = false;
   #revision = FIRST_REVISION;
   #users = new Map<string, User>();
   #roles = new Map<string, Role>();
@@ -24,7 +24,7 @@ export class AuthTable extends Archived {
   #cachedRulesVersion = 0;
 
   get enabled(): boolean {
-    return this.#enabled;
+    return this.#isEnabled;
   }
 
   /** etcd's auth revision, which increases by one with each change to users or roles. */
@@ -70,11 +70,11 @@ export class AuthTable extends Archived {
 
   /** Enables authentication. As in etcd, this does not change the revision. */
   enable(): void {
-    this.#enabled = true;
+    this.#isEnabled = true;
   }
 
   disable(): void {
-    this.#enabled = false;
+    this.#isEnabled = false;
     this.#onChanged();
   }
 
@@ -103,10 +103,10 @@ export class AuthTable extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#enabled = field(bool, this.#enabled);
+    this.#isEnabled = field(bool, this.#isEnabled);
     this.#revision = field(varint, this.#revision);
-    this.#users = indexByName(field(list(USER), this.users()));
-    this.#roles = indexByName(field(list(ROLE), this.roles()));
+    this.#users = indexByName(field(list(userCodec), this.users()));
+    this.#roles = indexByName(field(list(roleCodec), this.roles()));
   }
 
   /** Throws `MalformedBytes`. */
@@ -117,7 +117,7 @@ export class AuthTable extends Archived {
 
   /** Replaces all users and roles with those of `staged`. */
   adopt(staged: AuthTable): void {
-    this.#enabled = staged.#enabled;
+    this.#isEnabled = staged.#isEnabled;
     this.#revision = staged.#revision;
     this.#users = staged.#users;
     this.#roles = staged.#roles;
@@ -134,8 +134,8 @@ export class AuthTable extends Archived {
   }
 
   #sizeBytes(): number {
-    const all = [...this.#users.values(), ...this.#roles.values()];
-    return all.reduce((sum, entry) => sum + estimateSize(entry), 0);
+    const entries = [...this.#users.values(), ...this.#roles.values()];
+    return entries.reduce((sum, entry) => sum + estimateSize(entry), 0);
   }
 
   #onChanged(): void {

@@ -20,10 +20,10 @@ export interface User {
   readonly since: number;
 }
 
-const ACCESSES = ['read', 'write', 'readWrite'] as const;
+const ACCESS_TYPES = ['read', 'write', 'readWrite'] as const;
 
 export interface Permission {
-  readonly access: (typeof ACCESSES)[number];
+  readonly access: (typeof ACCESS_TYPES)[number];
   /** The key range, as in a range request. */
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -46,11 +46,15 @@ export interface Caller {
 export const NOBODY: Caller = { user: '', since: 0 };
 
 /** A codec that copies on decoding, because the decoded bytes outlive the buffer that they are read from. */
-export const COPIED_BYTES: Codec<Uint8Array> = {
+export const copiedBytesCodec: Codec<Uint8Array> = {
   encode: (writer, value) => writer.bytes(value),
   decode: (reader) => reader.bytes().slice(),
 };
-export const PASSWORD = orNull(COPIED_BYTES);
-export const PERMISSION = record<Permission>({ access: oneOf(ACCESSES), key: COPIED_BYTES, rangeEnd: COPIED_BYTES });
-export const USER = record<User>({ name: string, password: PASSWORD, roles: list(string), since: varint });
-export const ROLE = record<Role>({ name: string, permissions: list(PERMISSION) });
+export const passwordCodec = orNull(copiedBytesCodec);
+export const permissionCodec = record<Permission>({
+  access: oneOf(ACCESS_TYPES),
+  key: copiedBytesCodec,
+  rangeEnd: copiedBytesCodec,
+});
+export const userCodec = record<User>({ name: string, password: passwordCodec, roles: list(string), since: varint });
+export const roleCodec = record<Role>({ name: string, permissions: list(permissionCodec) });

@@ -4,7 +4,7 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { string, varint } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
-import { type Caller, COPIED_BYTES, PASSWORD, PERMISSION, type Permission } from './auth.ts';
+import { type Caller, copiedBytesCodec, type Permission, passwordCodec, permissionCodec } from './auth.ts';
 
 /** Commands that need an existing user. */
 export type UserCommand =
@@ -65,15 +65,15 @@ const COMMANDS: readonly (readonly [AuthCommand['do'], ...Field[]])[] = [
   ['letIn', 'user', 'since', 'token'],
 ];
 
-const FIELDS: Readonly<Record<Field, Codec<unknown>>> = {
+const FIELD_CODECS: Readonly<Record<Field, Codec<unknown>>> = {
   user: string,
   role: string,
-  password: PASSWORD,
-  permission: PERMISSION,
-  key: COPIED_BYTES,
-  rangeEnd: COPIED_BYTES,
+  password: passwordCodec,
+  permission: permissionCodec,
+  key: copiedBytesCodec,
+  rangeEnd: copiedBytesCodec,
   since: varint,
-  token: COPIED_BYTES,
+  token: copiedBytesCodec,
 };
 
 export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
@@ -81,7 +81,7 @@ export function writeCommand(writer: ByteWriter, command: AuthCommand): void {
   const [, ...fields] = defined(COMMANDS[tag], 'every command has a tag');
   writer.u8(tag);
   const values = command as Readonly<Partial<Record<Field, unknown>>>;
-  for (const field of fields) FIELDS[field].encode(writer, values[field]);
+  for (const field of fields) FIELD_CODECS[field].encode(writer, values[field]);
 }
 
 /** Throws `MalformedBytes` if the command cannot be decoded. */
@@ -92,7 +92,7 @@ export function readCommand(reader: ByteReader): AuthCommand {
   const [name, ...fields] = definition;
   return Object.fromEntries([
     ['do', name],
-    ...fields.map((field) => [field, FIELDS[field].decode(reader)]),
+    ...fields.map((field) => [field, FIELD_CODECS[field].decode(reader)]),
   ]) as AuthCommand;
 }
 

@@ -17,10 +17,10 @@ const LEASED_KEYS = [1, 2];
 type Access = (typeof ACCESS)[number];
 
 /** A request, with the keys that it reveals and those that it changes. */
-interface Case<Request = OwnRequest> {
+interface AccessCase<Request = OwnRequest> {
   readonly request: Request;
-  readonly reads: readonly number[];
-  readonly writes: readonly number[];
+  readonly readKeys: readonly number[];
+  readonly writtenKeys: readonly number[];
 }
 
 const keyAt = (index: number): Uint8Array => utf8(KEYS[index] ?? '');
@@ -65,18 +65,18 @@ const spans = INDEXES.flatMap((first) => [
   })),
 ]);
 
-const operations: Case<RequestOp>[] = [
-  ...spans.flatMap(({ bounds, keys }): Case<RequestOp>[] => [
-    { request: { type: 'range', ...bounds }, reads: keys, writes: [] },
-    { request: { type: 'deleteRange', ...bounds }, reads: [], writes: keys },
-    { request: { type: 'deleteRange', ...bounds, prevKv: true }, reads: keys, writes: keys },
+const operations: AccessCase<RequestOp>[] = [
+  ...spans.flatMap(({ bounds, keys }): AccessCase<RequestOp>[] => [
+    { request: { type: 'range', ...bounds }, readKeys: keys, writtenKeys: [] },
+    { request: { type: 'deleteRange', ...bounds }, readKeys: [], writtenKeys: keys },
+    { request: { type: 'deleteRange', ...bounds, prevKv: true }, readKeys: keys, writtenKeys: keys },
   ]),
-  ...INDEXES.flatMap((index): Case<RequestOp>[] => {
+  ...INDEXES.flatMap((index): AccessCase<RequestOp>[] => {
     const put = { type: 'put', key: keyAt(index), value: utf8('w') } as const;
     return [
-      { request: put, reads: [], writes: [index] },
-      { request: { ...put, prevKv: true }, reads: [index], writes: [index] },
-      { request: { ...put, lease: LEASE }, reads: [], writes: [index, ...LEASED_KEYS] },
+      { request: put, readKeys: [], writtenKeys: [index] },
+      { request: { ...put, prevKv: true }, readKeys: [index], writtenKeys: [index] },
+      { request: { ...put, lease: LEASE }, readKeys: [], writtenKeys: [index, ...LEASED_KEYS] },
     ];
   }),
 ];
@@ -89,31 +89,31 @@ const txn = (parts: Partial<TxnRequest>): TxnRequest => ({
   ...parts,
 });
 
-const cases: Case[] = [
+const cases: AccessCase[] = [
   ...operations.flatMap(({ request, ...keys }) =>
-    [request, txn({ success: [request] }), txn({ failure: [txn({ failure: [request] })] })].map((each) => ({
-      request: each,
+    [request, txn({ success: [request] }), txn({ failure: [txn({ failure: [request] })] })].map((variant) => ({
+      request: variant,
       ...keys,
     })),
   ),
   ...spans.map(({ bounds, keys }) => ({
     request: txn({ compare: [{ ...bounds, target: 'value', result: 'equal', value: utf8('v') }] }),
-    reads: keys,
-    writes: [],
+    readKeys: keys,
+    writtenKeys: [],
   })),
-  { request: { type: 'leaseRevoke', id: LEASE }, reads: [], writes: LEASED_KEYS },
-  { request: { type: 'leaseGet', id: LEASE, keys: true }, reads: LEASED_KEYS, writes: [] },
-  { request: { type: 'leaseGet', id: LEASE }, reads: [], writes: [] },
-  { request: { type: 'leaseList' }, reads: LEASED_KEYS, writes: [] },
+  { request: { type: 'leaseRevoke', id: LEASE }, readKeys: [], writtenKeys: LEASED_KEYS },
+  { request: { type: 'leaseGet', id: LEASE, keys: true }, readKeys: LEASED_KEYS, writtenKeys: [] },
+  { request: { type: 'leaseGet', id: LEASE }, readKeys: [], writtenKeys: [] },
+  { request: { type: 'leaseList' }, readKeys: LEASED_KEYS, writtenKeys: [] },
 ];
 
 test('a request is allowed iff the user may read each key that it reveals and write each key that it changes', () => {
   for (const accessByKey of ACCESS.flatMap((a) => ACCESS.flatMap((b) => ACCESS.map((c) => [a, b, c])))) {
     const machine = machineWith(accessByKey);
-    const has = (access: Access) => (index: number) => [access, 'readWrite'].includes(accessByKey[index] ?? null);
+    const hasAccess = (access: Access) => (index: number) => [access, 'readWrite'].includes(accessByKey[index] ?? null);
     const mismatches = cases.filter(
-      ({ request, reads, writes }) =>
-        isAllowed(machine, request) !== (reads.every(has('read')) && writes.every(has('write'))),
+      ({ request, readKeys, writtenKeys }) =>
+        isAllowed(machine, request) !== (readKeys.every(hasAccess('read')) && writtenKeys.every(hasAccess('write'))),
     );
     expect(mismatches.slice(0, 1), JSON.stringify(accessByKey)).toEqual([]);
   }

@@ -13,14 +13,14 @@ export interface VerifiedEntry extends FingerprintedEntry {
 
 export class BucketReader {
   readonly #digests: RangeDigests;
-  readonly #read: (bucket: Bucket) => readonly VerifiedEntry[];
+  readonly #readBucket: (bucket: Bucket) => readonly VerifiedEntry[];
   /** The bucket that was read last. The next read often continues in it. */
-  #cached: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
+  #cachedBucket: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
 
   /** `read` returns a bucket's entries, or throws `CorruptStore`. */
   constructor(digests: RangeDigests, read: (bucket: Bucket) => readonly VerifiedEntry[]) {
     this.#digests = digests;
-    this.#read = read;
+    this.#readBucket = read;
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -75,8 +75,8 @@ export class BucketReader {
 
   #loadEntries(bucket: Bucket): readonly VerifiedEntry[] {
     if (bucket.keys === 0) return [];
-    if (this.#cached?.bucket !== bucket) this.#cached = { bucket, entries: this.#read(bucket) };
-    return this.#cached.entries;
+    if (this.#cachedBucket?.bucket !== bucket) this.#cachedBucket = { bucket, entries: this.#readBucket(bucket) };
+    return this.#cachedBucket.entries;
   }
 }
 

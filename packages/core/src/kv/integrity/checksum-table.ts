@@ -23,8 +23,8 @@ export class ChecksumTable {
   }
 
   /** Returns the checksum for this hash, or null unless exactly one pair has the hash. */
-  soleChecksum(hash: KeyHash): number | null {
-    return this.#shards[shardIndex(hash)]?.soleChecksum(hash) ?? null;
+  findUniqueChecksum(hash: KeyHash): number | null {
+    return this.#shards[shardIndex(hash)]?.findUniqueChecksum(hash) ?? null;
   }
 
   add(hash: KeyHash, checksum: number): void {
@@ -74,7 +74,7 @@ class Shard {
     return -1;
   }
 
-  soleChecksum(hash: KeyHash): number | null {
+  findUniqueChecksum(hash: KeyHash): number | null {
     const slot = this.find(hash, null);
     return slot < 0 || this.find(hash, null, slot + 1) >= 0 ? null : (this.#words[slot * SLOT_WORDS + 2] as number);
   }
@@ -118,11 +118,12 @@ class Shard {
   }
 
   #resize(slots: number): void {
-    const old = this.#words;
+    const oldWords = this.#words;
     this.#words = new Int32Array(slots * SLOT_WORDS);
     this.#mask = slots - 1;
-    for (let offset = 0; offset < old.length; offset += SLOT_WORDS) {
-      if (old[offset] !== 0) this.#insert(old[offset] as number, old[offset + 1] as number, old[offset + 2] as number);
+    for (let offset = 0; offset < oldWords.length; offset += SLOT_WORDS) {
+      if (oldWords[offset] !== 0)
+        this.#insert(oldWords[offset] as number, oldWords[offset + 1] as number, oldWords[offset + 2] as number);
     }
   }
 }

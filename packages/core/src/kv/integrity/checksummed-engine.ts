@@ -44,7 +44,7 @@ export interface ChecksummedEngineOptions {
   /** The trees in which a key's value can be overwritten. Their indexes hold a checksum per key. */
   readonly mutableTrees: readonly string[];
   /** Whether a record's header says that the record has a checksum. */
-  readonly claimsChecksums: (record: Uint8Array) => boolean;
+  readonly declaresChecksums: (record: Uint8Array) => boolean;
   readonly rules: IntegrityRules;
   readonly onDamage: (error: PolderError) => void;
 }
@@ -62,7 +62,7 @@ export class ChecksummedEngine {
   #watermark = NO_CHECKSUMS;
   /** The watermark of the next transaction. */
   #plannedWatermark: Watermark;
-  #plannedBytes = 0;
+  #plannedBackfillBytes = 0;
   /**
    * The record of the transaction in progress, or null if there is no such transaction. The record is final once the
    * engine has read it.
@@ -82,8 +82,8 @@ export class ChecksummedEngine {
       name === referencedTree ? null : new EntryIndex(mutableTrees.includes(name), engine.hashSeed ?? [0, 0]),
     );
     this.#digests = trees.map(() => 0);
-    const evidence = this.#readRecord(engine.record);
-    if (evidence !== null) throw corruptStore(options.store, evidence);
+    const problem = this.#readRecord(engine.record);
+    if (problem !== null) throw corruptStore(options.store, problem);
     this.#plannedWatermark = this.#watermark;
   }
 
@@ -99,21 +99,21 @@ export class ChecksummedEngine {
   }
 
   /** Whether the rules allow checksums, but the existing entries have none and no backfill has begun. */
-  get awaitsBackfill(): boolean {
+  get needsBackfill(): boolean {
     return this.#hasVerifiedRecord && this.state === 'none';
   }
 
   /** Size of the existing entries to which the next transaction will add checksums. */
   get plannedBytes(): number {
-    return this.#plannedBytes;
+    return this.#plannedBackfillBytes;
   }
 
   tree(name: string): VerifiedTree {
     const { store, trees, referencedTree, rules, onDamage } = this.#options;
-    const [treeIndex, commits] = [trees.indexOf(name), this.#commitCount];
+    const [treeIndex, commitCountAtOpen] = [trees.indexOf(name), this.#commitCount];
     const entryIndex = this.#indexes[treeIndex] ?? null;
     const currentIndex = (): EntryIndex | null =>
-      commits === this.#commitCount && entryIndex?.isComplete === true ? entryIndex : null;
+      commitCountAtOpen === this.#commitCount && entryIndex?.isComplete === true ? entryIndex : null;
     let ranges = currentIndex()?.ranges ?? null;
     return new VerifiedTree(this.#engine.tree(name), {
       store,
@@ -135,7 +135,7 @@ export class ChecksummedEngine {
   /** Verifies about `maxBytes` of the data on disk, or nothing during a transaction. Throws `CorruptStore`. */
   scrub(maxBytes: number): ScrubStep {
     const { damage = null } = this.#engine;
-    if (damage !== null) throw this.#report(damage);
+    if (damage !== null) throw this.#reportDamage(damage);
     return this.#scrub.step(maxBytes);
   }
 
@@ -176,13 +176,14 @@ export class ChecksummedEngine {
   planBackfill(maxBytes: number): boolean {
     const { tree: index, key } = this.#plannedWatermark;
     const name = this.#options.trees[index];
-    if (name === undefined || this.#pendingRecord !== null || this.#plannedBytes >= BACKFILL_BYTES) return false;
+    if (name === undefined || this.#pendingRecord !== null || this.#plannedBackfillBytes >= BACKFILL_BYTES)
+      return false;
     const tree = this.tree(name);
     try {
-      const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
-      this.#plannedWatermark = next === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: next };
+      const { sizeBytes, nextKey } = readBatch(tree, key, null, maxBytes);
+      this.#plannedWatermark = nextKey === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: nextKey };
       // Moving the watermark past an empty tree needs a transaction too.
-      this.#plannedBytes += Math.max(1, sizeBytes);
+      this.#plannedBackfillBytes += Math.max(1, sizeBytes);
       return true;
     } finally {
       tree.close();
@@ -193,18 +194,18 @@ export class ChecksummedEngine {
    * `keyCounts` is the number of keys in each tree after the transaction, or null if an older release may still have to
    * read the store.
    */
-  commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
+  commit(token: number, transaction: NewTransaction, keyCounts: readonly number[] | null): void {
     const { trees } = this.#options;
     const keyCountsBefore = trees.map((name) => this.#countKeys(name));
-    const isNew = sizes !== null && keyCountsBefore.every((size) => size === 0);
-    const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#plannedWatermark;
-    this.#scrub.onCommit();
+    const isEmptyStore = keyCounts !== null && keyCountsBefore.every((size) => size === 0);
+    const watermark = isEmptyStore ? { tree: trees.length, key: EMPTY_BYTES } : this.#plannedWatermark;
+    this.#scrub.onCommitStarted();
     const digests = [...this.#digests];
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
       if (keyCountsBefore[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const treeChanges = transaction.changes.get(name);
-      const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
+      const isBackfilled = this.#plannedBackfillBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
       const allChanges =
         isBackfilled && keyCountsBefore[index] !== 0
           ? merge(treeChanges ?? [], this.#backfill(index, watermark))
@@ -213,7 +214,7 @@ export class ChecksummedEngine {
     }
     const state = transaction.record;
     const finalizeRecord = (): Uint8Array => {
-      this.#pendingRecord = sizes === null ? state : encodeRecord({ state, watermark, sizes, digests });
+      this.#pendingRecord = keyCounts === null ? state : encodeRecord({ state, watermark, keyCounts, digests });
       return this.#pendingRecord;
     };
     this.#pendingRecord = state;
@@ -236,16 +237,16 @@ export class ChecksummedEngine {
     this.#scrub.onSettled(outcome);
     if (outcome === 'error') return;
     this.#commitCount++;
-    const evidence = this.#readRecord(record);
-    const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
-    if (damage !== null) this.#report(damage);
+    const problem = this.#readRecord(record);
+    const damage = problem === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, problem);
+    if (damage !== null) this.#reportDamage(damage);
     this.#plannedWatermark = this.#watermark;
-    this.#plannedBytes = 0;
+    this.#plannedBackfillBytes = 0;
   }
 
   save(writer: ByteWriter): void {
     writeWatermark(writer, this.#plannedWatermark);
-    writer.varint(this.#plannedBytes);
+    writer.varint(this.#plannedBackfillBytes);
     writer.bool(this.#pendingRecord !== null);
     if (this.#pendingRecord !== null) writer.bytes(this.#pendingRecord);
     this.#scrub.save(writer);
@@ -254,7 +255,7 @@ export class ChecksummedEngine {
 
   load(reader: ByteReader): void {
     this.#plannedWatermark = readWatermark(reader);
-    this.#plannedBytes = reader.varint();
+    this.#plannedBackfillBytes = reader.varint();
     this.#pendingRecord = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
     for (const entryIndex of this.#indexes) entryIndex?.load(reader);
@@ -276,7 +277,7 @@ export class ChecksummedEngine {
       }
       const stored = bytes === null ? null : format.encode(key, bytes);
       const after = stored === null ? null : computeFingerprint(format, hash !== null, key, stored);
-      const change = { key, addedKeys: Number(bytes !== null) - Number(existed), before, after };
+      const change = { key, keyCountDelta: Number(bytes !== null) - Number(existed), before, after };
       digests[treeIndex] = updateDigest(digests[treeIndex] as number, before, after);
       this.#scrub.onChange(treeIndex, change);
       entryIndex?.onChange(hash, change);
@@ -322,8 +323,8 @@ export class ChecksummedEngine {
     while (from !== null) {
       const tree = this.tree(this.#options.trees[index] as string);
       try {
-        const { entries, next } = readBatch(tree, from, to, BATCH_BYTES);
-        from = next;
+        const { entries, nextKey } = readBatch(tree, from, to, BATCH_BYTES);
+        from = nextKey;
         for (const [key, bytes] of entries) yield { key, bytes, existed: true };
       } finally {
         tree.close();
@@ -333,8 +334,8 @@ export class ChecksummedEngine {
 
   /** Adopts the record of the last transaction. Returns a description of the damage, or null if the record is intact. */
   #readRecord(record: Uint8Array | null): string | null {
-    const { trees, claimsChecksums } = this.#options;
-    if (record === null || !(hasTrailer(record) || claimsChecksums(record))) {
+    const { trees, declaresChecksums } = this.#options;
+    if (record === null || !(hasTrailer(record) || declaresChecksums(record))) {
       this.#record = record;
       return null;
     }
@@ -344,7 +345,7 @@ export class ChecksummedEngine {
     this.#hasVerifiedRecord = true;
     this.#watermark = decoded.watermark;
     this.#digests = decoded.digests;
-    const mismatchedTree = trees.find((name, index) => this.#countKeys(name) !== decoded.sizes[index]);
+    const mismatchedTree = trees.find((name, index) => this.#countKeys(name) !== decoded.keyCounts[index]);
     return mismatchedTree === undefined
       ? null
       : `the tree "${mismatchedTree}" does not have the recorded number of keys`;
@@ -356,7 +357,7 @@ export class ChecksummedEngine {
     return tree.size;
   }
 
-  #report(error: PolderError): PolderError {
+  #reportDamage(error: PolderError): PolderError {
     this.#options.onDamage(error);
     return error;
   }

@@ -213,7 +213,7 @@ describe('a store with checksums', () => {
 describe('a store without checksums', () => {
   it('gets no checksums until the rules version allows them and a backfill is started (I4)', () => {
     const store = createFilledStore(3);
-    expect(store.addChecksums(1_000)).toBe(false);
+    expect(store.planChecksumBackfill(1_000)).toBe(false);
     apply(store.machine, encodeVersionUpgrade(4));
     checkpoint(store);
     expect(store.checksums.state).toBe('none');
@@ -222,7 +222,7 @@ describe('a store without checksums', () => {
   it('keeps its data through a backfill with writes, scrubs, failed checkpoints and restarts (I4 I5)', () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(90)), { maxLength: 150, size: 'max' });
     fc.assert(
-      fc.property(steps, (list) => {
+      fc.property(steps, (stepList) => {
         let store = createFilledStore(3);
         apply(store.machine, encodeVersionUpgrade(4));
         const model = new KvStateMachine();
@@ -232,12 +232,12 @@ describe('a store without checksums', () => {
           if (isCommitting) store.settle(outcome, { index: 0, term: 1 });
           isCommitting = false;
         };
-        for (const [kind, n] of list) {
+        for (const [kind, n] of stepList) {
           if (n % 3 === 0) store.checksums.buildIndexes(1 + n);
           const request: KvRequest =
             kind === 0 ? { type: 'deleteRange', key: makeKey(n) } : put(n, n % 9 === 0 ? 3_000 : n);
           if (kind <= 2) expect(apply(store.machine, request)).toEqual(apply(model, request));
-          else if (kind <= 4) store.addChecksums(1 + 20 * n);
+          else if (kind <= 4) store.planChecksumBackfill(1 + 20 * n);
           else if (kind === 5) store.checksums.scrub(1 + 9 * n);
           else if (isCommitting) settle(n % 4 === 0 ? 'error' : 'done');
           else if (kind === 9) {
@@ -249,7 +249,7 @@ describe('a store without checksums', () => {
           }
         }
         settle('done');
-        while (store.addChecksums(1_000));
+        while (store.planChecksumBackfill(1_000));
         checkpoint(store);
         scrubAll(store);
         expect([store.checksums.state, store.damage, store.overlayBytes]).toEqual(['complete', null, 0]);

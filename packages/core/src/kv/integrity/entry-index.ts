@@ -12,7 +12,7 @@ import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
 /** Target keys per bucket. The history's buckets are larger, because it has more entries and fewer short reads. */
-const BUCKET_KEYS = { mutable: 8, history: 16 } as const;
+const KEYS_PER_BUCKET = { mutable: 8, history: 16 } as const;
 
 export class EntryIndex {
   /** Whether the index has each entry's checksum. */
@@ -23,11 +23,11 @@ export class EntryIndex {
   /** The running key count and digest of the entries indexed so far, or null once the index is complete. */
   #buildTally: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
-  #pending: (readonly [KeyHash | null, EntryChange])[] = [];
+  #pendingChanges: (readonly [KeyHash | null, EntryChange])[] = [];
 
   constructor(hasKeyChecksums: boolean, seed: HashSeed) {
     this.hasKeyChecksums = hasKeyChecksums;
-    this.#ranges = new RangeDigests(hasKeyChecksums ? BUCKET_KEYS.mutable : BUCKET_KEYS.history);
+    this.#ranges = new RangeDigests(hasKeyChecksums ? KEYS_PER_BUCKET.mutable : KEYS_PER_BUCKET.history);
     this.#seed = seed;
   }
 
@@ -54,7 +54,7 @@ export class EntryIndex {
 
   /** Returns the checksum of a key that exists, or null if it must be read from the tree. */
   findChecksum(hash: KeyHash): number | null {
-    return this.isComplete ? this.#table.soleChecksum(hash) : null;
+    return this.isComplete ? this.#table.findUniqueChecksum(hash) : null;
   }
 
   /**
@@ -82,15 +82,17 @@ export class EntryIndex {
   }
 
   onChange(hash: KeyHash | null, change: EntryChange): void {
-    this.#pending.push([hash, change]);
+    this.#pendingChanges.push([hash, change]);
   }
 
   /** `readOldBucket` reads the tree without the transaction's changes. It is null if the transaction failed. */
   onSettled(readOldBucket: BucketSource | null): void {
     const buildTally = this.#buildTally;
     const changes =
-      buildTally === null ? this.#pending : this.#pending.filter(([, { key }]) => buildTally.hasPassed(key));
-    this.#pending = [];
+      buildTally === null
+        ? this.#pendingChanges
+        : this.#pendingChanges.filter(([, { key }]) => buildTally.isBehindCursor(key));
+    this.#pendingChanges = [];
     if (readOldBucket === null) return;
     // While the index is being built, its last bucket also covers entries that it has not counted yet.
     const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : readOldBucket(bucket));
@@ -110,10 +112,10 @@ export class EntryIndex {
     this.#table.save(writer);
     this.#ranges.save(writer);
     Tally.save(writer, this.#buildTally);
-    writer.varint(this.#pending.length);
-    for (const [, { key, addedKeys, before, after }] of this.#pending) {
+    writer.varint(this.#pendingChanges.length);
+    for (const [, { key, keyCountDelta, before, after }] of this.#pendingChanges) {
       writer.bytes(key);
-      writer.u8(addedKeys + 1);
+      writer.u8(keyCountDelta + 1);
       for (const checksum of [before, after]) writer.varint(checksum === null ? 0 : (checksum >>> 0) + 1);
     }
   }
@@ -131,7 +133,7 @@ export class EntryIndex {
       const key = reader.bytes();
       this.onChange(this.hasKeyChecksums ? this.hash(key) : null, {
         key,
-        addedKeys: reader.u8() - 1,
+        keyCountDelta: reader.u8() - 1,
         before: readChecksum(),
         after: readChecksum(),
       });

@@ -20,7 +20,7 @@ const corruptError = expect.objectContaining({ code: 'CorruptStore' });
 const makeKey = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);
 const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: makeKey(n), value: utf8(value) });
 const KEY = makeKey(7);
-const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
+const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
 /** Returns a store in which `KEY` is hidden, or shown as it was before its last change. */
 function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
@@ -30,9 +30,9 @@ function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
   const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeVersionUpgrade(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
-  const old = engine.tree('current').get(KEY) as Uint8Array;
+  const oldEntry = engine.tree('current').get(KEY) as Uint8Array;
   checkpoint(store, damage === 'resurrected' ? { type: 'deleteRange', key: KEY } : put(7, 'new'));
-  engine.override('current', KEY, damage === 'hidden' ? null : old);
+  engine.override('current', KEY, damage === 'hidden' ? null : oldEntry);
   return { store, engine };
 }
 
@@ -48,14 +48,14 @@ const FULL_SCANS: Record<string, (store: OpenStore) => unknown> = {
 };
 
 describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) => {
-  const isNew = { key: KEY, target: 'create', result: 'equal', createRevision: 0 } as const;
+  const keyIsAbsent = { key: KEY, target: 'create', result: 'equal', createRevision: 0 } as const;
 
   it.each<[string, KvRequest]>([
     ['a get', { type: 'range', key: KEY }],
     ['a count', { type: 'range', key: KEY, countOnly: true }],
     ['a put', put(7)],
     ['a deletion', { type: 'deleteRange', key: KEY }],
-    ['a comparison', { type: 'txn', compare: [isNew], success: [], failure: [] }],
+    ['a comparison', { type: 'txn', compare: [keyIsAbsent], success: [], failure: [] }],
   ])('makes %s of its key fail (I9)', (_, request) => {
     const { store } = createDamagedStore(damage);
     expect(() => apply(store.machine, request)).toThrow(corruptError);
@@ -70,13 +70,13 @@ describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) =
 });
 
 it('a range read fails if it includes an outdated entry (I9)', () => {
-  expect(() => createDamagedStore('outdated').store.machine.query(ALL)).toThrow(corruptError);
+  expect(() => createDamagedStore('outdated').store.machine.query(READ_ALL)).toThrow(corruptError);
 });
 
 it('a resurrected key still reads as absent, and a range read that includes it fails (I9)', () => {
   const { machine } = createDamagedStore('resurrected').store;
   expect(machine.versions.get(KEY)).toBeUndefined();
-  expect(() => machine.query(ALL)).toThrow(corruptError);
+  expect(() => machine.query(READ_ALL)).toThrow(corruptError);
 });
 
 it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
@@ -110,9 +110,9 @@ it('overwriting an outdated entry before the index is complete does not hide the
   const { engine } = createDamagedStore('outdated');
   const store = open(engine);
   checkpoint(store, { type: 'compact', revision: store.machine.revision() }, put(7, 'newest'));
-  const healed = new MemoryEngine(() => undefined);
-  healed.load(new ByteReader(encodeToBytes((writer) => engine.save(writer))));
-  expect(() => scrubAll(open(healed))).toThrow(corruptError);
+  const healedEngine = new MemoryEngine(() => undefined);
+  healedEngine.load(new ByteReader(encodeToBytes((writer) => engine.save(writer))));
+  expect(() => scrubAll(open(healedEngine))).toThrow(corruptError);
 });
 
 it('a snapshot with an outdated entry fails, whatever its block boundaries and in-memory changes (I8)', () => {
@@ -133,8 +133,8 @@ it('a snapshot with an outdated entry fails, whatever its block boundaries and i
 
 it('looking up an absent key reads nothing from the engine', () => {
   const { store, engine } = createDamagedStore('hidden');
-  const { lookups } = engine;
-  expect([store.machine.versions.get(makeKey(99)), engine.lookups]).toEqual([undefined, lookups]);
+  const { lookupCount } = engine;
+  expect([store.machine.versions.get(makeKey(99)), engine.lookupCount]).toEqual([undefined, lookupCount]);
 });
 
 it('a short range read touches one bucket, no matter how the tree has grown', () => {
@@ -147,11 +147,11 @@ it('a short range read touches one bucket, no matter how the tree has grown', ()
     'current',
     engine.realEntries('current').filter((_, n) => Math.abs(n - 200) !== 50),
   );
-  const { lookups } = engine;
+  const { lookupCount } = engine;
   expect(store.machine.query({ type: 'range', key: makeKey(200), rangeEnd: makeKey(202) })).toMatchObject({
     response: { count: 2 },
   });
-  expect(engine.lookups).toBe(lookups + 1);
+  expect(engine.lookupCount).toBe(lookupCount + 1);
 });
 
 it('an intact store reports no damage across writes, snapshots, failed checkpoints and restarts (I8 I9)', () => {
@@ -187,8 +187,8 @@ it('an intact store reports no damage across writes, snapshots, failed checkpoin
         }
       }
       store.checksums.buildIndexes(1e9);
-      const directory: KvRequest = { type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') };
-      expect(store.machine.query(directory)).toEqual(model.query(directory));
+      const prefixRead: KvRequest = { type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0') };
+      expect(store.machine.query(prefixRead)).toEqual(model.query(prefixRead));
       store.machine.openSnapshot().rest();
       expect([[...store.checksums.verifyAll(1e9)], store.damage]).toEqual([[], null]);
     }),
@@ -216,7 +216,7 @@ it('the checksum table behaves like a list of pairs, even when hashes collide', 
         model.set(`${high} ${low}`, list);
         const matchesModel =
           table.has(hash, checksum) === list.includes(checksum) &&
-          table.soleChecksum(hash) === (list.length === 1 ? list[0] : null);
+          table.findUniqueChecksum(hash) === (list.length === 1 ? list[0] : null);
         if (isAdd) list.push(checksum);
         else if (list.includes(checksum)) list.splice(list.indexOf(checksum), 1);
         table[isAdd ? 'add' : 'remove'](hash, checksum);

@@ -16,7 +16,7 @@ export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
 export class MisleadingEngine extends MemoryEngine {
   /** For each tree, the entries to return instead of the real ones. */
   readonly overrides = new Map<string, readonly StoredEntry[]>();
-  lookups = 0;
+  lookupCount = 0;
 
   constructor() {
     super(() => undefined);
@@ -41,10 +41,10 @@ export class MisleadingEngine extends MemoryEngine {
 
   override tree(name: string): Tree {
     const real = super.tree(name);
-    const visibleTree = (): Reads => {
-      this.lookups++;
+    const visibleTree = (): TreeReader => {
+      this.lookupCount++;
       const entries = this.overrides.get(name);
-      return entries === undefined ? real : createReads(entries);
+      return entries === undefined ? real : createTreeReader(entries);
     };
     const tree: Tree = {
       size: real.size,
@@ -61,9 +61,9 @@ export class MisleadingEngine extends MemoryEngine {
   }
 }
 
-type Reads = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
+type TreeReader = Pick<Tree, 'get' | 'scan' | 'scanBackward' | 'count' | 'skip'>;
 
-function createReads(entries: readonly StoredEntry[]): Reads {
+function createTreeReader(entries: readonly StoredEntry[]): TreeReader {
   const entriesWithin = (from: Uint8Array, to: Uint8Array | null) =>
     entries.filter(([key]) => isWithin({ from, to }, key));
   return {

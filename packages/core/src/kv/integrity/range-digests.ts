@@ -11,7 +11,7 @@ import { type EntryChange, updateDigest } from './tally.ts';
 /** A new bucket is full at this size, even with few keys. */
 const TARGET_BUCKET_BYTES = 32 * 1024;
 /** A bucket is split when it exceeds this multiple of the target key count. Splitting reads its entries once. */
-const MAX_GROWTH = 3;
+const SPLIT_FACTOR = 3;
 /** A bucket with fewer keys than this is merged into the previous bucket, if there is room. */
 const MIN_KEYS = 4;
 
@@ -90,11 +90,11 @@ export class RangeDigests {
         change !== undefined && isWithin(oldBucket, change.key);
         change = changes[++end]
       ) {
-        keys += change.addedKeys;
+        keys += change.keyCountDelta;
         digest = updateDigest(digest, change.before, change.after);
       }
-      const entries = keys > MAX_GROWTH * this.#targetKeys ? source(oldBucket) : null;
-      if (entries === null) next.#replace({ from: oldBucket.from, to: oldBucket.to, keys, digest });
+      const entries = keys > SPLIT_FACTOR * this.#targetKeys ? source(oldBucket) : null;
+      if (entries === null) next.#putOrMerge({ from: oldBucket.from, to: oldBucket.to, keys, digest });
       else next.#split(oldBucket, merge(entries, changes.slice(start, end)));
     }
     return next;
@@ -133,7 +133,7 @@ export class RangeDigests {
     this.#buckets.put(bucket.from, bucket);
   }
 
-  #replace(bucket: Bucket): void {
+  #putOrMerge(bucket: Bucket): void {
     const previous = bucket.keys < MIN_KEYS && bucket.from.length > 0 ? this.#bucketBefore(bucket.from) : null;
     if (previous === null || (bucket.keys > 0 && previous.keys >= this.#targetKeys)) return this.#put(bucket);
     this.#buckets.delete(bucket.from);

@@ -55,12 +55,12 @@ export class Scrub {
     }
   }
 
-  onCommit(): void {
+  onCommitStarted(): void {
     this.#tallyAfterCommit = this.#tally.clone();
   }
 
   onChange(tree: number, change: EntryChange): void {
-    if (tree === this.#treeIndex && this.#tally.hasPassed(change.key)) this.#tallyAfterCommit?.apply(change);
+    if (tree === this.#treeIndex && this.#tally.isBehindCursor(change.key)) this.#tallyAfterCommit?.apply(change);
   }
 
   onSettled(outcome: 'done' | 'error'): void {

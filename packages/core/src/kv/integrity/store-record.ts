@@ -25,16 +25,16 @@ export interface StoreRecord {
   readonly state: Uint8Array;
   readonly watermark: Watermark;
   /** Number of keys in each tree. */
-  readonly sizes: readonly number[];
+  readonly keyCounts: readonly number[];
   /** Digest of the entries before the watermark in each tree (`tally.ts`). */
   readonly digests: readonly number[];
 }
 
-export function encodeRecord({ state, watermark, sizes, digests }: StoreRecord): Uint8Array {
+export function encodeRecord({ state, watermark, keyCounts, digests }: StoreRecord): Uint8Array {
   const writer = new ByteWriter(state.length + watermark.key.length + 96);
   writer.raw(state);
   writeWatermark(writer, watermark);
-  for (const [tree, size] of sizes.entries()) {
+  for (const [tree, size] of keyCounts.entries()) {
     writer.varint(size);
     writer.u32((digests[tree] as number) >>> 0);
   }
@@ -57,13 +57,13 @@ export function decodeRecord(record: Uint8Array): StoreRecord | null {
   if (trailer.u32() !== crc32c(record, 0, end + 4)) return null;
   const reader = new ByteReader(record.subarray(stateBytes, end));
   const watermark = readWatermark(reader);
-  const sizes: number[] = [];
+  const keyCounts: number[] = [];
   const digests: number[] = [];
   while (reader.remaining > 0) {
-    sizes.push(reader.varint());
+    keyCounts.push(reader.varint());
     digests.push(reader.u32() | 0);
   }
-  return { state: record.subarray(0, stateBytes), watermark, sizes, digests };
+  return { state: record.subarray(0, stateBytes), watermark, keyCounts, digests };
 }
 
 export function writeWatermark(writer: ByteWriter, { tree, key }: Watermark): void {

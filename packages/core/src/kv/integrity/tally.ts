@@ -10,7 +10,7 @@ import { successor } from '../bounds.ts';
 export interface EntryChange {
   readonly key: Uint8Array;
   /** 1 if the key is added, -1 if it is deleted, otherwise 0. */
-  readonly addedKeys: number;
+  readonly keyCountDelta: number;
   /** The entry's fingerprint before and after the change; null if it does not exist or has no checksum. */
   readonly before: number | null;
   readonly after: number | null;
@@ -41,7 +41,7 @@ export class Tally {
     return this.#lastKey.length === 0 ? EMPTY_BYTES : successor(this.#lastKey);
   }
 
-  hasPassed(key: Uint8Array): boolean {
+  isBehindCursor(key: Uint8Array): boolean {
     return compareBytes(key, this.#lastKey) <= 0;
   }
 
@@ -52,8 +52,8 @@ export class Tally {
   }
 
   /** Accounts for a change behind the cursor. */
-  apply({ addedKeys, before, after }: EntryChange): void {
-    this.keys += addedKeys;
+  apply({ keyCountDelta, before, after }: EntryChange): void {
+    this.keys += keyCountDelta;
     this.digest = updateDigest(this.digest, before, after);
   }
 

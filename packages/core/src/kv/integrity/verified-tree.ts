@@ -19,7 +19,7 @@ import { computeFingerprint, type EntryFormat, storedChecksum } from './entry-fo
 import type { EntryIndex } from './entry-index.ts';
 import type { KeyHash } from './key-hash.ts';
 import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
-import { ENTRY_BYTES } from './read-batch.ts';
+import { ENTRY_OVERHEAD_BYTES } from './read-batch.ts';
 import { Tally, updateDigest } from './tally.ts';
 
 export interface TreeContext {
@@ -62,7 +62,7 @@ export class VerifiedTree implements Tree {
    * The last verified gap, cached because new keys are often adjacent. No key can appear in the gap, because the tree
    * is immutable.
    */
-  #gap: Gap | null = null;
+  #lastGap: Gap | null = null;
   /** The tally of consecutive scans that started at the first key. */
   #scanTally: Tally | null = null;
   #buckets: BucketReader | null = null;
@@ -79,7 +79,7 @@ export class VerifiedTree implements Tree {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    if (this.#gap !== null && isInside(this.#gap, key)) return undefined;
+    if (this.#lastGap !== null && isInside(this.#lastGap, key)) return undefined;
     try {
       const index = this.#context.index();
       const hash = index?.hash(key);
@@ -95,7 +95,7 @@ export class VerifiedTree implements Tree {
       if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
       if (!isInside(gap, key)) throw this.#damageError('a search misses an existing key');
-      this.#gap = gap;
+      this.#lastGap = gap;
       return undefined;
     } catch (error) {
       throw this.#reportIfDamage(error);
@@ -123,7 +123,7 @@ export class VerifiedTree implements Tree {
       const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
       const isAtEnd = this.#ascend(from, end, (key, value, stored) => {
-        if (isConsecutive && !tally.hasPassed(key)) tally.add(key, this.#fingerprint(key, stored));
+        if (isConsecutive && !tally.isBehindCursor(key)) tally.add(key, this.#fingerprint(key, stored));
         return isBelow(key, to) && visit(key, value);
       });
       if (isAtEnd && end === null && isConsecutive) this.#verifyTally(tally);
@@ -138,7 +138,7 @@ export class VerifiedTree implements Tree {
         const fingerprint = this.#fingerprint(key, stored);
         tally.add(key, fingerprint);
         visit?.({ key, fingerprint, valueBytes: value.length });
-        sizeBytes += ENTRY_BYTES + key.length + value.length;
+        sizeBytes += ENTRY_OVERHEAD_BYTES + key.length + value.length;
         return sizeBytes < maxBytes;
       });
       if (isComplete) this.#verifyTally(tally);

@@ -50,7 +50,7 @@ function revoke(state: State, request: LeaseRevokeRequest, position: Position): 
     store.delete(store.existing(key));
     leases.moveKey(key, request.id, NO_LEASE);
   }
-  return endLease(state, request);
+  return finishRevocation(state, request);
 }
 
 /** Returns the lease that the request revokes, or undefined if it does not exist or the expiry is no longer valid. */
@@ -64,7 +64,7 @@ export function leaseToRevoke(
 }
 
 /** Removes a lease whose keys have already been deleted. */
-export function endLease({ store, leases }: State, { id, expired }: LeaseRevokeRequest): KvResult {
+export function finishRevocation({ store, leases }: State, { id, expired }: LeaseRevokeRequest): KvResult {
   const lease = defined(leases.get(id), 'the lease exists');
   leases.remove(id);
   store.commit();

@@ -8,8 +8,8 @@ import { LeaseTable, leaseStoresInMemory } from './lease-table.ts';
 const letter = (n: number): Uint8Array => utf8(String.fromCharCode(97 + n));
 
 test('hasKeysOnlyIn tells whether a set of key intervals contains all keys of a lease (AU7)', () => {
-  let draws = 0;
-  const randomBelow = (bound: number): number => scaled(draw(7, 0, 0, draws++), bound);
+  let randomCount = 0;
+  const randomBelow = (bound: number): number => scaled(draw(7, 0, 0, randomCount++), bound);
   const outcomeCounts = { true: 0, false: 0 };
   for (let round = 0; round < 300; round++) {
     const table = new LeaseTable(leaseStoresInMemory());

@@ -10,7 +10,7 @@ import { MemoryStore } from '../memory-store.ts';
 import type { OrderedStore } from '../ordered-store.ts';
 import type { ValueCodec } from '../overlay-store.ts';
 import { allocateSmall } from '../small-bytes.ts';
-import { LEASE, LEASE_ID_BYTES, type Lease, type LeaseId, leaseIdBytes, NO_LEASE } from './lease.ts';
+import { LEASE_ID_BYTES, type Lease, type LeaseId, leaseCodec, leaseIdBytes, NO_LEASE } from './lease.ts';
 
 export interface LeaseStores {
   /** Leases by id. */
@@ -22,18 +22,18 @@ export interface LeaseStores {
 /** Approximate size of a lease. */
 export const LEASE_BYTES = 32;
 
-export const LEASES: ValueCodec<Lease> = {
+export const leaseValueCodec: ValueCodec<Lease> = {
   encode: (lease) => {
     const writer = new ByteWriter(LEASE_BYTES);
-    LEASE.encode(writer, lease);
+    leaseCodec.encode(writer, lease);
     return writer.finish();
   },
-  decode: (_, bytes) => LEASE.decode(new ByteReader(bytes)),
+  decode: (_, bytes) => leaseCodec.decode(new ByteReader(bytes)),
   sizeOf: () => LEASE_BYTES,
 };
 
 /** These entries have empty values, because the tree key holds both the lease id and the key. */
-export const LEASED_KEYS: ValueCodec<Uint8Array> = {
+export const leasedKeyCodec: ValueCodec<Uint8Array> = {
   encode: () => EMPTY_BYTES,
   decode: (treeKey) => treeKey.subarray(LEASE_ID_BYTES),
   sizeOf: () => LEASE_BYTES,

@@ -17,17 +17,17 @@ export interface Lease {
 }
 
 /** A shared scratch buffer for converting ids, because creating a DataView per id would dominate the cost. */
-const ID_BYTES = new Uint8Array(LEASE_ID_BYTES);
-const ID_VIEW = new DataView(ID_BYTES.buffer);
+const SCRATCH_BYTES = new Uint8Array(LEASE_ID_BYTES);
+const SCRATCH_VIEW = new DataView(SCRATCH_BYTES.buffer);
 
 export function leaseIdBytes(id: LeaseId): Uint8Array {
-  ID_VIEW.setBigInt64(0, id);
-  return ID_BYTES.slice();
+  SCRATCH_VIEW.setBigInt64(0, id);
+  return SCRATCH_BYTES.slice();
 }
 
 export function decodeLeaseId(bytes: Uint8Array): LeaseId {
-  for (let index = 0; index < LEASE_ID_BYTES; index++) ID_BYTES[index] = bytes[index] as number;
-  return ID_VIEW.getBigInt64(0);
+  for (let index = 0; index < LEASE_ID_BYTES; index++) SCRATCH_BYTES[index] = bytes[index] as number;
+  return SCRATCH_VIEW.getBigInt64(0);
 }
 
 /** Takes only one byte for `NO_LEASE`, because most keys have no lease. */
@@ -40,7 +40,7 @@ export function readLeaseId(reader: ByteReader): LeaseId {
   return reader.bool() ? decodeLeaseId(reader.raw(LEASE_ID_BYTES)) : NO_LEASE;
 }
 
-export const LEASE: Codec<Lease> = {
+export const leaseCodec: Codec<Lease> = {
   encode: (writer, { id, ttlSeconds, grantedAt }) => {
     writer.raw(leaseIdBytes(id));
     writer.varint(ttlSeconds);

@@ -25,13 +25,13 @@ class TestMachine {
 
   /** Saves and loads the state, like a member that restarts or gets a snapshot. */
   reload(): void {
-    const bytes = this.bytes();
+    const bytes = this.serialize();
     this.machine = new KvStateMachine();
     this.machine.load(new ByteReader(bytes));
-    expect(this.bytes()).toEqual(bytes);
+    expect(this.serialize()).toEqual(bytes);
   }
 
-  bytes(): Uint8Array {
+  serialize(): Uint8Array {
     const writer = new ByteWriter();
     this.machine.save(writer);
     return writer.finish();
@@ -117,18 +117,18 @@ describe('a lease', () => {
     expect(subject.apply(putIfLeaseIs(0n))).toMatchObject({ response: { succeeded: true } });
     expect(subject.apply(putIfLeaseIs(B))).toMatchObject({ response: { succeeded: false } });
     expect(subject.apply(putIfLeaseIs(A))).toMatchObject({ response: { succeeded: true } });
-    const greater: RequestOp = {
+    const isLeaseGreater: RequestOp = {
       type: 'txn',
       compare: [{ key: utf8('a'), target: 'lease', result: 'greater', lease: A - 1n }],
       success: [],
       failure: [],
     };
-    expect(subject.machine.query(greater)).toMatchObject({ response: { succeeded: true } });
+    expect(subject.machine.query(isLeaseGreater)).toMatchObject({ response: { succeeded: true } });
   });
 
   test('fails with etcd’s errors for an unknown, duplicate or zero ID, or an excessive TTL (LE3)', () => {
     grant(A);
-    const before = subject.bytes();
+    const before = subject.serialize();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));
     expect(revoke(B)).toEqual(error('leaseNotFound'));
     expect(grant(A)).toEqual(error('leaseExists'));
@@ -189,11 +189,11 @@ const steps = fc.array(
 
 test('leases and their keys are always the same as in a simple model, even after a reload (LE2, LE5, K11)', () => {
   fc.assert(
-    fc.property(steps, (list) => {
+    fc.property(steps, (stepList) => {
       subject = new TestMachine();
       const leases = new Set<bigint>();
       const keys = new Map<string, bigint>();
-      for (const step of list) {
+      for (const step of stepList) {
         if (step.type === 'reload') subject.reload();
         if (step.type === 'grant') {
           expect(grant(step.id).type).toBe(leases.has(step.id) ? 'error' : 'ok');

@@ -10,13 +10,13 @@
  * Time in which the leader cannot serve renewals does not count against a TTL.
  */
 import { assert } from '../../base/assert.ts';
-import { type Archive, Archived, bool, mapBy, orNull, record, varint } from '../../consensus/codecs.ts';
+import { Archivable, type Archive, bool, mapBy, orNull, record, varint } from '../../consensus/codecs.ts';
 import type { ReplicaStatus } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../consensus/timekeeper.ts';
 import { encodeKvRequest } from '../codec.ts';
 import type { KvRequest, KvResult, LeaseRevokeRequest } from '../request.ts';
-import { LEASE, type Lease, type LeaseId } from './lease.ts';
+import { type Lease, type LeaseId, leaseCodec } from './lease.ts';
 
 /** Only tests replace these rules, to inject bugs. */
 export interface LessorRules {
@@ -47,7 +47,7 @@ interface LeaseTimer {
   hasExpired: boolean;
 }
 
-const LEASE_TIMER = record<LeaseTimer>({ lease: LEASE, deadlineUs: varint, hasExpired: bool });
+const leaseTimerCodec = record<LeaseTimer>({ lease: leaseCodec, deadlineUs: varint, hasExpired: bool });
 const NEVER = Number.POSITIVE_INFINITY;
 
 type State = Pick<StateMachine<KvResult, KvRequest, KvResult>, 'query'>;
@@ -63,16 +63,16 @@ export interface LeaseCounts {
   renewed: number;
 }
 
-export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, KvResult> {
+export class Lessor extends Archivable implements Timekeeper<KvResult, KvRequest, KvResult> {
   /** Counters for metrics. They are not part of the saved state. */
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, expired: 0, renewed: 0 };
   readonly #rules: LessorRules;
   /** The term in which this member leads, or 0 if it does not lead. */
   #term = 0;
-  #leases = new Map<LeaseId, LeaseTimer>();
+  #timers = new Map<LeaseId, LeaseTimer>();
   #nextCheckUs = NEVER;
   /** Total time in which renewals could not be served. Deadlines and `#nextCheckUs` use a clock that excludes it. */
-  #unservedUs = 0;
+  #totalOutageUs = 0;
 
   constructor(rules: LessorRules = LESSOR_RULES) {
     super();
@@ -85,19 +85,19 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   get dueUs(): number {
-    return this.#nextCheckUs + this.#unservedUs;
+    return this.#nextCheckUs + this.#totalOutageUs;
   }
 
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
     const leaderTerm = role === 'leader' ? term : 0;
     if (leaderTerm !== this.#term) this.#onLeadershipChange(nowUs, leaderTerm, state);
-    return nowUs < this.dueUs ? NO_COMMANDS : this.#revokeExpired(nowUs - this.#unservedUs);
+    return nowUs < this.dueUs ? NO_COMMANDS : this.#revokeExpired(nowUs - this.#totalOutageUs);
   }
 
-  onUnserved(nowUs: number, durationUs: number): void {
-    this.#unservedUs += durationUs;
+  onOutage(nowUs: number, durationUs: number): void {
+    this.#totalOutageUs += durationUs;
     // Delay the next check, so that the queued renewals are served first.
-    this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#unservedUs + POST_STALL_DELAY_US);
+    this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#totalOutageUs + POST_STALL_DELAY_US);
   }
 
   onApplied(nowUs: number, result: KvResult): void {
@@ -110,7 +110,7 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
     if (response.type === 'leaseRevoke') {
       this.counts.revoked++;
       if (this.leads && response.expired) this.counts.expired++;
-      this.#leases.delete(response.lease.id);
+      this.#timers.delete(response.lease.id);
     }
   }
 
@@ -120,32 +120,32 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
    * lease long ago.
    */
   renew(nowUs: number, id: LeaseId): boolean {
-    const timer = this.#leases.get(id);
+    const timer = this.#timers.get(id);
     if (timer === undefined || timer.hasExpired) return false;
-    timer.deadlineUs = computeDeadline(nowUs - this.#unservedUs, timer.lease);
+    timer.deadlineUs = computeDeadline(nowUs - this.#totalOutageUs, timer.lease);
     this.counts.renewed++;
     return true;
   }
 
   /** Returns the remaining time, or 0 if the lease has expired. */
   remainingUs(nowUs: number, id: LeaseId): number {
-    const timer = this.#leases.get(id);
-    return timer === undefined || timer.hasExpired ? 0 : Math.max(0, timer.deadlineUs + this.#unservedUs - nowUs);
+    const timer = this.#timers.get(id);
+    return timer === undefined || timer.hasExpired ? 0 : Math.max(0, timer.deadlineUs + this.#totalOutageUs - nowUs);
   }
 
   archive(field: Archive): void {
     this.#term = field(varint, this.#term);
-    this.#unservedUs = field(varint, this.#unservedUs);
-    this.#leases = field(
-      mapBy(({ lease }) => lease.id, LEASE_TIMER),
-      this.#leases,
+    this.#totalOutageUs = field(varint, this.#totalOutageUs);
+    this.#timers = field(
+      mapBy(({ lease }) => lease.id, leaseTimerCodec),
+      this.#timers,
     );
     this.#nextCheckUs = field(orNull(varint), Number.isFinite(this.#nextCheckUs) ? this.#nextCheckUs : null) ?? NEVER;
   }
 
   #onLeadershipChange(nowUs: number, term: number, state: State): void {
     this.#term = term;
-    this.#leases = new Map();
+    this.#timers = new Map();
     this.#nextCheckUs = NEVER;
     if (term === 0) return;
     const result = state.query({ type: 'leaseList' });
@@ -157,15 +157,15 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   #startTimer(nowUs: number, lease: Lease): void {
-    const deadlineUs = computeDeadline(nowUs - this.#unservedUs, lease);
-    this.#leases.set(lease.id, { lease, deadlineUs, hasExpired: false });
+    const deadlineUs = computeDeadline(nowUs - this.#totalOutageUs, lease);
+    this.#timers.set(lease.id, { lease, deadlineUs, hasExpired: false });
     this.#nextCheckUs = Math.min(this.#nextCheckUs, deadlineUs);
   }
 
   #revokeExpired(nowUs: number): readonly Uint8Array[] {
     const commands: Uint8Array[] = [];
     let nextUs = NEVER;
-    for (const timer of this.#leases.values()) {
+    for (const timer of this.#timers.values()) {
       if (timer.deadlineUs <= nowUs && commands.length < MAX_REVOCATIONS) {
         timer.hasExpired = true;
         timer.deadlineUs = nowUs + RETRY_US;

@@ -16,12 +16,12 @@ export interface HistoryLimits {
 
 /** A ring buffer in which new changes evict the oldest. Each change keeps its sequence number until it is evicted. */
 export class ChangeHistory {
-  readonly #keys: Uint8Array;
-  readonly #starts: Uint32Array;
-  readonly #lengths: Uint32Array;
+  readonly #keyBuffer: Uint8Array;
+  readonly #keyOffsets: Uint32Array;
+  readonly #keyLengths: Uint32Array;
   readonly #revisions: Float64Array;
   readonly #subRevisions: Uint32Array;
-  #keysEnd = 0;
+  #writeOffset = 0;
   /** Sequence number of the oldest change. */
   #firstSequence = 0;
   /** Sequence number of the next change. */
@@ -31,9 +31,9 @@ export class ChangeHistory {
 
   constructor({ changes, keysBytes }: HistoryLimits) {
     // The operating system commits this memory only when it is written.
-    this.#keys = new Uint8Array(keysBytes);
-    this.#starts = new Uint32Array(changes);
-    this.#lengths = new Uint32Array(changes);
+    this.#keyBuffer = new Uint8Array(keysBytes);
+    this.#keyOffsets = new Uint32Array(changes);
+    this.#keyLengths = new Uint32Array(changes);
     this.#revisions = new Float64Array(changes);
     this.#subRevisions = new Uint32Array(changes);
   }
@@ -78,11 +78,11 @@ export class ChangeHistory {
     if (sequence < this.#firstSequence) return 'lost';
     const end = Math.min(this.#nextSequence, sequence + maxCount);
     for (let current = sequence; current < end; current++) {
-      const slot = current % this.#starts.length;
+      const slot = current % this.#keyOffsets.length;
       const revision = this.#revisions[slot] as number;
       if (revision > through) return 'done';
-      const start = this.#starts[slot] as number;
-      const key = this.#keys.subarray(start, start + (this.#lengths[slot] as number));
+      const start = this.#keyOffsets[slot] as number;
+      const key = this.#keyBuffer.subarray(start, start + (this.#keyLengths[slot] as number));
       if (isWithin(keys, key)) visit(key, revision, this.#subRevisions[slot] as number);
     }
     return end === this.#nextSequence ? 'done' : end;
@@ -93,44 +93,44 @@ export class ChangeHistory {
   }
 
   #append({ key, modRevision, sub }: Version): void {
-    if (this.#nextSequence - this.#firstSequence === this.#starts.length) this.#dropFirst();
+    if (this.#nextSequence - this.#firstSequence === this.#keyOffsets.length) this.#evictOldest();
     if (!this.#makeRoom(key.length)) return this.#restart(modRevision + 1);
-    const slot = this.#nextSequence++ % this.#starts.length;
-    this.#keys.set(key, this.#keysEnd);
-    this.#starts[slot] = this.#keysEnd;
-    this.#lengths[slot] = key.length;
+    const slot = this.#nextSequence++ % this.#keyOffsets.length;
+    this.#keyBuffer.set(key, this.#writeOffset);
+    this.#keyOffsets[slot] = this.#writeOffset;
+    this.#keyLengths[slot] = key.length;
     this.#revisions[slot] = modRevision;
     this.#subRevisions[slot] = sub;
-    this.#keysEnd += key.length;
+    this.#writeOffset += key.length;
   }
 
   /** Evicts changes to make space for a key. Returns false if the key is larger than the ring buffer. */
   #makeRoom(length: number): boolean {
-    if (length > this.#keys.length) return false;
-    if (this.#keysEnd + length > this.#keys.length) {
-      this.#dropWithin(this.#keysEnd, this.#keys.length);
-      this.#keysEnd = 0;
+    if (length > this.#keyBuffer.length) return false;
+    if (this.#writeOffset + length > this.#keyBuffer.length) {
+      this.#evictByteRange(this.#writeOffset, this.#keyBuffer.length);
+      this.#writeOffset = 0;
     }
-    this.#dropWithin(this.#keysEnd, this.#keysEnd + length);
+    this.#evictByteRange(this.#writeOffset, this.#writeOffset + length);
     return true;
   }
 
-  #dropWithin(from: number, to: number): void {
+  #evictByteRange(from: number, to: number): void {
     while (this.#firstSequence < this.#nextSequence) {
-      const start = this.#starts[this.#firstSequence % this.#starts.length] as number;
+      const start = this.#keyOffsets[this.#firstSequence % this.#keyOffsets.length] as number;
       if (start < from || start >= to) return;
-      this.#dropFirst();
+      this.#evictOldest();
     }
   }
 
-  #dropFirst(): void {
+  #evictOldest(): void {
     // Other changes of this revision may remain, but the history no longer covers it completely.
     this.#fromRevision = this.#revisionAt(this.#firstSequence++) + 1;
   }
 
   #restart(from: number): void {
     this.#firstSequence = this.#nextSequence;
-    this.#keysEnd = 0;
+    this.#writeOffset = 0;
     this.#fromRevision = from;
   }
 }

@@ -17,7 +17,7 @@ export interface FoundChange {
 /** Number of revisions per block. */
 const BLOCK_REVISIONS = 16;
 /** Sizes of the buffers that hold the keys. The first is smaller, because most searches find few changes. */
-const KEYS_BYTES = { first: 256, next: 16 * 1024 };
+const KEY_BUFFER_BYTES = { first: 256, next: 16 * 1024 };
 
 interface Block {
   changes: FoundChange[];
@@ -36,8 +36,8 @@ export class FoundChanges {
   #sortedStarts: Float64Array | null = null;
   #size = 0;
   /** The buffer for new keys, which is filled up to `#writeOffset`. */
-  #keys = new Uint8Array(0);
-  #keysEnd = 0;
+  #keyBuffer = new Uint8Array(0);
+  #writeOffset = 0;
 
   /** Number of changes. Those that were found twice may count twice. */
   get size(): number {
@@ -45,14 +45,14 @@ export class FoundChanges {
   }
 
   add(key: Uint8Array, revision: number, sub: number, generation: number): void {
-    if (this.#keysEnd + key.length > this.#keys.length) {
-      const defaultBytes = this.#keys.length === 0 ? KEYS_BYTES.first : KEYS_BYTES.next;
-      this.#keys = new Uint8Array(Math.max(defaultBytes, key.length));
-      this.#keysEnd = 0;
+    if (this.#writeOffset + key.length > this.#keyBuffer.length) {
+      const defaultBytes = this.#keyBuffer.length === 0 ? KEY_BUFFER_BYTES.first : KEY_BUFFER_BYTES.next;
+      this.#keyBuffer = new Uint8Array(Math.max(defaultBytes, key.length));
+      this.#writeOffset = 0;
     }
-    const [bytes, start, end] = [this.#keys, this.#keysEnd, this.#keysEnd + key.length];
+    const [bytes, start, end] = [this.#keyBuffer, this.#writeOffset, this.#writeOffset + key.length];
     bytes.set(key, start);
-    this.#keysEnd = end;
+    this.#writeOffset = end;
     const block = this.#getOrCreateBlock(revision);
     block.changes.push({ bytes, start, end, revision, sub, generation });
     block.isSorted = false;
@@ -61,9 +61,9 @@ export class FoundChanges {
 
   /** Yields the changes from `revision` on in order, each once. */
   *since(revision: number): Generator<FoundChange> {
-    const order = this.#sortedBlocks();
-    for (let index = lowerBound(order, startOfBlock(revision)); index < order.length; index++) {
-      const block = this.#blocks.get(order[index] as number) as Block;
+    const blockStarts = this.#getBlockStarts();
+    for (let index = lowerBound(blockStarts, startOfBlock(revision)); index < blockStarts.length; index++) {
+      const block = this.#blocks.get(blockStarts[index] as number) as Block;
       if (!block.isSorted) this.#sort(block);
       for (const change of block.changes) if (change.revision >= revision) yield change;
     }
@@ -73,7 +73,7 @@ export class FoundChanges {
   keepFirst(count: number): number {
     let keptCount = 0;
     let end = Number.POSITIVE_INFINITY;
-    for (const start of this.#sortedBlocks()) {
+    for (const start of this.#getBlockStarts()) {
       const { length } = (this.#blocks.get(start) as Block).changes;
       // Always keep the first block, so that the watches make progress.
       if (keptCount > 0 && keptCount + length > count) end = Math.min(end, start);
@@ -105,7 +105,7 @@ export class FoundChanges {
     this.#size -= sorted.length - block.changes.length;
   }
 
-  #sortedBlocks(): Float64Array {
+  #getBlockStarts(): Float64Array {
     this.#sortedStarts ??= Float64Array.from(this.#blocks.keys()).sort();
     return this.#sortedStarts;
   }

@@ -16,7 +16,7 @@ export class RecentChanges {
   readonly #onEvicted: (versions: readonly Version[], from: number, through: number) => void;
   #versions: Version[] = [];
   #sizeBytes = 0;
-  #first = 1;
+  #firstRevision = 1;
 
   /** `onEvicted` receives all changes of the revisions that are evicted. */
   constructor(limits: RecentLimits, onEvicted: (versions: readonly Version[], from: number, through: number) => void) {
@@ -26,7 +26,7 @@ export class RecentChanges {
 
   /** The first revision from which all changes are available. */
   get first(): number {
-    return this.#first;
+    return this.#firstRevision;
   }
 
   add(version: Version): void {
@@ -46,7 +46,7 @@ export class RecentChanges {
       for (const version of versions) this.add(version);
       return;
     }
-    const [evicted, from, through] = [this.#versions, this.#first, last.modRevision - 1];
+    const [evicted, from, through] = [this.#versions, this.#firstRevision, last.modRevision - 1];
     this.restart(last.modRevision);
     if (from <= through) this.#onEvicted(evicted, from, through);
   }
@@ -55,7 +55,7 @@ export class RecentChanges {
   restart(revision: number): void {
     this.#versions = [];
     this.#sizeBytes = 0;
-    this.#first = revision + 1;
+    this.#firstRevision = revision + 1;
   }
 
   /** Yields the changes from `revision` on, which must not be before `first`. */
@@ -80,8 +80,8 @@ export class RecentChanges {
     const endsAtRevisionBoundary = count > 0;
     const evicted = this.#versions.splice(0, endsAtRevisionBoundary ? count : half);
     for (const version of evicted) this.#sizeBytes -= sizeOfVersion(version);
-    const from = this.#first;
-    this.#first = endsAtRevisionBoundary ? modRevision : modRevision + 1;
+    const from = this.#firstRevision;
+    this.#firstRevision = endsAtRevisionBoundary ? modRevision : modRevision + 1;
     if (endsAtRevisionBoundary) this.#onEvicted(evicted, from, modRevision - 1);
   }
 }

@@ -7,7 +7,7 @@ import type { Version } from '../version.ts';
 import { ChangeHistory } from './change-history.ts';
 import { HISTORY_ENTRIES_PER_VERSION, loadVersion, Search } from './search.ts';
 
-const ALL = { from: utf8('k'), to: null };
+const ALL_KEYS = { from: utf8('k'), to: null };
 const revisions = (from: number, through: number): number[] =>
   Array.from({ length: through - from + 1 }, (_, index) => from + index);
 
@@ -24,7 +24,7 @@ function storeWithHistory(capacity: number) {
   };
   const begin = (from: number, through: number): Search => {
     const next = defined(history.find(from, through) ?? undefined, 'the history lists these revisions');
-    return new Search(ALL, from, through, { history, next });
+    return new Search(ALL_KEYS, from, through, { history, next });
   };
   const finish = (search: Search): number[] => {
     while (!search.isDone) search.advance(stores, 1);

@@ -18,7 +18,7 @@ import type { ChangeHistory } from './change-history.ts';
 import { type FoundChange, FoundChanges } from './found-changes.ts';
 
 /** Reading a value of this size takes about as long as finding one version. */
-const LARGE_BYTES = 4096;
+const BYTES_PER_COST_UNIT = 4096;
 /** Number of history entries that take as long to read as one version in the store. */
 export const HISTORY_ENTRIES_PER_VERSION = 16;
 
@@ -30,8 +30,8 @@ export interface HistoryCursor {
 }
 
 export class Search {
-  readonly #keys: KeyRange;
-  readonly #from: number;
+  readonly #keyRange: KeyRange;
+  readonly #fromRevision: number;
   readonly #historyCursor: HistoryCursor | null;
   /** What is being scanned: the change history (`listed`), the current versions, or the past versions. */
   #stage: 'listed' | 'current' | 'past' | 'done';
@@ -39,8 +39,8 @@ export class Search {
   #nextKey: Uint8Array;
   /** The generation of past versions that is being scanned. */
   #generation = 0;
-  #through: number;
-  readonly #found = new FoundChanges();
+  #throughRevision: number;
+  readonly #foundChanges = new FoundChanges();
   /** Number of watches that read from this search. */
   readers = 0;
 
@@ -54,21 +54,21 @@ export class Search {
     throughRevision: number,
     historyCursor: HistoryCursor | null = null,
   ) {
-    this.#keys = keys;
+    this.#keyRange = keys;
     this.#historyCursor = historyCursor;
     this.#stage = historyCursor === null ? 'current' : 'listed';
     this.#nextKey = keys.from;
-    this.#from = fromRevision;
-    this.#through = throughRevision;
+    this.#fromRevision = fromRevision;
+    this.#throughRevision = throughRevision;
   }
 
   get from(): number {
-    return this.#from;
+    return this.#fromRevision;
   }
 
   /** The last revision that the search covers. */
   get through(): number {
-    return this.#through;
+    return this.#throughRevision;
   }
 
   get isDone(): boolean {
@@ -77,44 +77,45 @@ export class Search {
 
   /** Number of changes that the search holds. */
   get size(): number {
-    return this.#found.size;
+    return this.#foundChanges.size;
   }
 
   /** Reads at most `maxVersions` versions; a large one counts as several. */
   advance(stores: VersionStores, maxVersions: number): void {
     let remaining = maxVersions;
     while (remaining > 0 && this.#stage !== 'done') {
-      remaining = this.#stage === 'listed' ? this.#readHistory(remaining) : this.#walk(stores, this.#stage, remaining);
+      remaining =
+        this.#stage === 'listed' ? this.#readHistory(remaining) : this.#scanStore(stores, this.#stage, remaining);
     }
   }
 
   /** Returns the changes from `revision` on, in order. */
   changes(revision: number): Iterable<FoundChange> {
     assert(this.#stage === 'done', 'the order is known only after all versions were read');
-    return this.#found.since(revision);
+    return this.#foundChanges.since(revision);
   }
 
   /** Keeps only about the first `count` changes. Another search has to find the later ones. */
   keepFirst(count: number): void {
-    this.#through = Math.min(this.#through, this.#found.keepFirst(count));
+    this.#throughRevision = Math.min(this.#throughRevision, this.#foundChanges.keepFirst(count));
   }
 
   /** Extends the search up to revision `through`, with the changes that directly follow its current end. */
   extend(versions: readonly Version[], through: number): void {
-    this.#through = through;
+    this.#throughRevision = through;
     // The history contains these changes too, so the search will read them there.
     if (this.#stage === 'listed') return;
-    for (const version of versions) if (isWithin(this.#keys, version.key)) this.#add(version);
+    for (const version of versions) if (isWithin(this.#keyRange, version.key)) this.#add(version);
   }
 
   #readHistory(maxVersions: number): number {
     const historyCursor = this.#historyCursor as HistoryCursor;
-    const filter = { keys: this.#keys, through: this.#through };
+    const filter = { keys: this.#keyRange, through: this.#throughRevision };
     const next = historyCursor.history.read(
       historyCursor.next,
       maxVersions * HISTORY_ENTRIES_PER_VERSION,
       filter,
-      (key, revision, sub) => this.#found.add(key, revision, sub, revisionToGeneration(revision)),
+      (key, revision, sub) => this.#foundChanges.add(key, revision, sub, revisionToGeneration(revision)),
     );
     if (next === 'done') this.#stage = 'done';
     else if (next === 'lost') this.#stage = 'current';
@@ -122,12 +123,12 @@ export class Search {
     return 0;
   }
 
-  #walk(stores: VersionStores, stage: 'current' | 'past', maxVersions: number): number {
+  #scanStore(stores: VersionStores, stage: 'current' | 'past', maxVersions: number): number {
     let remaining = maxVersions;
     stores[stage].scan(this.#nextKey, this.#scanEnd(stage), (key, version) => {
       this.#add(version);
       this.#nextKey = key;
-      remaining -= 1 + Math.floor((version.value?.length ?? 0) / LARGE_BYTES);
+      remaining -= 1 + Math.floor((version.value?.length ?? 0) / BYTES_PER_COST_UNIT);
       return remaining > 0;
     });
     if (remaining <= 0) {
@@ -135,13 +136,13 @@ export class Search {
       return 0;
     }
     // A version created at `#fromRevision` or later cannot have been superseded in an earlier generation.
-    const generation = stage === 'current' ? revisionToGeneration(this.#from) : this.#generation + 1;
+    const generation = stage === 'current' ? revisionToGeneration(this.#fromRevision) : this.#generation + 1;
     this.#enterGeneration(nextGeneration(stores.past, generation));
     return remaining - 1;
   }
 
   #scanEnd(stage: 'current' | 'past'): Uint8Array | null {
-    const { to } = this.#keys;
+    const { to } = this.#keyRange;
     if (stage === 'current') return to;
     return to === null ? generationPrefix(this.#generation + 1) : pastKeyPrefix(this.#generation, to);
   }
@@ -150,15 +151,15 @@ export class Search {
     this.#stage = generation === null ? 'done' : 'past';
     if (generation === null) return;
     this.#generation = generation;
-    const { from, to } = this.#keys;
+    const { from, to } = this.#keyRange;
     // The versions of one key are ordered by revision, so the older ones can be skipped.
     const isOneKey = to !== null && equalBytes(to, successor(from));
-    this.#nextKey = isOneKey ? pastKey(generation, from, this.#from, 0) : pastKeyPrefix(generation, from);
+    this.#nextKey = isOneKey ? pastKey(generation, from, this.#fromRevision, 0) : pastKeyPrefix(generation, from);
   }
 
   #add({ key, modRevision: revision, sub, endRevision }: Version): void {
-    if (revision < this.#from || revision > this.#through) return;
-    this.#found.add(key, revision, sub, revisionToGeneration(endRevision === 0 ? revision : endRevision));
+    if (revision < this.#fromRevision || revision > this.#throughRevision) return;
+    this.#foundChanges.add(key, revision, sub, revisionToGeneration(endRevision === 0 ? revision : endRevision));
   }
 }
 

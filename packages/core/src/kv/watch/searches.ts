@@ -11,7 +11,7 @@ import type { WatchedRange } from './watched-ranges.ts';
  * A watch joins an unfinished search only if the search starts at most this many revisions before the watch. Otherwise
  * truncation might drop the revisions that the watch needs.
  */
-const NEAR_REVISIONS = 16_384;
+const MAX_JOIN_DISTANCE = 16_384;
 /**
  * Maximum number of searches that are extended with changes evicted from `RecentChanges`. Each extension delays a
  * write.
@@ -42,10 +42,10 @@ export class Searches {
    * Returns a search, possibly shared with other watches, for the changes to this range from `fromRevision` on. The
    * caller must release the search with `leave`.
    */
-  join(range: WatchedRange, next: number, throughRevision: number, stores: VersionStores): Search {
+  join(range: WatchedRange, fromRevision: number, throughRevision: number, stores: VersionStores): Search {
     for (const search of range.searches) {
-      const isNear = search.isDone || next - search.from <= NEAR_REVISIONS;
-      if (search.from > next || search.through < next || !isNear) continue;
+      const isNear = search.isDone || fromRevision - search.from <= MAX_JOIN_DISTANCE;
+      if (search.from > fromRevision || search.through < fromRevision || !isNear) continue;
       search.readers++;
       return search;
     }
@@ -53,9 +53,9 @@ export class Searches {
     this.#removeUnused(range);
     const search = new Search(
       range.keys,
-      next,
+      fromRevision,
       throughRevision,
-      this.#findInHistory(range.keys, next, throughRevision, stores),
+      this.#findInHistory(range.keys, fromRevision, throughRevision, stores),
     );
     search.readers = 1;
     range.searches.add(search);
@@ -68,15 +68,15 @@ export class Searches {
    */
   #findInHistory(
     { from, to }: KeyRange,
-    next: number,
+    fromRevision: number,
     throughRevision: number,
     { current }: VersionStores,
   ): HistoryCursor | null {
     const { history } = this;
-    const first = history?.find(next, throughRevision) ?? null;
+    const first = history?.find(fromRevision, throughRevision) ?? null;
     if (history === null || first === null) return null;
-    const versions = Math.ceil(history.countFrom(first) / HISTORY_ENTRIES_PER_VERSION);
-    return current.countSome(from, to, versions).count < versions ? null : { history, next: first };
+    const costInVersions = Math.ceil(history.countFrom(first) / HISTORY_ENTRIES_PER_VERSION);
+    return current.countSome(from, to, costInVersions).count < costInVersions ? null : { history, next: first };
   }
 
   leave(range: WatchedRange, search: Search): void {
@@ -108,10 +108,10 @@ export class Searches {
    */
   onForgotten(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);
-    let extended = 0;
+    let extendedCount = 0;
     for (const search of this.#searches) {
       if (search.through !== from - 1) continue;
-      if (++extended > MAX_EXTENDED_SEARCHES) return;
+      if (++extendedCount > MAX_EXTENDED_SEARCHES) return;
       search.extend(versions, through);
       this.#truncate(search);
     }

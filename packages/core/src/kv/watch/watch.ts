@@ -87,7 +87,7 @@ export class Watch {
   readonly #feed: WatchFeed;
   readonly #withPrevious: boolean;
   readonly #excludedTypes: readonly WatchEvent['type'][];
-  readonly #from: number;
+  readonly #startRevision: number;
   readonly #isStartCompacted: boolean;
   #reportedRevision: number;
   #isWaiting = false;
@@ -104,9 +104,9 @@ export class Watch {
     this.#feed = feed;
     this.#withPrevious = withPrevious;
     this.#excludedTypes = without;
-    this.#from = fromRevision > 0 ? fromRevision : revision + 1;
-    this.#isStartCompacted = this.#from < compacted;
-    this.#reportedRevision = Math.min(revision, this.#from - 1);
+    this.#startRevision = fromRevision > 0 ? fromRevision : revision + 1;
+    this.#isStartCompacted = this.#startRevision < compacted;
+    this.#reportedRevision = Math.min(revision, this.#startRevision - 1);
   }
 
   /** The revision up to which all events have been delivered. */
@@ -125,12 +125,12 @@ export class Watch {
   }
 
   get #nextRevision(): number {
-    return Math.max(this.#from, this.told + 1);
+    return Math.max(this.#startRevision, this.told + 1);
   }
 
   /** Whether the change matches this watch and has not been reported yet. */
   wants(version: Version): boolean {
-    if (version.modRevision < this.#from || version.modRevision <= this.#reportedRevision) return false;
+    if (version.modRevision < this.#startRevision || version.modRevision <= this.#reportedRevision) return false;
     return isWithin(this.keys, version.key) && !this.#excludedTypes.includes(version.value === null ? 'delete' : 'put');
   }
 
@@ -188,7 +188,7 @@ export class Watch {
     maxVersions: number,
   ): Extract<WatchBatch, { type: 'events' }> {
     const { limits, shared } = this.#feed;
-    if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
+    if (shared !== null && this.#canReuse(shared)) return this.#report(shared.events, shared.through);
     const next = this.#nextRevision;
     const store = this.#feed.store();
     const events: WatchEvent[] = [];
@@ -199,7 +199,7 @@ export class Watch {
       const isFull = events.length >= limits.events || sizeBytes >= limits.sizeBytes || remaining <= 0;
       if (isFull && version.modRevision !== lastRevision) {
         const through = version.modRevision - 1;
-        this.#share({ next, revision: null, events, through });
+        this.#cacheForReuse({ next, revision: null, events, through });
         return this.#report(events, through);
       }
       lastRevision = version.modRevision;
@@ -209,17 +209,17 @@ export class Watch {
       sizeBytes += sizeOfEvent(event);
       events.push(event);
     }
-    this.#share({ next, revision: store.revision, events, through: end });
+    this.#cacheForReuse({ next, revision: store.revision, events, through: end });
     return this.#report(events, end);
   }
 
-  #share(events: Pick<SharedEvents, 'next' | 'revision' | 'events' | 'through'>): void {
+  #cacheForReuse(events: Pick<SharedEvents, 'next' | 'revision' | 'events' | 'through'>): void {
     if (this.range.watches === 1 || this.#excludedTypes.length > 0) return;
     const { compacted } = this.#feed.store();
     this.#feed.shared = { ...events, range: this.range, withPrevious: this.#withPrevious, compacted };
   }
 
-  #mayShare({ range, next, withPrevious, compacted, revision }: SharedEvents): boolean {
+  #canReuse({ range, next, withPrevious, compacted, revision }: SharedEvents): boolean {
     if (range !== this.range || next !== this.#nextRevision || this.#excludedTypes.length > 0) return false;
     const store = this.#feed.store();
     const isSame = withPrevious === this.#withPrevious && compacted === store.compacted;

@@ -31,7 +31,7 @@ interface Node extends Omit<WatchedRange, 'watches'> {
 
 export class WatchedRanges {
   #root: Node | null = null;
-  #random = 1;
+  #randomState = 1;
 
   /** Registers a watch of these keys, and returns its range. `unregister` must be called with the result. */
   register(keys: KeyRange): WatchedRange {
@@ -78,10 +78,10 @@ export class WatchedRanges {
 
   /** Returns the next number of Marsaglia's xorshift. Priorities need not be unpredictable, only irregular. */
   #nextPriority(): number {
-    this.#random ^= this.#random << 13;
-    this.#random ^= this.#random >>> 17;
-    this.#random ^= this.#random << 5;
-    return this.#random;
+    this.#randomState ^= this.#randomState << 13;
+    this.#randomState ^= this.#randomState >>> 17;
+    this.#randomState ^= this.#randomState << 5;
+    return this.#randomState;
   }
 }
 

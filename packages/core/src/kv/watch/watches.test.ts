@@ -95,17 +95,21 @@ describe('a watch that is up to date', () => {
     watch.read();
     apply(...['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((key) => put(key, key)), del('a', 'g'), put('h', ''));
     watches.observe();
-    const sizes = new Map<number, number>();
+    const eventCountByRevision = new Map<number, number>();
     for (let more = true; more; ) {
       const batch = watch.read();
       if (batch.type !== 'events') throw new Error('unexpected compaction');
       for (const revision of new Set(batch.events.map((event) => event.revision))) {
-        expect(sizes.has(revision)).toBe(false);
-        sizes.set(revision, batch.events.filter((event) => event.revision === revision).length);
+        expect(eventCountByRevision.has(revision)).toBe(false);
+        eventCountByRevision.set(revision, batch.events.filter((event) => event.revision === revision).length);
       }
       more = batch.more;
     }
-    expect([...sizes]).toEqual([...[2, 3, 4, 5, 6, 7, 8].map((revision) => [revision, 1]), [9, 6], [10, 1]]);
+    expect([...eventCountByRevision]).toEqual([
+      ...[2, 3, 4, 5, 6, 7, 8].map((revision) => [revision, 1]),
+      [9, 6],
+      [10, 1],
+    ]);
   });
 
   it('omits the requested event types (W1)', () => {
@@ -402,23 +406,23 @@ describe('the previous key-value pair of an event', () => {
 });
 
 it('a store does not record its changes while there are no watches (W8)', () => {
-  const recorded: boolean[] = [];
+  const recordingStates: boolean[] = [];
   const { versions } = machine;
   const record = versions.record.bind(versions);
   versions.record = (recent) => {
-    recorded.push(recent !== null);
+    recordingStates.push(recent !== null);
     record(recent);
   };
   const watches = new Watches(machine);
   apply(put('a', '1'));
   watches.observe();
-  expect(recorded).toEqual([]);
+  expect(recordingStates).toEqual([]);
   const [first, second] = [watches.open({ keys: ALL }, () => {}), watches.open({ keys: ALL }, () => {})];
   first.close();
-  expect(recorded).toEqual([true]);
+  expect(recordingStates).toEqual([true]);
   second.close();
   second.close();
-  expect(recorded).toEqual([true, false]);
+  expect(recordingStates).toEqual([true, false]);
 });
 
 // ── randomized operations ───────────────────────────────────────────────────────────────────────────────────────
@@ -432,8 +436,8 @@ const requests: fc.Arbitrary<KvRequest> = fc.oneof(
 );
 type Step =
   | { readonly type: 'apply' | 'install'; readonly requests: readonly KvRequest[] }
-  | { readonly type: 'open'; readonly key: string; readonly end: string; readonly from: number }
-  | { readonly type: 'read'; readonly which: number };
+  | { readonly type: 'open'; readonly key: string; readonly end: string; readonly fromRevision: number }
+  | { readonly type: 'read'; readonly watchIndex: number };
 const steps: fc.Arbitrary<readonly Step[]> = fc.array(
   fc.oneof(
     { weight: 8, arbitrary: fc.record({ type: fc.constant('apply' as const), requests: fc.array(requests) }) },
@@ -444,10 +448,10 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
         type: fc.constant('open' as const),
         key: names,
         end: ends,
-        from: fc.integer({ min: 0, max: 40 }),
+        fromRevision: fc.integer({ min: 0, max: 40 }),
       }),
     },
-    { weight: 8, arbitrary: fc.record({ type: fc.constant('read' as const), which: fc.nat(5) }) },
+    { weight: 8, arbitrary: fc.record({ type: fc.constant('read' as const), watchIndex: fc.nat(5) }) },
   ),
   { maxLength: 60, size: 'max' },
 );
@@ -477,7 +481,7 @@ class EventModel {
 
 interface OpenWatch {
   readonly watch: Watch;
-  readonly expected: (from: number, through: number) => readonly string[];
+  readonly getExpectedLines: (from: number, through: number) => readonly string[];
   readonly lines: string[];
   readonly from: number;
   isNotified: boolean;
@@ -486,11 +490,11 @@ interface OpenWatch {
 
 it('each watch gets every change of its keys once and in order, or a compaction notice (W1, W2, W3, W4, W5)', () => {
   fc.assert(
-    fc.property(steps, fc.constantFrom(0, 5, 100), (list, history) => {
+    fc.property(steps, fc.constantFrom(0, 5, 100), (stepList, historySize) => {
       machine = new KvStateMachine();
       const model = new EventModel();
       const watches = new Watches(machine, SMALL_LIMITS);
-      if (history > 0) watches.keepHistory({ changes: history, keysBytes: 2 * history });
+      if (historySize > 0) watches.keepHistory({ changes: historySize, keysBytes: 2 * historySize });
       const openWatches: OpenWatch[] = [];
       const perform = (request: KvRequest, target: KvStateMachine): void => {
         target.apply(entry(target.appliedIndex() + 1, request));
@@ -505,11 +509,11 @@ it('each watch gets every change of its keys once and in order, or a compaction 
           return false;
         }
         openWatch.lines.push(...batch.events.map(formatEvent));
-        expect(openWatch.lines).toEqual(openWatch.expected(openWatch.from, batch.through));
+        expect(openWatch.lines).toEqual(openWatch.getExpectedLines(openWatch.from, batch.through));
         openWatch.isNotified = batch.more;
         return batch.more;
       };
-      for (const step of list) {
+      for (const step of stepList) {
         if (step.type === 'apply') for (const request of step.requests) perform(request, machine);
         if (step.type === 'install') {
           const peer = new KvStateMachine();
@@ -525,8 +529,8 @@ it('each watch gets every change of its keys once and in order, or a compaction 
         if (step.type === 'open') {
           const range = keys(step.key, step.end);
           if (range.to !== null && compareBytes(range.from, range.to) >= 0) continue;
-          const from = step.from === 0 ? machine.revision() + 1 : step.from;
-          const expected = (first: number, through: number): readonly string[] =>
+          const from = step.fromRevision === 0 ? machine.revision() + 1 : step.fromRevision;
+          const getExpectedLines = (first: number, through: number): readonly string[] =>
             model.events
               .filter(({ revision, key }) => {
                 const isInRange =
@@ -534,20 +538,20 @@ it('each watch gets every change of its keys once and in order, or a compaction 
                 return isInRange && revision >= first && revision <= through;
               })
               .map((event) => event.line);
-          const watch = watches.open({ keys: range, fromRevision: step.from }, () => {
+          const watch = watches.open({ keys: range, fromRevision: step.fromRevision }, () => {
             (openWatches.find((each) => each.watch === watch) as OpenWatch).isNotified = true;
           });
-          openWatches.push({ watch, expected, lines: [], from, isNotified: true, isEnded: false });
+          openWatches.push({ watch, getExpectedLines, lines: [], from, isNotified: true, isEnded: false });
         }
         watches.observe();
-        const reader = step.type === 'read' ? openWatches[step.which] : undefined;
+        const reader = step.type === 'read' ? openWatches[step.watchIndex] : undefined;
         if (reader?.isNotified === true && !reader.isEnded) read(reader);
       }
       for (const openWatch of openWatches) {
         if (openWatch.isEnded) continue;
         while (openWatch.isNotified && read(openWatch));
         if (openWatch.isEnded) continue;
-        expect(openWatch.lines).toEqual(openWatch.expected(openWatch.from, machine.revision()));
+        expect(openWatch.lines).toEqual(openWatch.getExpectedLines(openWatch.from, machine.revision()));
       }
     }),
     { numRuns: 200 },

@@ -50,7 +50,7 @@ export const WATCH_RULES: WatchRules = { hasGap: (firstRecent, seen) => firstRec
 export class Watches {
   readonly #source: Watchable;
   readonly #rules: WatchRules;
-  readonly #recent: RecentChanges;
+  readonly #recentChanges: RecentChanges;
   readonly #watches = new Set<Watch>();
   readonly #ranges = new WatchedRanges();
   readonly #searches: Searches;
@@ -65,11 +65,11 @@ export class Watches {
     this.#source = source;
     this.#rules = rules;
     this.#searches = new Searches(limits.places, limits.recent);
-    this.#recent = new RecentChanges(limits.recent, (...evicted) => this.#onEvicted(...evicted));
+    this.#recentChanges = new RecentChanges(limits.recent, (...evicted) => this.#onEvicted(...evicted));
     this.#feed = {
       shared: null,
       limits: limits.piece,
-      recent: this.#recent,
+      recent: this.#recentChanges,
       searches: this.#searches,
       store: () => this.#currentStore(),
       seen: () => this.#seenRevision,
@@ -121,8 +121,8 @@ export class Watches {
       return;
     }
     const seenRevision = this.#seenRevision;
-    if (this.#rules.hasGap(this.#recent.first, seenRevision)) this.#wakeAll(seenRevision);
-    else this.#wakeMatching(this.#recent.since(seenRevision + 1));
+    if (this.#rules.hasGap(this.#recentChanges.first, seenRevision)) this.#wakeAll(seenRevision);
+    else this.#wakeMatching(this.#recentChanges.since(seenRevision + 1));
     this.#seenRevision = revision;
     const woken = this.#pendingNotifications;
     this.#pendingNotifications = [];
@@ -137,7 +137,7 @@ export class Watches {
   /** Returns the current store, and makes it report to `#recentChanges`. */
   #currentStore(): VersionedStore {
     const { versions } = this.#source;
-    if (versions !== this.#store) versions.record(this.#recent);
+    if (versions !== this.#store) versions.record(this.#recentChanges);
     this.#store = versions;
     return versions;
   }
@@ -179,6 +179,6 @@ export class Watches {
     if (!this.#isIdle) return;
     this.#store?.record(null);
     this.#store = null;
-    this.#recent.restart(0);
+    this.#recentChanges.restart(0);
   }
 }

@@ -4,13 +4,13 @@
  */
 import type { HistoryEvent } from './index.ts';
 
-export interface Span {
+export interface OperationSpan {
   readonly f: string;
   readonly argument: unknown;
   /** `undefined` if the result is unknown. */
   readonly result: unknown;
-  readonly from: number;
-  readonly to: number;
+  readonly invokeIndex: number;
+  readonly completeIndex: number;
   /** Whether a linearization must include the operation, because it completed successfully. */
   readonly isRequired: boolean;
 }
@@ -18,7 +18,7 @@ export interface Span {
 /** A reference model. `apply` returns the next state, or null if the result is impossible. States are JSON values. */
 export type ReferenceModel = {
   readonly initial: unknown;
-  apply(state: unknown, span: Span): { state: unknown } | null;
+  apply(state: unknown, span: OperationSpan): { state: unknown } | null;
 };
 
 const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
@@ -90,18 +90,20 @@ export const REFERENCE_MODELS: Readonly<Record<string, ReferenceModel>> = {
  * Returns the operations invoked in the first `length` events, each with the event range it spans. An operation still
  * open at that point is optional, but must agree with its eventual outcome.
  */
-export function toSpans(events: readonly HistoryEvent[], length = events.length): Span[] {
-  const spans: Span[] = [];
-  for (const [from, event] of events.slice(0, length).entries()) {
+export function toSpans(events: readonly HistoryEvent[], length = events.length): OperationSpan[] {
+  const spans: OperationSpan[] = [];
+  for (const [invokeIndex, event] of events.slice(0, length).entries()) {
     if (event.type !== 'invoke') continue;
-    const completionIndex = events.findIndex((other, position) => position > from && other.process === event.process);
-    const end = completionIndex < 0 ? undefined : events[completionIndex];
-    if (end?.type === 'fail') continue;
-    const isRequired = end?.type === 'ok' && completionIndex < length;
+    const completionIndex = events.findIndex(
+      (other, position) => position > invokeIndex && other.process === event.process,
+    );
+    const completion = completionIndex < 0 ? undefined : events[completionIndex];
+    if (completion?.type === 'fail') continue;
+    const isRequired = completion?.type === 'ok' && completionIndex < length;
     const hasResult = event.f === 'read' || event.f === 'dequeue';
-    const result = end?.type === 'ok' && hasResult ? end.value : undefined;
-    const to = isRequired ? completionIndex : Number.POSITIVE_INFINITY;
-    spans.push({ f: event.f, argument: event.value, result, from, to, isRequired });
+    const result = completion?.type === 'ok' && hasResult ? completion.value : undefined;
+    const completeIndex = isRequired ? completionIndex : Number.POSITIVE_INFINITY;
+    spans.push({ f: event.f, argument: event.value, result, invokeIndex, completeIndex, isRequired });
   }
   return spans;
 }
@@ -112,10 +114,10 @@ export function isLinearizable(
   model: ReferenceModel,
   length = events.length,
 ): boolean {
-  const canLinearize = (rest: readonly Span[], state: unknown): boolean => {
+  const canLinearize = (rest: readonly OperationSpan[], state: unknown): boolean => {
     if (rest.every((span) => !span.isRequired)) return true;
     return rest.some((span, i) => {
-      if (rest.some((other) => other.to < span.from)) return false;
+      if (rest.some((other) => other.completeIndex < span.invokeIndex)) return false;
       const next = model.apply(state, span);
       return next !== null && canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
     });
@@ -148,11 +150,12 @@ export function buildHistory(interleaving: readonly number[], templates: readonl
 }
 
 /** Returns every interleaving of the invocations and completions of this many operations. */
-export function allInterleavings(operations: number): number[][] {
+export function allInterleavings(operationCount: number): number[][] {
   const interleavings: number[][] = [];
   const extend = (interleaving: readonly number[], invokedCount: number, open: readonly number[]): void => {
-    if (interleaving.length === 2 * operations) return void interleavings.push([...interleaving]);
-    if (invokedCount < operations) extend([...interleaving, invokedCount], invokedCount + 1, [...open, invokedCount]);
+    if (interleaving.length === 2 * operationCount) return void interleavings.push([...interleaving]);
+    if (invokedCount < operationCount)
+      extend([...interleaving, invokedCount], invokedCount + 1, [...open, invokedCount]);
     for (const completing of open) {
       const stillOpen = open.filter((other) => other !== completing);
       extend([...interleaving, completing], invokedCount, stillOpen);

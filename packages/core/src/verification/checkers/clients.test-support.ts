@@ -36,8 +36,8 @@ export function generateHistory(
   model: ReferenceModel,
   templates: readonly OperationTemplate[],
   randomInt: RandomInt,
-  operations: number,
-  clients: number,
+  operationCount: number,
+  clientCount: number,
 ): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const running: InFlightOperation[] = [];
@@ -49,17 +49,24 @@ export function generateHistory(
   };
   const takeEffect = (operation: InFlightOperation): boolean => {
     const { f, argument } = operation.template;
-    const next = model.apply(state, { f, argument, result: undefined, from: 0, to: 0, isRequired: true });
+    const next = model.apply(state, {
+      f,
+      argument,
+      result: undefined,
+      invokeIndex: 0,
+      completeIndex: 0,
+      isRequired: true,
+    });
     if (next === null) return false;
     operation.result = f === 'read' ? state : f === 'dequeue' ? ((state as unknown[])[0] ?? null) : argument;
     operation.state = 'happened';
     state = next.state;
     return true;
   };
-  while (invokedCount < operations || running.length > 0) {
-    const timedOutOperation = timedOut[randomInt(3 * clients)];
+  while (invokedCount < operationCount || running.length > 0) {
+    const timedOutOperation = timedOut[randomInt(3 * clientCount)];
     if (timedOutOperation?.state === 'asked') takeEffect(timedOutOperation);
-    if (invokedCount < operations && running.length < clients && randomInt(2) === 0) {
+    if (invokedCount < operationCount && running.length < clientCount && randomInt(2) === 0) {
       const baseTemplate = templates[randomInt(templates.length)] as OperationTemplate;
       const uniqueArgument = typeof baseTemplate.argument === 'string' ? `${invokedCount};` : invokedCount;
       const template = UNIQUE_ARGUMENT_FUNCTIONS.includes(baseTemplate.f)
@@ -70,7 +77,7 @@ export function generateHistory(
       running.push(operation);
       continue;
     }
-    const index = randomInt(clients);
+    const index = randomInt(clientCount);
     const operation = running[index];
     if (operation === undefined) continue;
     if (operation.state === 'asked' && randomInt(25) > 0) {

@@ -27,9 +27,9 @@ import { KeySearch, type KeySearchResult, type SearchOptions } from './lineariza
  * The number of random histories of each kind per model, for a long run: POLDER_CAMPAIGN=100000 npx vitest run
  * --project long --testTimeout 3600000 packages/core/src/verification/checkers/every-model.test.ts
  */
-const CAMPAIGN = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
-const RANDOM_RUNS = CAMPAIGN || 1000;
-const CLIENT_RUNS = CAMPAIGN === 0 ? 40 : Math.ceil(CAMPAIGN / 20);
+const CAMPAIGN_RUNS = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
+const RANDOM_RUNS = CAMPAIGN_RUNS || 1000;
+const SIMULATED_CLIENT_RUNS = CAMPAIGN_RUNS === 0 ? 40 : Math.ceil(CAMPAIGN_RUNS / 20);
 
 interface VerdictCounts {
   valid: number;
@@ -87,7 +87,7 @@ function validateOrder(
   const subject = `the order of processes ${processes}`;
   if (new Set(processes).size !== processes.length) return `${subject} contains a duplicate`;
   const spans = toSpans(events, prefixLength - 1);
-  const spanByProcess = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
+  const spanByProcess = new Map(spans.map((span) => [events[span.invokeIndex]?.process as number, span]));
   let state = reference.initial;
   for (const [i, { process, invokedAt }] of order.entries()) {
     const span = spanByProcess.get(process);
@@ -133,8 +133,8 @@ function expectStreamingAgreement(model: string, events: readonly HistoryEvent[]
 }
 
 function pickTemplates(model: string, codes: readonly number[]): OperationTemplate[] {
-  const kinds = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
-  return codes.map((code) => kinds[code % kinds.length] as OperationTemplate);
+  const templates = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
+  return codes.map((code) => templates[code % templates.length] as OperationTemplate);
 }
 
 /** Builds an interleaving from random choices: each either invokes the next operation or completes an open one. */
@@ -158,9 +158,9 @@ function buildInterleaving(count: number, choices: readonly number[]): number[] 
  * Returns the history with one result replaced by another. For locks, which return no results, every failure becomes a
  * success instead.
  */
-function withAlteredResult(events: readonly HistoryEvent[], pick: RandomInt): HistoryEvent[] {
+function withAlteredResult(events: readonly HistoryEvent[], randomInt: RandomInt): HistoryEvent[] {
   const results = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
-  const [victim, other] = [results[pick(results.length)], results[pick(results.length)]];
+  const [victim, other] = [results[randomInt(results.length)], results[randomInt(results.length)]];
   return events.map((event): HistoryEvent => {
     if (results.length > 0) return event === victim ? { ...event, value: other?.value } : event;
     return event.type === 'fail' ? { ...event, type: 'ok' } : event;
@@ -181,11 +181,11 @@ const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEve
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict and its counterexample are correct for every history of up to three operations (D6)', () => {
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-    const kinds = (OPERATION_TEMPLATES[model] as readonly OperationTemplate[]).length;
+    const templateCount = (OPERATION_TEMPLATES[model] as readonly OperationTemplate[]).length;
     for (const count of [1, 2, 3]) {
       for (const interleaving of allInterleavings(count)) {
-        for (let code = 0; code < kinds ** count; code++) {
-          const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
+        for (let code = 0; code < templateCount ** count; code++) {
+          const codes = Array.from({ length: count }, (_, i) => Math.floor(code / templateCount ** i) % templateCount);
           expectAgreement(model, buildHistory(interleaving, pickTemplates(model, codes)), verdictCounts);
         }
       }
@@ -210,14 +210,14 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
       fc.property(randomHistory(model, 6), (events) => {
-        for (const values of [{ firstValue: initialValue }, { firstValues: new Map([['', initialValue]]) }]) {
-          const verdict = checkLinearizable(events, { model, ...values });
+        for (const initialOptions of [{ firstValue: initialValue }, { firstValues: new Map([['', initialValue]]) }]) {
+          const verdict = checkLinearizable(events, { model, ...initialOptions });
           verdictCounts[verdict.result]++;
           if (verdict.result === 'unknown') return;
           if ((verdict.result === 'valid') !== isLinearizable(events, reference))
             expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
           expect(verdict.assumed).toBeUndefined();
-          const checker = new LinearizabilityChecker(model, values);
+          const checker = new LinearizabilityChecker(model, initialOptions);
           for (const event of events) checker.add(event);
           expect(checker.verdict().result).toBe(verdict.result);
         }
@@ -238,12 +238,12 @@ describe.each(MODELS)('%s (L1)', (model) => {
         fc.constantFrom(modelWithHints, modelWithoutHints),
         (events, chosenModel) => {
           const columns = toColumns(events, chosenModel, String);
-          const search = new KeySearch(events, columns, columns.events[0] as Int32Array, chosenModel, {
+          const search = new KeySearch(events, columns, columns.eventsByKey[0] as Int32Array, chosenModel, {
             maxBreadth: 0,
           });
           // Advance one configuration at a time, to check that an interrupted search resumes correctly.
           let result = search.run(1);
-          for (let last = 2; result === null; last++) result = search.run(last);
+          for (let stateBudget = 2; result === null; stateBudget++) result = search.run(stateBudget);
           verdictCounts[result.type]++;
           const reference = getReferenceModel(model);
           const end = result.type === 'invalid' ? (columns.completedAt[result.operation] as number) : events.length;
@@ -261,15 +261,21 @@ describe.each(MODELS)('%s (L1)', (model) => {
   test('a search that evicts old rounds gives the same verdicts (L1)', () => {
     const resolvedModel = modelNamed(model);
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = createRandomInt(seed);
-      const kinds = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
-      const validHistory = generateHistory(getReferenceModel(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
-      for (const events of [validHistory, withAlteredResult(validHistory, pick)]) {
+    for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
+      const randomInt = createRandomInt(seed);
+      const templates = OPERATION_TEMPLATES[model] as readonly OperationTemplate[];
+      const validHistory = generateHistory(
+        getReferenceModel(model),
+        templates,
+        randomInt,
+        100,
+        model === 'queue' ? 2 : 4,
+      );
+      for (const events of [validHistory, withAlteredResult(validHistory, randomInt)]) {
         const columns = toColumns(events, resolvedModel, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
-          new KeySearch(events, columns, columns.events[0] as Int32Array, resolvedModel, options).run(100_000);
-        const result = searchWith({ maxBreadth: 0, memory: 400 });
+          new KeySearch(events, columns, columns.eventsByKey[0] as Int32Array, resolvedModel, options).run(100_000);
+        const result = searchWith({ maxBreadth: 0, maxRecords: 400 });
         verdictCounts[result?.type ?? 'unknown']++;
         if (result === null || result.type === 'unknown') continue;
         expect(result, `seed ${seed}\n${formatHistory(events)}`).toEqual(searchWith({}));
@@ -292,7 +298,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     // The states of logs and queues record the order of operations, so high concurrency causes a state explosion.
     const mayGiveUp = ['queue', 'append-log', 'text'].includes(model);
     const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
-    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
+    for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
       const events = generateHistory(
         getReferenceModel(model),
         OPERATION_TEMPLATES[model] as readonly OperationTemplate[],
@@ -301,7 +307,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
         clients,
       );
       const verdict = checkLinearizable(events, { model });
-      if (verdict.result === 'unknown' && CAMPAIGN > 0 && mayGiveUp) continue;
+      if (verdict.result === 'unknown' && CAMPAIGN_RUNS > 0 && mayGiveUp) continue;
       if (verdict.result !== 'valid')
         expect.fail(`seed ${seed}: ${verdict.reason ?? verdict.violation?.sentence}\n${formatHistory(events)}`);
       const checker = new LinearizabilityChecker(model);
@@ -315,16 +321,16 @@ describe.each(MODELS)('%s (L1)', (model) => {
 
   test('the batch and streaming checkers agree on a history with an altered result (L3)', () => {
     let violationCount = 0;
-    for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = createRandomInt(seed);
+    for (let seed = 0; seed < SIMULATED_CLIENT_RUNS; seed++) {
+      const randomInt = createRandomInt(seed);
       const events = generateHistory(
         getReferenceModel(model),
         OPERATION_TEMPLATES[model] as readonly OperationTemplate[],
-        pick,
+        randomInt,
         40,
         model === 'queue' ? 2 : 4,
       );
-      const altered = withAlteredResult(events, pick);
+      const altered = withAlteredResult(events, randomInt);
       const verdict = checkLinearizable(altered, { model });
       const checker = new LinearizabilityChecker(model);
       for (const event of altered) checker.add(event);
@@ -361,6 +367,6 @@ test('the best-first search does not linearize an indeterminate operation before
   ).map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
   const model = modelNamed('append-log');
   const columns = toColumns(events, model, String);
-  const search = new KeySearch(events, columns, columns.events[0] as Int32Array, model, { maxBreadth: 0 });
+  const search = new KeySearch(events, columns, columns.eventsByKey[0] as Int32Array, model, { maxBreadth: 0 });
   expect(search.run(1_000)).toEqual({ type: 'invalid', operation: 1 });
 });

@@ -102,13 +102,13 @@ test('a process may continue after an operation of unknown outcome (H3)', () => 
 });
 
 test('accepts in-memory events that have neither index nor time', () => {
-  const events = (read: number) =>
+  const historyReading = (readValue: number) =>
     [
       ['write', 1],
-      ['read', read],
+      ['read', readValue],
     ].flatMap(([f, value]) => ['invoke', 'ok'].map((type) => ({ process: 0, type, f, key: 'x', value }))) as never;
-  expect(checkLinearizable(events(1)).result).toBe('valid');
-  expect(checkLinearizable(events(2)).violation?.operation).toMatchObject({ invokeIndex: 2, completeIndex: 3 });
+  expect(checkLinearizable(historyReading(1)).result).toBe('valid');
+  expect(checkLinearizable(historyReading(2)).violation?.operation).toMatchObject({ invokeIndex: 2, completeIndex: 3 });
 });
 
 test.each<[string, unknown, unknown, unknown]>([

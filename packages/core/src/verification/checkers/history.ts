@@ -53,7 +53,7 @@ export interface Operation {
 /** Formats a position in the history for error messages, such as "line 7". */
 export type Where = (position: number) => string;
 
-export const byPosition: Where = (position) => `the event at position ${position}`;
+export const describeByPosition: Where = (position) => `the event at position ${position}`;
 
 /** Returns the client's name if it has one, or else its process number. */
 export function clientOf({ process, processName }: Pick<HistoryEvent, 'process' | 'processName'>): string | number {
@@ -69,18 +69,18 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
   for (const event of history) {
     const { index, type, f, key, value, time } = event;
     const process = clientOf(event);
-    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time }, (_, part: unknown) => toJsonForm(part))}\n`;
+    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time }, (_, part: unknown) => convertNonJsonType(part))}\n`;
   }
   return lines;
 }
 
 /** Pairs invocations with completions. Throws `MalformedHistory` if an event is inconsistent with earlier ones. */
-export class EventPairs {
+export class EventPairer {
   readonly #describePosition: Where;
-  readonly #open = new Map<number, { position: number; invoke: HistoryEvent }>();
+  readonly #openInvocations = new Map<number, { position: number; invoke: HistoryEvent }>();
   #lastIndex = -1;
 
-  constructor(where: Where = byPosition) {
+  constructor(where: Where = describeByPosition) {
     this.#describePosition = where;
   }
 
@@ -93,10 +93,10 @@ export class EventPairs {
       throw malformedHistoryError(this.#describePosition(position), order);
     }
     this.#lastIndex = index;
-    const current = this.#open.get(event.process);
+    const current = this.#openInvocations.get(event.process);
     if (event.type === 'invoke') {
       if (current !== undefined) throw this.#stillOpenError(event, position, current.position);
-      this.#open.set(event.process, { position, invoke: event });
+      this.#openInvocations.set(event.process, { position, invoke: event });
       return -1;
     }
     if (current === undefined) {
@@ -106,7 +106,7 @@ export class EventPairs {
     }
     const { invoke } = current;
     if (invoke.f !== event.f || invoke.key !== event.key) throw this.#mismatchError(invoke, event, position);
-    this.#open.delete(event.process);
+    this.#openInvocations.delete(event.process);
     return current.position;
   }
 
@@ -127,23 +127,23 @@ export class EventPairs {
 }
 
 /** Returns the operations of a history in invocation order. Throws `MalformedHistory` if its events do not pair up. */
-export function pairOperations(history: readonly HistoryEvent[], where: Where = byPosition): Operation[] {
+export function pairOperations(history: readonly HistoryEvent[], where: Where = describeByPosition): Operation[] {
   checkEvents(history, 'pairOperations(events, where)');
   checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
-  const pairs = new EventPairs(where);
+  const pairs = new EventPairer(where);
   const operations: Operation[] = [];
-  const slots = new Map<number, number>();
+  const indexByInvocation = new Map<number, number>();
   for (const [position, event] of history.entries()) {
     const invokedAt = pairs.add(event, position);
     if (invokedAt < 0) {
-      slots.set(position, operations.length);
+      indexByInvocation.set(position, operations.length);
       operations.push(buildOperation(event, position, null, Number.POSITIVE_INFINITY));
       continue;
     }
-    const slot = slots.get(invokedAt);
+    const slot = indexByInvocation.get(invokedAt);
     const invoke = history[invokedAt];
     assert(slot !== undefined && invoke !== undefined, 'a completion is paired with an event of this history');
-    slots.delete(invokedAt);
+    indexByInvocation.delete(invokedAt);
     operations[slot] = buildOperation(invoke, invokedAt, event, position);
   }
   return operations;
@@ -214,14 +214,14 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
 }
 
 /** Returns the JSON form of a value. Programs may record arbitrary objects, such as dates. */
-export function toStoredValue(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) return toJsonForm(value);
+export function toJsonValue(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return convertNonJsonType(value);
   const { toJSON } = value as { readonly toJSON?: unknown };
-  return toJsonForm(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
+  return convertNonJsonType(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
 }
 
 /** Converts a BigInt, Set or Map. `JSON.stringify` would throw on a BigInt, and serialize every Set or Map as `{}`. */
-function toJsonForm(value: unknown): unknown {
+function convertNonJsonType(value: unknown): unknown {
   if (typeof value === 'bigint') return parseExactInteger(`${value}`);
   if (!(value instanceof Set || value instanceof Map)) return value;
   return { [value instanceof Set ? '#set' : '#map']: inCanonicalOrder(Array.from<unknown>(value)) };
@@ -235,7 +235,7 @@ export function inCanonicalOrder(items: readonly unknown[]): unknown[] {
 
 /** Serializes a value as canonical JSON, which does not depend on the order of object keys. */
 export function canonicalJson(value: unknown): string {
-  return stringifyCanonical(toStoredValue(value));
+  return stringifyCanonical(toJsonValue(value));
 }
 
 /** Like `canonicalJson`, for a result of `toJsonValue`. As in JSON, the value's own `toJSON` is not applied again. */

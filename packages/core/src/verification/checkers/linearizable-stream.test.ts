@@ -97,7 +97,7 @@ test('an operation that is open for too long makes the verdict unknown, but hide
 });
 
 test('memory use does not grow with the length of the history (L6)', () => {
-  const pick = createRandomInt(5);
+  const randomInt = createRandomInt(5);
   const checker = new LinearizabilityChecker('register');
   const peaks: number[] = [];
   const pendingOperations: { process: number; f: string; value: number | null }[] = [];
@@ -109,7 +109,7 @@ test('memory use does not grow with the length of the history (L6)', () => {
   };
   // Five clients. Every write has a unique value, so that there are always new states to discard.
   for (let invoked = 0; invoked < 40_000; invoked++) {
-    const f = pick(2) === 0 ? 'read' : 'write';
+    const f = randomInt(2) === 0 ? 'read' : 'write';
     const process = invoked % 5;
     const openIndex = pendingOperations.findIndex((each) => each.process === process);
     const [completedOperation] = openIndex < 0 ? [] : pendingOperations.splice(openIndex, 1);

@@ -1,14 +1,26 @@
 import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
-import { buildOperation, byPosition, EventPairs, type HistoryEvent, type Outcome, type Where } from './history.ts';
+import {
+  buildOperation,
+  describeByPosition,
+  EventPairer,
+  type HistoryEvent,
+  type Outcome,
+  type Where,
+} from './history.ts';
 import { toCall, validateCall } from './linearizable/columns.ts';
-import { explainFailedOperation, explainGenerically, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
-import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
+import {
+  explainFailedOperation,
+  explainGenerically,
+  explainIncompleteSearch,
+  explainUnknownResult,
+} from './linearizable/explain.ts';
+import { FrontierSearch, type PendingOp } from './linearizable/frontier-search.ts';
 import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
-import { type FirstValues, modelByKey } from './models/first-value.ts';
+import { createModelLookup, type FirstValues } from './models/first-value.ts';
 import { ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
@@ -33,8 +45,8 @@ export interface StreamOptions extends FirstValues {
 interface OpenOperation {
   readonly event: HistoryEvent;
   readonly position: number;
-  readonly object: ObjectStream;
-  readonly pending: Pending;
+  readonly stream: ObjectStream;
+  readonly pending: PendingOp;
 }
 
 const DEFAULT_MAX_STATES = 100_000;
@@ -53,14 +65,14 @@ export class LinearizabilityChecker {
   readonly #maxOpenReturns: number;
   readonly #minimumOk: number;
   readonly #describePosition: Where;
-  readonly #firstValues: FirstValues;
-  readonly #pairs: EventPairs;
-  readonly #objects = new Map<string, ObjectStream>();
+  readonly #initialValues: FirstValues;
+  readonly #pairer: EventPairer;
+  readonly #streamsByKey = new Map<string, ObjectStream>();
   readonly #openOperations = new Map<number, OpenOperation>();
   readonly #counts = new Map<string, Record<Outcome, number>>();
   readonly #inference = new ModelInference();
   #model: Model | null;
-  #modelOfKey: ((key: string) => Model) | null = null;
+  #getModelForKey: ((key: string) => Model) | null = null;
   /** Events buffered until the model is known. */
   #bufferedEvents: HistoryEvent[] = [];
   #position = 0;
@@ -74,9 +86,9 @@ export class LinearizabilityChecker {
     this.#maxStates = options.maxStates ?? DEFAULT_MAX_STATES;
     this.#maxOpenReturns = options.maxOpenReturns ?? DEFAULT_MAX_OPEN_RETURNS;
     this.#minimumOk = options.minimumOk ?? 1;
-    this.#describePosition = options.where ?? byPosition;
-    this.#firstValues = options;
-    this.#pairs = new EventPairs(this.#describePosition);
+    this.#describePosition = options.where ?? describeByPosition;
+    this.#initialValues = options;
+    this.#pairer = new EventPairer(this.#describePosition);
     this.#model = typeof model === 'string' ? modelNamed(model) : model;
   }
 
@@ -85,7 +97,7 @@ export class LinearizabilityChecker {
    */
   add(event: HistoryEvent): Violation | null {
     const position = this.#position + this.#bufferedEvents.length;
-    const invocation = this.#pairs.add(event, position);
+    const invocation = this.#pairer.add(event, position);
     if (this.#model === null) {
       this.#inference.add(event, position, this.#describePosition);
       this.#bufferedEvents.push(event);
@@ -106,24 +118,29 @@ export class LinearizabilityChecker {
     for (const { event } of this.#openOperations.values()) (operations[event.f] as Record<Outcome, number>).info++;
     let states = 0;
     const undecidedKeys: string[] = [];
-    for (const [key, object] of this.#objects) {
-      states += object.states;
-      if (object.state === 'gaveUp' || !object.sawEverything) undecidedKeys.push(key);
+    for (const [key, stream] of this.#streamsByKey) {
+      states += stream.exploredStates;
+      if (stream.status === 'gaveUp' || !stream.checkedAllResponses) undecidedKeys.push(key);
     }
-    const summary = { model: model.name, operations, keys: this.#objects.size, states };
+    const summary = { model: model.name, operations, keys: this.#streamsByKey.size, states };
     if (this.#violation !== null) {
-      return { result: 'invalid', reason: whyMaybeEarlier(undecidedKeys), ...summary, violation: this.#violation };
+      return {
+        result: 'invalid',
+        reason: explainIncompleteSearch(undecidedKeys),
+        ...summary,
+        violation: this.#violation,
+      };
     }
     const okCount = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
     const limit = `${this.#maxStates} states for one return and ${this.#maxOpenReturns} returns for one open operation`;
-    const reason = whyUnknown(undecidedKeys, limit, okCount, this.#minimumOk);
+    const reason = explainUnknownResult(undecidedKeys, limit, okCount, this.#minimumOk);
     return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
   }
 
   /** The number of configuration records that the checker retains, as a machine-independent measure of memory. */
   get kept(): number {
     let retainedCount = 0;
-    for (const object of this.#objects.values()) retainedCount += object.retainedConfigurations;
+    for (const stream of this.#streamsByKey.values()) retainedCount += stream.retainedConfigurations;
     return retainedCount;
   }
 
@@ -145,35 +162,35 @@ export class LinearizabilityChecker {
     if (event.type === 'ok') validateCall(model, invocation.event, event, position, this.#describePosition);
     this.#getCounts(event.f)[event.type]++;
     if (this.#violation !== null) return;
-    const { object, pending } = invocation;
+    const { stream, pending } = invocation;
     switch (event.type) {
       case 'ok':
-        object.complete(pending, toCall(invocation.event, event, model));
+        stream.complete(pending, toCall(invocation.event, event, model));
         break;
       case 'fail':
-        object.markFailed(pending);
+        stream.markFailed(pending);
         break;
       case 'info':
-        object.leaveOpen(pending);
+        stream.markIndeterminate(pending);
         break;
     }
-    if (object.state === 'impossible') this.#violation = this.#violationAt(invocation, event, position);
+    if (stream.status === 'impossible') this.#violation = this.#violationAt(invocation, event, position);
   }
 
   #invoke(event: HistoryEvent, position: number, model: Model): void {
     validateCall(model, event, null, position, this.#describePosition);
     const key = model.partitioned ? event.key : '';
-    let object = this.#objects.get(key);
-    if (object === undefined) {
-      this.#modelOfKey ??= modelByKey(model, this.#firstValues);
-      const search = new FrontierSearch(createMachine(this.#modelOfKey(key)));
-      object = new ObjectStream(search, this.#maxStates, this.#maxOpenReturns);
-      this.#objects.set(key, object);
+    let stream = this.#streamsByKey.get(key);
+    if (stream === undefined) {
+      this.#getModelForKey ??= createModelLookup(model, this.#initialValues);
+      const search = new FrontierSearch(createMachine(this.#getModelForKey(key)));
+      stream = new ObjectStream(search, this.#maxStates, this.#maxOpenReturns);
+      this.#streamsByKey.set(key, stream);
     }
     const kind = model.functions[event.f];
     assert(kind !== undefined, 'the model has accepted this function');
-    const pending = object.invoke(toCall(event, null, model), kind.answers, kind.reads);
-    this.#openOperations.set(event.process, { event, position, object, pending });
+    const pending = stream.invoke(toCall(event, null, model), kind.answers, kind.reads);
+    this.#openOperations.set(event.process, { event, position, stream, pending });
   }
 
   #violationAt(invocation: OpenOperation, event: HistoryEvent, position: number): Violation {

@@ -65,12 +65,12 @@ const TEMPLATES: OperationTemplate[] = [
  */
 function allInterleavings(operations: number): number[][] {
   const all: number[][] = [];
-  const extend = (shape: number[], invoked: number, open: number[]): void => {
-    if (shape.length === 2 * operations) return void all.push(shape);
-    if (invoked < operations) extend([...shape, invoked], invoked + 1, [...open, invoked]);
+  const extend = (interleaving: number[], invoked: number, open: number[]): void => {
+    if (interleaving.length === 2 * operations) return void all.push(interleaving);
+    if (invoked < operations) extend([...interleaving, invoked], invoked + 1, [...open, invoked]);
     for (const process of open) {
       extend(
-        [...shape, process],
+        [...interleaving, process],
         invoked,
         open.filter((other) => other !== process),
       );
@@ -80,14 +80,14 @@ function allInterleavings(operations: number): number[][] {
   return all;
 }
 
-function build(
-  shape: readonly number[],
-  kinds: readonly OperationTemplate[],
+function buildHistory(
+  interleaving: readonly number[],
+  templates: readonly OperationTemplate[],
   keys: readonly string[] = [],
 ): HistoryEvent[] {
   const invoked = new Set<number>();
-  return shape.map((process, index) => {
-    const { f, value, outcome } = kinds[process] as OperationTemplate;
+  return interleaving.map((process, index) => {
+    const { f, value, outcome } = templates[process] as OperationTemplate;
     const type = invoked.has(process) ? outcome : 'invoke';
     invoked.add(process);
     const isResultPending = f === 'read' && type === 'invoke';
@@ -95,16 +95,16 @@ function build(
   });
 }
 
-function expectAgreement(events: readonly HistoryEvent[], replay: string): 'valid' | 'invalid' | 'unknown' {
+function expectAgreement(events: readonly HistoryEvent[], replayHint: string): 'valid' | 'invalid' | 'unknown' {
   const verdict = checkLinearizable(events);
   if (verdict.result === 'unknown') {
     expect(
       Object.values(verdict.operations).every((count) => count.ok === 0),
-      replay,
+      replayHint,
     ).toBe(true);
     return 'unknown';
   }
-  const context = `${replay}\n${formatHistory(events)}`;
+  const context = `${replayHint}\n${formatHistory(events)}`;
   expect(verdict.result, context).toBe(bruteForce(events) ? 'valid' : 'invalid');
   if (verdict.violation !== undefined) checkPrefix(events, verdict.violation.prefixLength, context);
   return verdict.result;
@@ -125,7 +125,7 @@ function checkPrefix(events: readonly HistoryEvent[], length: number, context: s
  * Generates a register history that is linearizable by construction. An indeterminate operation may take effect late or
  * never.
  */
-function generateHistory(pick: RandomInt, operations: number, clients: number): HistoryEvent[] {
+function generateHistory(randomInt: RandomInt, operations: number, clients: number): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const registers = new Map<string, unknown>();
   type Call = { process: number; f: HistoryEvent['f']; key: string; value: unknown; done: boolean; result: unknown };
@@ -145,11 +145,11 @@ function generateHistory(pick: RandomInt, operations: number, clients: number): 
     if (call.f === 'cas' && old === currentValue) registers.set(call.key, next);
   };
   for (let invoked = 0; invoked < operations || calls.length > 0; ) {
-    const timedOutCall = timedOutCalls[pick(40)];
+    const timedOutCall = timedOutCalls[randomInt(40)];
     if (timedOutCall !== undefined && !timedOutCall.done) apply(timedOutCall);
-    if (invoked < operations && calls.length < clients && pick(2) === 0) {
-      const f = (['read', 'write', 'cas'] as const)[pick(3)] as HistoryEvent['f'];
-      const key = `k${pick(3)}`;
+    if (invoked < operations && calls.length < clients && randomInt(2) === 0) {
+      const f = (['read', 'write', 'cas'] as const)[randomInt(3)] as HistoryEvent['f'];
+      const key = `k${randomInt(3)}`;
       const value = f === 'read' ? null : f === 'write' ? nextValue++ : [registers.get(key) ?? null, nextValue++];
       const call = { process: nextProcess++, f, key, value, done: false, result: null };
       emit(call, 'invoke', value);
@@ -157,10 +157,10 @@ function generateHistory(pick: RandomInt, operations: number, clients: number): 
       invoked++;
       continue;
     }
-    const index = pick(clients);
+    const index = randomInt(clients);
     const call = calls[index];
     if (call === undefined) continue;
-    if (pick(30) === 0) {
+    if (randomInt(30) === 0) {
       emit(call, 'info', call.value);
       timedOutCalls.push(call);
       calls.splice(index, 1);
@@ -184,12 +184,17 @@ describe('the verdict matches brute force (L1)', () => {
   test('on every history of up to three operations', () => {
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (const count of [1, 2, 3]) {
-      for (const shape of allInterleavings(count)) {
+      for (const interleaving of allInterleavings(count)) {
         for (let code = 0; code < TEMPLATES.length ** count; code++) {
-          const kinds = shape
+          const templates = interleaving
             .slice(0, count)
             .map((_, i) => TEMPLATES[Math.floor(code / TEMPLATES.length ** i) % TEMPLATES.length]);
-          verdictCounts[expectAgreement(build(shape, kinds as OperationTemplate[]), `shape ${shape} code ${code}`)]++;
+          verdictCounts[
+            expectAgreement(
+              buildHistory(interleaving, templates as OperationTemplate[]),
+              `shape ${interleaving} code ${code}`,
+            )
+          ]++;
         }
       }
     }
@@ -200,21 +205,24 @@ describe('the verdict matches brute force (L1)', () => {
   test('on 30000 random histories of four to seven operations on one or two keys', () => {
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < 30_000; seed++) {
-      const pick = createRandomInt(seed);
-      const count = 4 + pick(4);
-      const keys = Array.from({ length: count }, () => (pick(4) === 0 ? 'b' : 'a'));
-      const kinds = Array.from({ length: count }, () => TEMPLATES[pick(TEMPLATES.length)] as OperationTemplate);
-      const shape: number[] = [];
+      const randomInt = createRandomInt(seed);
+      const count = 4 + randomInt(4);
+      const keys = Array.from({ length: count }, () => (randomInt(4) === 0 ? 'b' : 'a'));
+      const templates = Array.from(
+        { length: count },
+        () => TEMPLATES[randomInt(TEMPLATES.length)] as OperationTemplate,
+      );
+      const interleaving: number[] = [];
       const open: number[] = [];
-      for (let invoked = 0; shape.length < 2 * count; ) {
-        if (invoked < count && (open.length === 0 || pick(5) < 3)) {
+      for (let invoked = 0; interleaving.length < 2 * count; ) {
+        if (invoked < count && (open.length === 0 || randomInt(5) < 3)) {
           open.push(invoked);
-          shape.push(invoked++);
+          interleaving.push(invoked++);
         } else {
-          shape.push(...open.splice(pick(open.length), 1));
+          interleaving.push(...open.splice(randomInt(open.length), 1));
         }
       }
-      verdictCounts[expectAgreement(build(shape, kinds, keys), `seed ${seed}`)]++;
+      verdictCounts[expectAgreement(buildHistory(interleaving, templates, keys), `seed ${seed}`)]++;
     }
     expect(verdictCounts.valid).toBeGreaterThan(3000);
     expect(verdictCounts.invalid).toBeGreaterThan(3000);

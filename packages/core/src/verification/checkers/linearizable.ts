@@ -3,18 +3,18 @@ import { assert } from '../../base/assert.ts';
 import { checkEvents, MODEL, SEARCH_OPTIONS } from './arguments.ts';
 import {
   buildOperation,
-  byPosition,
   checkEvent,
+  describeByPosition,
   type HistoryEvent,
   type Operation,
   type Outcome,
   type Where,
 } from './history.ts';
-import { type Columns, toColumns } from './linearizable/columns.ts';
-import { AllKeysSearch } from './linearizable/every-key.ts';
-import { explainViolation, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
+import { AllKeysSearch } from './linearizable/all-keys-search.ts';
+import { type ColumnarHistory, toColumns } from './linearizable/columns.ts';
+import { explainIncompleteSearch, explainUnknownResult, explainViolation } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { describeAssumption, type FirstValues, getInitialValue, modelByKey } from './models/first-value.ts';
+import { createModelLookup, describeAssumption, type FirstValues, getInitialValue } from './models/first-value.ts';
 import { isAlias, ModelInference, modelNamed, resolveAlias } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
@@ -92,36 +92,36 @@ const DEFAULT_STATES_PER_EVENT = 10;
 export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
   checkEvents(rawHistory, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
-  const { minimumOk = 1, where = byPosition } = options;
+  const { minimumOk = 1, where = describeByPosition } = options;
   const model = resolveModel(rawHistory, options, where);
   const history = rawHistory.some(({ f }) => isAlias(f, model))
     ? rawHistory.map((event) => resolveAlias(model, event))
     : rawHistory;
   const columns = toColumns(history, model, where);
-  const getModel = modelByKey(model, options);
+  const getModel = createModelLookup(model, options);
   const search = new AllKeysSearch(history, columns, getModel);
   search.run((events) => resolveMaxStates(events, options.maxStates));
-  const { states, undecided, violation: first } = search;
+  const { states, undecidedSearches, violation: firstViolation } = search;
   const operations = Object.fromEntries(
     [...columns.counts].map(([f, [ok = 0, fail = 0, info = 0]]) => [f, { ok, fail, info }]),
   );
   const summary = { model: model.name, operations, keys: columns.keys.length, states };
-  if (first !== null) {
+  if (firstViolation !== null) {
     return {
       result: 'invalid',
-      reason: whyMaybeEarlier(search.unprovenKeys().map((key) => columns.keys[key] as string)),
+      reason: explainIncompleteSearch(search.incompletelyCheckedKeys().map((key) => columns.keys[key] as string)),
       ...summary,
-      ...buildViolation(history, columns, first, getModel, options),
+      ...buildViolation(history, columns, firstViolation, getModel, options),
     };
   }
   const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
-  const [firstUndecided] = undecided;
+  const [firstUndecided] = undecidedSearches;
   const limit =
     firstUndecided?.exhausted === 'states'
-      ? `${resolveMaxStates(columns.events[firstUndecided.key] as Int32Array, options.maxStates)} states`
+      ? `${resolveMaxStates(columns.eventsByKey[firstUndecided.key] as Int32Array, options.maxStates)} states`
       : null;
-  const undecidedKeys = undecided.map(({ key }) => columns.keys[key] as string);
-  const reason = whyUnknown(undecidedKeys, limit, ok, minimumOk);
+  const undecidedKeys = undecidedSearches.map(({ key }) => columns.keys[key] as string);
+  const reason = explainUnknownResult(undecidedKeys, limit, ok, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
@@ -142,18 +142,18 @@ function resolveMaxStates(events: Int32Array, maxStates: number | undefined): nu
 
 function buildViolation(
   history: readonly HistoryEvent[],
-  columns: Columns,
+  columns: ColumnarHistory,
   { key, operation }: NonNullable<AllKeysSearch['violation']>,
   getModel: (key: string) => Model,
   options: CheckOptions,
 ): Pick<Verdict, 'violation' | 'assumed'> {
   const name = columns.keys[key] as string;
   const model = getModel(name);
-  const events = columns.events[key] as Int32Array;
+  const events = columns.eventsByKey[key] as Int32Array;
   const operationAt = (each: number): Operation => {
     const [invokedAt, completedAt] = [columns.invokedAt[each] as number, columns.completedAt[each] as number];
-    const complete = completedAt < 0 ? null : (history[completedAt] as HistoryEvent);
-    return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, complete, completedAt);
+    const completion = completedAt < 0 ? null : (history[completedAt] as HistoryEvent);
+    return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, completion, completedAt);
   };
   const keyOperations = [...events].filter((event) => event >= 0).map(operationAt);
   const violatingOperation = operationAt(operation);

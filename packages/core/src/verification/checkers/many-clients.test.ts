@@ -44,18 +44,21 @@ test.each([1, 2, 3])('a read that misses an append is detected among 50 clients,
 /** Returns a history that dequeues in reverse invocation order, so the search must try many orders of the enqueues. */
 function hardQueueHistory(key: string, clients: number, firstProcess: number): HistoryEvent[] {
   const clientIds = Array.from({ length: clients }, (_, i) => i);
-  const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
+  const createEvent = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
     return { index: 0, process: firstProcess + process, type, f, key, value, time: 0 };
   };
   return [
-    ...clientIds.map((i) => emit(i, 'invoke', 'enqueue', i)),
-    ...clientIds.map((i) => emit(i, 'ok', 'enqueue', i)),
-    ...clientIds.flatMap((i) => [emit(i, 'invoke', 'dequeue', null), emit(i, 'ok', 'dequeue', clients - 1 - i)]),
+    ...clientIds.map((i) => createEvent(i, 'invoke', 'enqueue', i)),
+    ...clientIds.map((i) => createEvent(i, 'ok', 'enqueue', i)),
+    ...clientIds.flatMap((i) => [
+      createEvent(i, 'invoke', 'dequeue', null),
+      createEvent(i, 'ok', 'dequeue', clients - 1 - i),
+    ]),
   ];
 }
 
 test('a log to which 50 clients append is checked using the order that reads reveal (L8)', () => {
-  const pick = createRandomInt(5);
+  const randomInt = createRandomInt(5);
   const [events, log, pendingAppends]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
@@ -64,7 +67,7 @@ test('a log to which 50 clients append is checked using the order that reads rev
     emit(value, 'invoke', 'append', value);
     pendingAppends.push(value);
     if (pendingAppends.length < 50) continue;
-    const [next] = pendingAppends.splice(pick(pendingAppends.length), 1) as [number];
+    const [next] = pendingAppends.splice(randomInt(pendingAppends.length), 1) as [number];
     log.push(next);
     emit(next, 'ok', 'append', next);
   }

@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { canonicalJson, clientOf, stringifyCanonical, toStoredValue } from './history.ts';
+import { canonicalJson, clientOf, stringifyCanonical, toJsonValue } from './history.ts';
 
 /**
  * The fields of an operation that the consistency checkers need. The result of `pairOperations` satisfies this type. An
@@ -48,7 +48,7 @@ export function buildVerdict<Violation>(
  * their own key.
  */
 export function toMapKey(input: unknown): unknown {
-  const value = toStoredValue(input);
+  const value = toJsonValue(input);
   return typeof value === 'object' && value !== null ? `\u0000${stringifyCanonical(value)}` : (value ?? null);
 }
 
@@ -103,13 +103,13 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
     const value = getWrittenValue(operation) ?? null;
     if (value === null)
       return `${describeOperation(operation)} looks like the initial value: write a non-null value, even for a delete`;
-    const name = canonicalJson([operation.key, value]);
-    const other = writers.get(name);
+    const keyAndValue = canonicalJson([operation.key, value]);
+    const other = writers.get(keyAndValue);
     if (other !== undefined) {
       const bothWrites = `${describeOperation(other)} and ${describeOperation(operation)}`;
       return `${bothWrites} write the same value: write each value of a key once, so that a read identifies its writer`;
     }
-    writers.set(name, operation);
+    writers.set(keyAndValue, operation);
   }
   return null;
 }

@@ -32,8 +32,8 @@ export function withEntry(entries: readonly Entry[], entry: Entry): readonly Ent
   return [...entries.filter((each) => each.index < entry.index), entry];
 }
 
-export function outOfScopeError(what: string): PolderError {
-  return new PolderError('OutOfScope', `exploration does not cover ${what}: use fewer entries, or simulate instead`);
+export function outOfScopeError(feature: string): PolderError {
+  return new PolderError('OutOfScope', `exploration does not cover ${feature}: use fewer entries, or simulate instead`);
 }
 
 /** Encodes the state that survives a crash, without the fields that are equal on all members. */

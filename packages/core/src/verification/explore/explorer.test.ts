@@ -47,11 +47,11 @@ function naiveDepths(machine: Machine): Map<number, number> {
   return depths;
 }
 
-function replay(machine: Machine, actions: readonly number[], end: number): boolean {
+function leadsToState(machine: Machine, actions: readonly number[], target: number): boolean {
   return machine.initial.some((start) => {
     let state: number | null = start;
     for (const action of actions) state = state === null ? null : (machine.edges[state]?.[action] ?? null);
-    return state === end;
+    return state === target;
   });
 }
 
@@ -59,14 +59,16 @@ describe('explore', () => {
   it('finds the same states, transitions and depth as a naive walk, on random machines (E1, E2)', () => {
     fc.assert(
       fc.property(machines, fc.boolean(), (machine, exact) => {
-        const naive = naiveDepths({ ...machine, bad: -1 });
+        const expectedDepths = naiveDepths({ ...machine, bad: -1 });
         const result = explore(toModel({ ...machine, bad: -1 }), { exact });
-        expect(result.states).toBe(naive.size);
-        expect(result.depth).toBe(Math.max(...naive.values()));
-        const transitions = [...naive.keys()].flatMap((state) => machine.edges[state]?.filter((to) => to !== null));
+        expect(result.states).toBe(expectedDepths.size);
+        expect(result.depth).toBe(Math.max(...expectedDepths.values()));
+        const transitions = [...expectedDepths.keys()].flatMap((state) =>
+          machine.edges[state]?.filter((to) => to !== null),
+        );
         expect(result.transitions).toBe(transitions.length);
         expect(result).toMatchObject({ complete: true, stoppedBy: null, violation: null });
-        expect(result.unreached).toEqual(naive.has(machine.goal) ? [] : ['goal']);
+        expect(result.unreached).toEqual(expectedDepths.has(machine.goal) ? [] : ['goal']);
       }),
       { seed: 1, numRuns: 2_000 },
     );
@@ -87,7 +89,7 @@ describe('explore', () => {
         });
         expect(violation.actions).toHaveLength(depth ?? -1);
         expect(violation.described).toEqual(violation.actions.map((action) => `action ${action}`));
-        expect(replay(machine, violation.actions, machine.bad)).toBe(true);
+        expect(leadsToState(machine, violation.actions, machine.bad)).toBe(true);
       }),
       { seed: 2, numRuns: 2_000 },
     );
@@ -100,7 +102,7 @@ describe('explore', () => {
         const depth = naiveDepths(safeMachine).get(machine.goal);
         const [reached] = explore(toModel(safeMachine)).reached;
         expect(reached?.actions.length).toBe(depth);
-        if (reached !== undefined) expect(replay(machine, reached.actions, machine.goal)).toBe(true);
+        if (reached !== undefined) expect(leadsToState(machine, reached.actions, machine.goal)).toBe(true);
       }),
       { seed: 3, numRuns: 1_000 },
     );
@@ -108,7 +110,7 @@ describe('explore', () => {
 });
 
 /** A model that counts up to `end`, where only a self-loop remains. Reaching `badValue` violates its invariant. */
-function counter(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
+function counterModel(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],
     actions: () => ['count', 'stand'],
@@ -123,38 +125,38 @@ function counter(end: number, badValue = -1): Model<number, 'count' | 'stand'> {
 
 describe('a limited exploration', () => {
   it('stops at maxStates and is reported as incomplete (E6)', () => {
-    const result = explore(counter(100), { maxStates: 5 });
+    const result = explore(counterModel(100), { maxStates: 5 });
     expect(result).toMatchObject({ states: 5, complete: false, stoppedBy: 'maxStates', unreached: ['seven'] });
-    expect(explore(counter(4), { maxStates: 5 })).toMatchObject({ states: 5, complete: true });
+    expect(explore(counterModel(4), { maxStates: 5 })).toMatchObject({ states: 5, complete: true });
   });
 
   it('stops at maxDepth and is reported as incomplete (E6)', () => {
-    const result = explore(counter(100), { maxDepth: 5 });
+    const result = explore(counterModel(100), { maxDepth: 5 });
     expect(result).toMatchObject({ states: 6, depth: 5, complete: false, stoppedBy: 'maxDepth' });
-    expect(explore(counter(100, 5), { maxDepth: 5 }).violation?.actions).toHaveLength(5);
-    expect(explore(counter(100, 6), { maxDepth: 5 }).violation).toBeNull();
+    expect(explore(counterModel(100, 5), { maxDepth: 5 }).violation?.actions).toHaveLength(5);
+    expect(explore(counterModel(100, 6), { maxDepth: 5 }).violation).toBeNull();
   });
 
   it('reports progress, and stops if onProgress returns false (E6)', () => {
     const reported: number[] = [];
-    const result = explore(counter(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
+    const result = explore(counterModel(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
     expect(reported).toHaveLength(3);
     expect(result).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reported[2] });
   });
 
   it('gives the same result when advanced incrementally (E6)', () => {
-    const explorer = new Explorer(counter(50));
+    const explorer = new Explorer(counterModel(50));
     let calls = 1;
     while (!explorer.advance(7)) calls++;
     expect(calls).toBeGreaterThan(5);
-    expect(explorer.result()).toEqual(explore(counter(50)));
+    expect(explorer.result()).toEqual(explore(counterModel(50)));
   });
 });
 
 describe('a terminal state', () => {
   it('is checked against the atEnd properties, even if it has a self-loop (E7)', () => {
-    expect(explore(counter(8))).toMatchObject({ complete: true, violation: null });
-    expect(explore(counter(9)).violation).toMatchObject({
+    expect(explore(counterModel(8))).toMatchObject({ complete: true, violation: null });
+    expect(explore(counterModel(9)).violation).toMatchObject({
       property: 'even',
       sentence: 'it ended at an odd number',
       state: 9,
@@ -162,28 +164,28 @@ describe('a terminal state', () => {
   });
 
   it('is not confused with a state at which a limit stopped the search (E7)', () => {
-    expect(explore(counter(9), { maxDepth: 3 }).violation).toBeNull();
+    expect(explore(counterModel(9), { maxDepth: 3 }).violation).toBeNull();
   });
 });
 
 /** Three interchangeable workers. Each is a small random machine that also sees how many workers are in state 0. */
-function workers(
+function workersModel(
   edges: readonly (readonly number[])[],
-  bad: number,
+  badSum: number,
   symmetric: boolean,
 ): Model<number[], [number, number]> {
-  const zeros = (state: readonly number[]) => state.filter((each) => each === 0).length;
+  const countZeros = (state: readonly number[]) => state.filter((each) => each === 0).length;
   return {
     initial: () => [[0, 0, 0]],
     actions: (state) => state.flatMap((each, i) => (edges[each] ?? []).map((_, j): [number, number] => [i, j])),
     next: (state, [i, j]) => {
       const to = edges[state[i] ?? 0]?.[j] ?? 0;
-      return state.map((each, k) => (k === i ? (to + (zeros(state) === 1 ? 1 : 0)) % edges.length : each));
+      return state.map((each, k) => (k === i ? (to + (countZeros(state) === 1 ? 1 : 0)) % edges.length : each));
     },
     encode: (state) => state.join(),
     ...(symmetric && { representative: (state: number[]) => [...state].sort((a, b) => a - b) }),
     describe: ([i, j]) => `${i} ${j}`,
-    always: [{ name: 'sum', sentence: 'the sum was bad', holds: (state) => state.reduce((a, b) => a + b) !== bad }],
+    always: [{ name: 'sum', sentence: 'the sum was bad', holds: (state) => state.reduce((a, b) => a + b) !== badSum }],
   };
 }
 
@@ -192,10 +194,10 @@ describe('symmetry reduction', () => {
     const randomEdges = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
     fc.assert(
       fc.property(randomEdges, fc.nat(16), (edges, bad) => {
-        const [full, reduced] = [explore(workers(edges, bad, false)), explore(workers(edges, bad, true))];
+        const [full, reduced] = [explore(workersModel(edges, bad, false)), explore(workersModel(edges, bad, true))];
         expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
         if (reduced.violation !== null) {
-          const model = workers(edges, bad, true);
+          const model = workersModel(edges, bad, true);
           let state = [0, 0, 0];
           for (const action of reduced.violation.actions) state = model.next(state, action) ?? [];
           expect(state).toEqual(reduced.violation.state);
@@ -204,7 +206,7 @@ describe('symmetry reduction', () => {
         expect(reduced.states).toBeLessThanOrEqual(full.states);
         expect(reduced.depth).toBe(full.depth);
         const classes = new Set<string>();
-        const unreducedModel = { ...workers(edges, bad, false), encode: (state: number[]) => state.join() };
+        const unreducedModel = { ...workersModel(edges, bad, false), encode: (state: number[]) => state.join() };
         const exploration = explore({
           ...unreducedModel,
           always: [{ name: '', sentence: '', holds: (state) => classes.add([...state].sort().join()) !== undefined }],

@@ -6,7 +6,7 @@
  */
 import { assert, defined } from '../../base/assert.ts';
 import type { Encoding, Goal, Model, Property } from './model.ts';
-import { NONE, type Visited, VisitedEncodings, VisitedFingerprints } from './visited.ts';
+import { NONE, VisitedEncodings, VisitedFingerprints, type VisitedSet } from './visited.ts';
 
 /** Limits and options of an exploration. */
 export interface ExploreOptions {
@@ -89,7 +89,7 @@ export function explore<State, Action>(
 export class Explorer<State, Action> {
   readonly #model: Model<State, Action>;
   readonly #options: ExploreOptions;
-  readonly #visited: Visited;
+  readonly #visited: VisitedSet;
   /** The states of the current BFS level, with consecutive ids from `#levelStart`. Each is released once expanded. */
   #level: (State | undefined)[] = [];
   #levelStart = 0;
@@ -98,8 +98,8 @@ export class Explorer<State, Action> {
   #depth = 0;
   #transitions = 0;
   #stoppedBy: Exploration<State, Action>['stoppedBy'] = null;
-  #done = false;
-  #violation: { readonly property: Property<State>; readonly state: number } | null = null;
+  #isDone = false;
+  #violation: { readonly property: Property<State>; readonly stateId: number } | null = null;
   readonly #reachedGoals = new Map<Goal<State>, number>();
   #unreachedGoals: readonly Goal<State>[];
 
@@ -114,15 +114,15 @@ export class Explorer<State, Action> {
 
   /** Expands at most this many more states. Returns true if nothing is left to do. */
   advance(states: number): boolean {
-    for (let left = states; left > 0 && !this.#done; left--) {
+    for (let remaining = states; remaining > 0 && !this.#isDone; remaining--) {
       if (this.#levelIndex === this.#level.length) this.#endLevel(this.#depth + 1);
-      if (this.#isOver()) break;
+      if (this.#checkTermination()) break;
       const state = defined(this.#level[this.#levelIndex], 'the level has a next state');
       this.#level[this.#levelIndex] = undefined;
       this.#expand(state, this.#levelStart + this.#levelIndex);
       this.#levelIndex++;
     }
-    return this.#done;
+    return this.#isDone;
   }
 
   progress(): ExploreProgress {
@@ -137,15 +137,15 @@ export class Explorer<State, Action> {
     const goals = this.#model.sometimes ?? [];
     const reached = goals
       .filter((goal) => this.#reachedGoals.has(goal))
-      .map((goal) => ({ goal: goal.name, ...this.#walkTo(this.#reachedGoals.get(goal) ?? NONE) }));
+      .map((goal) => ({ goal: goal.name, ...this.#buildWalkTo(this.#reachedGoals.get(goal) ?? NONE) }));
     const violation = this.#violation;
     return {
       states,
       transitions,
       depth,
-      complete: this.#done && this.#stoppedBy === null,
+      complete: this.#isDone && this.#stoppedBy === null,
       stoppedBy: this.#stoppedBy,
-      violation: violation === null ? null : this.#explain(violation.property, violation.state),
+      violation: violation === null ? null : this.#explain(violation.property, violation.stateId),
       reached,
       unreached: this.#unreachedGoals.map((goal) => goal.name),
       memoryBytes: this.#visited.memoryBytes,
@@ -160,18 +160,18 @@ export class Explorer<State, Action> {
     if (this.#level.length > 0) this.#depth = depth;
   }
 
-  #isOver(): boolean {
-    if (this.#level.length === 0) this.#done = true;
+  #checkTermination(): boolean {
+    if (this.#level.length === 0) this.#isDone = true;
     else if (this.#depth >= (this.#options.maxDepth ?? Number.POSITIVE_INFINITY)) this.#stop('maxDepth');
     else if ((this.#levelStart + this.#levelIndex) % PROGRESS_INTERVAL === PROGRESS_INTERVAL - 1) {
       if (this.#options.onProgress?.(this.progress()) === false) this.#stop('onProgress');
     }
-    return this.#done;
+    return this.#isDone;
   }
 
   #stop(reason: NonNullable<Exploration<State, Action>['stoppedBy']>): void {
     this.#stoppedBy ??= reason;
-    this.#done = true;
+    this.#isDone = true;
   }
 
   #expand(state: State, stateId: number): void {
@@ -181,14 +181,14 @@ export class Explorer<State, Action> {
       if (next === null) continue;
       this.#transitions++;
       if (this.#visit(next, stateId) !== stateId) hasSuccessor = true;
-      if (this.#done) return;
+      if (this.#isDone) return;
     }
     if (!hasSuccessor) this.#check(this.#model.atEnd ?? [], state, stateId);
   }
 
   /** Returns the state's id. A new state is checked and queued for the next level. */
   #visit(state: State, parent: number): number {
-    const existingId = this.#visited.find(this.#encoding(state));
+    const existingId = this.#visited.find(this.#encode(state));
     if (existingId !== NONE) return existingId;
     if (this.#visited.size >= (this.#options.maxStates ?? Number.POSITIVE_INFINITY)) {
       this.#stop('maxStates');
@@ -205,7 +205,7 @@ export class Explorer<State, Action> {
   #check(properties: readonly Property<State>[], state: State, stateId: number): void {
     for (const property of properties) {
       if (this.#violation !== null || property.holds(state)) continue;
-      this.#violation = { property, state: stateId };
+      this.#violation = { property, stateId };
       this.#stop('violation');
     }
   }
@@ -219,11 +219,11 @@ export class Explorer<State, Action> {
   }
 
   #explain({ name, sentence }: Property<State>, stateId: number): Violation<State, Action> {
-    const walk = this.#walkTo(stateId);
+    const walk = this.#buildWalkTo(stateId);
     return { property: name, sentence: typeof sentence === 'string' ? sentence : sentence(walk.state), ...walk };
   }
 
-  #encoding(state: State): Encoding {
+  #encode(state: State): Encoding {
     return this.#model.encode(this.#model.representative?.(state) ?? state);
   }
 
@@ -231,10 +231,10 @@ export class Explorer<State, Action> {
    * Reconstructs the path to a state. Only parent ids are stored, so each action is found again by trying the parent's
    * actions in their original order.
    */
-  #walkTo(stateId: number): Walk<State, Action> {
+  #buildWalkTo(stateId: number): Walk<State, Action> {
     const stateIds: number[] = [];
     for (let id = stateId; id !== NONE; id = this.#visited.getParent(id)) stateIds.unshift(id);
-    const hasId = (state: State, wantedId: number) => this.#visited.find(this.#encoding(state)) === wantedId;
+    const hasId = (state: State, wantedId: number) => this.#visited.find(this.#encode(state)) === wantedId;
     const start = this.#model.initial().find((state) => hasId(state, stateIds[0] ?? NONE));
     let state = defined(start, 'a walk begins in an initial state');
     const actions: Action[] = [];

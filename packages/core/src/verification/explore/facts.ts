@@ -10,33 +10,33 @@ import type { Fact, MemberView } from './system.ts';
 export class Facts {
   readonly #sets = new Interner<readonly Fact[]>();
   readonly #unionCache = new Map<number, number>();
-  readonly #entries = new Map<Entry, number>();
+  readonly #entryIds = new Map<Entry, number>();
 
   constructor() {
     this.#sets.intern('', () => []);
   }
 
-  get(set: number): readonly Fact[] {
-    return this.#sets.get(set);
+  get(setId: number): readonly Fact[] {
+    return this.#sets.get(setId);
   }
 
   /**
    * Adds the facts in `view` to set `setId` and returns the id of the resulting set. `view` describes the local state
    * `localStateId`. The empty set has id 0.
    */
-  extend(set: number, localStateId: number, view: MemberView): number {
-    const key = localStateId * 0x4000000 + set;
+  extend(setId: number, localStateId: number, view: MemberView): number {
+    const key = localStateId * 0x4000000 + setId;
     const cachedId = this.#unionCache.get(key);
     if (cachedId !== undefined) return cachedId;
-    const facts = new Map(this.get(set).map((fact) => [this.#getKey(fact), fact]));
+    const facts = new Map(this.get(setId).map((fact) => [this.#getKey(fact), fact]));
     for (const fact of extractFacts(view)) {
       const earlier = facts.get(this.#getKey(fact));
       const keepsEarlier = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
       if (!keepsEarlier) facts.set(this.#getKey(fact), fact);
     }
     const sorted = [...facts].sort(([a], [b]) => (a < b ? -1 : 1));
-    const text = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
-    const unionId = this.#sets.intern(text, () => sorted.map(([, fact]) => fact));
+    const setKey = sorted.map(([name, fact]) => (fact.type === 'committed' ? `${name} ${fact.term}` : name)).join(',');
+    const unionId = this.#sets.intern(setKey, () => sorted.map(([, fact]) => fact));
     this.#unionCache.set(key, unionId);
     return unionId;
   }
@@ -55,8 +55,8 @@ export class Facts {
 
   /** Returns an id for the entry. Entries are interned, so equal entries are the same object. */
   #entryId(entry: Entry): number {
-    const cachedId = this.#entries.get(entry) ?? this.#entries.size;
-    this.#entries.set(entry, cachedId);
+    const cachedId = this.#entryIds.get(entry) ?? this.#entryIds.size;
+    this.#entryIds.set(entry, cachedId);
     return cachedId;
   }
 }

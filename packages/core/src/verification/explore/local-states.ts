@@ -29,9 +29,9 @@ interface LocalState {
   /**
    * Records that are not durable yet, grouped by step. `mark` is the write sequence number of a group's last record.
    */
-  readonly pending: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
+  readonly pendingWrites: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
   /** The sequence number of the last durable write. */
-  readonly persisted: Mark;
+  readonly durableWriteSeq: Mark;
   /** Envelope ids of the messages that wait for a write to become durable. */
   readonly heldMessages: readonly { readonly envelope: number; readonly after: Mark }[];
   /** Committed entries that may be applied once write `after` is durable. */
@@ -43,8 +43,8 @@ type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /** The result of a local step: the member's new state, and the envelopes that it sent. */
 export interface LocalStep {
-  readonly local: number;
-  readonly sends: readonly number[];
+  readonly localId: number;
+  readonly sentEnvelopes: readonly number[];
 }
 
 export type LocalEvent =
@@ -54,7 +54,7 @@ export type LocalEvent =
 
 /** Greater than any event key, so that a local state id and an event key fit into one integer. */
 const EVENT_KEY_LIMIT = 0x4000000;
-const PROPOSALS_MAX = 16;
+const MAX_PROPOSALS = 16;
 
 export class LocalStates<Message> {
   readonly #system: ExplorableSystem<Message>;
@@ -64,11 +64,11 @@ export class LocalStates<Message> {
   /** The receiver's index in `members`, by envelope id. */
   readonly #receivers: number[] = [];
   readonly #entries = new Interner<Entry>();
-  readonly #steps = new Map<number, LocalStep>();
+  readonly #stepCache = new Map<number, LocalStep>();
   readonly #ignoresCache = new Map<number, boolean>();
 
   constructor(system: ExplorableSystem<Message>, bounds: SystemBounds) {
-    assert(bounds.proposals <= PROPOSALS_MAX, 'the bound on proposals is within the supported maximum');
+    assert(bounds.proposals <= MAX_PROPOSALS, 'the bound on proposals is within the supported maximum');
     this.#system = system;
     this.#bounds = bounds;
   }
@@ -78,12 +78,12 @@ export class LocalStates<Message> {
     return this.#locals.size;
   }
 
-  get steps(): number {
-    return this.#steps.size;
+  get stepCount(): number {
+    return this.#stepCache.size;
   }
 
-  view(local: number): MemberView {
-    return this.#locals.get(local).view;
+  view(localId: number): MemberView {
+    return this.#locals.get(localId).view;
   }
 
   envelope(id: number): Envelope<Message> {
@@ -91,22 +91,22 @@ export class LocalStates<Message> {
   }
 
   /** Returns the receiver's position among the members. */
-  receiver(envelope: number): number {
+  receiverIndex(envelope: number): number {
     return this.#receivers[envelope] as number;
   }
 
   /** Whether some records of the member are not durable yet. */
-  hasPending(local: number): boolean {
-    return this.#locals.get(local).pending.length > 0;
+  hasPendingWrites(localId: number): boolean {
+    return this.#locals.get(localId).pendingWrites.length > 0;
   }
 
   /** See `ExplorableSystem.ignores`. */
-  ignores(local: number, envelope: number): boolean {
+  ignores(localId: number, envelope: number): boolean {
     if (this.#system.ignores === undefined) return false;
-    const key = local * EVENT_KEY_LIMIT + envelope;
+    const key = localId * EVENT_KEY_LIMIT + envelope;
     const cached = this.#ignoresCache.get(key);
     if (cached !== undefined) return cached;
-    const ignored = this.#system.ignores(this.view(local), this.#envelopes.get(envelope).message);
+    const ignored = this.#system.ignores(this.view(localId), this.#envelopes.get(envelope).message);
     this.#ignoresCache.set(key, ignored);
     return ignored;
   }
@@ -115,12 +115,12 @@ export class LocalStates<Message> {
     return this.#boot(member, 0, this.#system.disk(member));
   }
 
-  step(local: number, event: LocalEvent): LocalStep {
-    const key = local * EVENT_KEY_LIMIT + eventKey(event);
-    const cached = this.#steps.get(key);
+  step(localId: number, event: LocalEvent): LocalStep {
+    const key = localId * EVENT_KEY_LIMIT + eventKey(event);
+    const cached = this.#stepCache.get(key);
     if (cached !== undefined) return cached;
-    const step = this.#compute(this.#locals.get(local), event);
-    this.#steps.set(key, step);
+    const step = this.#compute(this.#locals.get(localId), event);
+    this.#stepCache.set(key, step);
     return step;
   }
 
@@ -130,7 +130,7 @@ export class LocalStates<Message> {
       case 'crash':
         return this.#boot(member, nowUs, { ...view.disk, boot: view.disk.boot + 1 });
       case 'persist': {
-        const { mark } = defined(local.pending[0], 'a write is pending');
+        const { mark } = defined(local.pendingWrites[0], 'a write is pending');
         return this.#run(makeDurable(local, mark), { type: 'persisted', mark });
       }
       case 'timeout':
@@ -160,7 +160,7 @@ export class LocalStates<Message> {
     } as const;
     const log = disk.entries.map((entry) => this.#internEntry(entry));
     const view = { member, status, log, disk, applied: [], failure: null };
-    const emptyQueues = { pending: [], persisted: 0, heldMessages: [], heldEntries: [] };
+    const emptyQueues = { pendingWrites: [], durableWriteSeq: 0, heldMessages: [], heldEntries: [] };
     return this.#run(
       { member, nowUs, replicaState: new Uint8Array(0), ...emptyQueues, view },
       {
@@ -176,18 +176,18 @@ export class LocalStates<Message> {
    * synchronously and the replica is notified.
    */
   #run(from: LocalState, event: ReplicaEvent<Message>): LocalStep {
-    const sends: number[] = [];
-    let local = this.#stepReplica(from, event, sends);
+    const sentEnvelopes: number[] = [];
+    let local = this.#stepReplica(from, event, sentEnvelopes);
     while (this.#bounds.persists === 'immediate' && local.view.failure === null) {
-      const mark = local.pending.at(-1)?.mark;
+      const mark = local.pendingWrites.at(-1)?.mark;
       if (mark === undefined) break;
-      local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sends);
+      local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sentEnvelopes);
     }
     const finalState = local;
-    return { local: this.#locals.intern(localStateKey(finalState), () => finalState), sends };
+    return { localId: this.#locals.intern(localStateKey(finalState), () => finalState), sentEnvelopes };
   }
 
-  #stepReplica(from: LocalState, event: ReplicaEvent<Message>, sends: number[]): LocalState {
+  #stepReplica(from: LocalState, event: ReplicaEvent<Message>, sentEnvelopes: number[]): LocalState {
     const effects: Effect<Message>[] = [];
     const replica = this.#system.create(from.member, { put: (effect) => effects.push(effect) });
     if (event.type !== 'start') replica.load(new ByteReader(from.replicaState));
@@ -199,7 +199,7 @@ export class LocalStates<Message> {
         replica.step(nowUs, next);
         replica.step(nowUs, { type: 'flush' });
         this.#applyEffects(nextState, effects.splice(0));
-        const index = this.#release(nextState, sends);
+        const index = this.#release(nextState, sentEnvelopes);
         next = index > 0 ? { type: 'applied', index } : null;
       }
     } catch (error) {
@@ -250,7 +250,7 @@ export class LocalStates<Message> {
       }
     }
     if (records.length === 0) return;
-    local.pending = [...local.pending, { mark: lastWriteSequence, records }];
+    local.pendingWrites = [...local.pendingWrites, { mark: lastWriteSequence, records }];
     let { log } = local.view;
     for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#internEntry(record.entry));
     local.view = { ...local.view, log };
@@ -260,9 +260,9 @@ export class LocalStates<Message> {
    * Releases messages and entries whose writes are now durable. Returns the index of the last entry applied, or 0 if
    * there is none.
    */
-  #release(local: Mutable<LocalState>, sends: number[]): number {
-    const isReady = (held: { readonly after: Mark }) => held.after <= local.persisted;
-    for (const { envelope } of local.heldMessages.filter(isReady)) sends.push(envelope);
+  #release(local: Mutable<LocalState>, sentEnvelopes: number[]): number {
+    const isReady = (held: { readonly after: Mark }) => held.after <= local.durableWriteSeq;
+    for (const { envelope } of local.heldMessages.filter(isReady)) sentEnvelopes.push(envelope);
     local.heldMessages = local.heldMessages.filter((held) => !isReady(held));
     // Entries are applied in index order, so one that waits holds back those after it.
     const firstWaiting = local.heldEntries.findIndex((held) => !isReady(held));
@@ -302,7 +302,7 @@ function eventKey(event: LocalEvent): number {
     case 'propose':
       return 3 + event.id;
     case 'deliver':
-      return 4 + PROPOSALS_MAX + event.envelope;
+      return 4 + MAX_PROPOSALS + event.envelope;
     default:
       return unreachable(event);
   }
@@ -310,9 +310,9 @@ function eventKey(event: LocalEvent): number {
 
 function makeDurable(local: LocalState, mark: Mark): LocalState {
   let { disk } = local.view;
-  for (const group of local.pending) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
-  const pending = local.pending.filter((group) => group.mark > mark);
-  return { ...local, persisted: mark, pending, view: { ...local.view, disk } };
+  for (const group of local.pendingWrites) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
+  const pendingWrites = local.pendingWrites.filter((group) => group.mark > mark);
+  return { ...local, durableWriteSeq: mark, pendingWrites, view: { ...local.view, disk } };
 }
 
 /**
@@ -324,11 +324,11 @@ function localStateKey(local: LocalState): string {
   writer.varint(local.nowUs);
   writer.bytes(local.replicaState);
   diskCodec.encode(writer, local.view.disk);
-  writeList(writer, local.pending, (to, group) => {
+  writeList(writer, local.pendingWrites, (to, group) => {
     to.varint(group.mark);
     writeList(to, group.records, writeRecord);
   });
-  writer.varint(local.persisted);
+  writer.varint(local.durableWriteSeq);
   writeList(writer, local.heldMessages, (to, { envelope, after }) => {
     to.varint(envelope);
     to.varint(after);

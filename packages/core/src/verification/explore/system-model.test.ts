@@ -56,21 +56,21 @@ class Elector implements Replica<Message> {
     if (event.type === 'tick' && this.#votedFor === 0) {
       this.#vote(this.#member);
       for (const peer of this.#members) if (peer !== this.#member) this.#send(peer, 'ask');
-      if (!this.#rules.remembersItsVote || !this.#rules.waitsForDurability) this.#count(this.#member);
+      if (!this.#rules.remembersItsVote || !this.#rules.waitsForDurability) this.#countVote(this.#member);
     }
     // The vote is the only record that this replica persists.
-    if (event.type === 'persisted' && this.#votedFor === this.#member) this.#count(this.#member);
+    if (event.type === 'persisted' && this.#votedFor === this.#member) this.#countVote(this.#member);
     if (event.type !== 'receive') return;
     if (event.message === 'ask') {
       if (this.#rules.assertsNoRival) assert(!this.#isLeader, 'nobody else asks once this member leads');
       if (this.#votedFor === 0) this.#vote(event.from);
       if (this.#votedFor === event.from) this.#send(event.from, 'grant');
     } else {
-      this.#count(event.from);
+      this.#countVote(event.from);
     }
   }
 
-  #count(voter: number): void {
+  #countVote(voter: number): void {
     if (this.#rules.countsVoters && this.#grants.includes(voter)) return;
     this.#grants = [...this.#grants, voter].sort();
   }
@@ -113,7 +113,7 @@ class Elector implements Replica<Message> {
   }
 }
 
-function election(rules: Partial<Rules> = {}, symmetric = true, size = 3): ExplorableSystem<Message> {
+function electionSystem(rules: Partial<Rules> = {}, symmetric = true, size = 3): ExplorableSystem<Message> {
   const members = Array.from({ length: size }, (_, i) => i + 1);
   const disk = { boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries: [] };
   return {
@@ -149,33 +149,36 @@ const exploreSystem = (system: ExplorableSystem<Message>, bounds: Partial<System
 describe('a custom protocol that only implements the Replica interface', () => {
   it('has one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
     const bounds = { timeouts: 3, crashes: 2, duplicates: 2, drops: 1, persists: 'delayed' } as const;
-    const result = exploreSystem(election(), bounds);
+    const result = exploreSystem(electionSystem(), bounds);
     expect(result).toMatchObject({ complete: true, violation: null, unreached: [] });
     expect(result.states).toBeGreaterThan(10_000);
   });
 
   it('exposes a vote that is not persisted only if members may crash (E16)', () => {
-    expect(exploreSystem(election({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
+    expect(exploreSystem(electionSystem({ remembersItsVote: false }), { timeouts: 3 })).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = exploreSystem(election({ remembersItsVote: false }), { timeouts: 3, crashes: 2 });
+    const { violation } = exploreSystem(electionSystem({ remembersItsVote: false }), { timeouts: 3, crashes: 2 });
     expect(violation).toMatchObject({ property: 'one leader', sentence: '2 members led' });
     expect(violation?.described).toContain('member 3 crashes and starts again');
   });
 
   it('exposes a vote that is sent before it is durable only if persists are delayed (E16)', () => {
     const bounds = { timeouts: 3, crashes: 3 };
-    expect(exploreSystem(election({ waitsForDurability: false }), bounds)).toMatchObject({
+    expect(exploreSystem(electionSystem({ waitsForDurability: false }), bounds)).toMatchObject({
       complete: true,
       violation: null,
     });
-    const { violation } = exploreSystem(election({ waitsForDurability: false }), { ...bounds, persists: 'delayed' });
+    const { violation } = exploreSystem(electionSystem({ waitsForDurability: false }), {
+      ...bounds,
+      persists: 'delayed',
+    });
     expect(violation?.property).toBe('one leader');
   });
 
   it('exposes votes that are counted twice only if messages may be duplicated (E16, R4)', () => {
-    const fiveMemberSystem = election({ countsVoters: false }, true, 5);
+    const fiveMemberSystem = electionSystem({ countsVoters: false }, true, 5);
     expect(exploreSystem(fiveMemberSystem, { timeouts: 2 })).toMatchObject({ complete: true, violation: null });
     const { violation } = exploreSystem(fiveMemberSystem, { timeouts: 2, duplicates: 2 });
     expect(violation?.property).toBe('one leader');
@@ -183,7 +186,7 @@ describe('a custom protocol that only implements the Replica interface', () => {
   });
 
   it('reports a failed assertion as a violation, with its message (E16)', () => {
-    const { violation } = exploreSystem(election({ assertsNoRival: true }), { timeouts: 2 });
+    const { violation } = exploreSystem(electionSystem({ assertsNoRival: true }), { timeouts: 2 });
     expect(violation).toMatchObject({
       property: 'Assertions',
       sentence: 'member 1 failed an assertion: nobody else asks once this member leads',
@@ -193,7 +196,10 @@ describe('a custom protocol that only implements the Replica interface', () => {
   it('gives the same verdict with symmetry reduction (E12)', () => {
     for (const rules of [{}, { remembersItsVote: false }, { countsVoters: false }]) {
       const bounds = { timeouts: 2, crashes: 2, duplicates: 1 };
-      const [full, reduced] = [exploreSystem(election(rules, false), bounds), exploreSystem(election(rules), bounds)];
+      const [full, reduced] = [
+        exploreSystem(electionSystem(rules, false), bounds),
+        exploreSystem(electionSystem(rules), bounds),
+      ];
       expect(reduced.violation?.actions.length).toBe(full.violation?.actions.length);
       expect(reduced.states).toBeLessThan(full.states);
       if (full.violation === null) expect(reduced.depth).toBe(full.depth);
@@ -202,8 +208,8 @@ describe('a custom protocol that only implements the Replica interface', () => {
 
   it('replays each counterexample with new replicas (E17)', () => {
     const bounds = { ...ZERO_BOUNDS, timeouts: 3, crashes: 2 };
-    const { violation } = explore(new SystemModel(election({ remembersItsVote: false }), bounds));
-    const model = new SystemModel(election({ remembersItsVote: false }), bounds);
+    const { violation } = explore(new SystemModel(electionSystem({ remembersItsVote: false }), bounds));
+    const model = new SystemModel(electionSystem({ remembersItsVote: false }), bounds);
     let [state] = model.initial();
     for (const line of violation?.described ?? []) {
       const action = model.actions(state as never).find((each) => model.describe(each) === line);

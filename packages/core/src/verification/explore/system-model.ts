@@ -55,7 +55,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   readonly sometimes: readonly Goal<SystemState>[];
   readonly #system: ExplorableSystem<Message>;
   readonly #bounds: SystemBounds;
-  readonly #locals: LocalStates<Message>;
+  readonly #localStates: LocalStates<Message>;
   readonly #facts = new Facts();
   #cachedView: { readonly state: SystemState; readonly view: SystemView } | null = null;
 
@@ -63,7 +63,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     assert(system.members.length > 0, 'a system has members');
     this.#system = system;
     this.#bounds = bounds;
-    this.#locals = new LocalStates(system, bounds);
+    this.#localStates = new LocalStates(system, bounds);
     this.always = [ASSERTIONS, ...system.always].map(({ name, sentence, holds }) => ({
       name,
       sentence: typeof sentence === 'string' ? sentence : (state) => sentence(this.view(state)),
@@ -77,12 +77,12 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
 
   /** Number of distinct local states and local steps computed so far. */
   get computed(): { readonly locals: number; readonly steps: number } {
-    return { locals: this.#locals.size, steps: this.#locals.steps };
+    return { locals: this.#localStates.size, steps: this.#localStates.stepCount };
   }
 
   view(state: SystemState): SystemView {
     if (this.#cachedView?.state === state) return this.#cachedView.view;
-    const members = state.members.map((local) => this.#locals.view(local));
+    const members = state.members.map((local) => this.#localStates.view(local));
     const view = { members, facts: this.#facts.get(state.facts) };
     this.#cachedView = { state, view };
     return view;
@@ -90,10 +90,10 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
 
   initial(): readonly SystemState[] {
     const { members, symmetric } = this.#system;
-    const steps = members.map((member) => this.#locals.start(member));
-    const locals = steps.map((step) => step.local);
-    const network = steps.flatMap((step) => step.sends).sort((a, b) => a - b);
-    const facts = locals.reduce((set, local) => this.#facts.extend(set, local, this.#locals.view(local)), 0);
+    const steps = members.map((member) => this.#localStates.start(member));
+    const locals = steps.map((step) => step.localId);
+    const network = steps.flatMap((step) => step.sentEnvelopes).sort((a, b) => a - b);
+    const facts = locals.reduce((set, local) => this.#facts.extend(set, local, this.#localStates.view(local)), 0);
     const spent = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0 };
     return [{ members: locals, facts, network, spent, touched: symmetric ? 0 : members.length }];
   }
@@ -107,14 +107,14 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     for (let member = 0; member < members.length && member <= touched; member++) {
       const local = defined(members[member], 'a member has a local state');
       if (canTimeOut) actions.push({ type: 'timeout', member });
-      if (this.#locals.hasPending(local)) actions.push({ type: 'persist', member });
+      if (this.#localStates.hasPendingWrites(local)) actions.push({ type: 'persist', member });
       if (canCrash) actions.push({ type: 'crash', member });
       if (canPropose && this.#acceptsProposals(local)) actions.push({ type: 'propose', member });
     }
     const [canDuplicate, canDrop] = [hasBudget('duplicates'), hasBudget('drops')];
     for (let i = 0; i < network.length; i++) {
       const envelope = defined(network[i], 'the envelope is in flight');
-      if (envelope === network[i - 1] || this.#locals.receiver(envelope) > touched) continue;
+      if (envelope === network[i - 1] || this.#localStates.receiverIndex(envelope) > touched) continue;
       actions.push({ type: 'deliver', envelope });
       if (canDuplicate) actions.push({ type: 'duplicate', envelope });
       if (canDrop) actions.push({ type: 'drop', envelope });
@@ -125,22 +125,24 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
   next(state: SystemState, action: SystemAction): SystemState | null {
     const budget = BUDGET_BY_ACTION[action.type];
     const spent = budget === null ? state.spent : { ...state.spent, [budget]: state.spent[budget] + 1 };
-    const member = 'member' in action ? action.member : this.#locals.receiver(action.envelope);
+    const member = 'member' in action ? action.member : this.#localStates.receiverIndex(action.envelope);
     const touched = Math.max(state.touched, member + 1);
     const consumedEnvelope = action.type === 'deliver' || action.type === 'drop' ? action.envelope : NONE;
     if (action.type === 'drop') {
-      return { ...state, network: this.#inFlight(state, state.members, consumedEnvelope, []), spent, touched };
+      return { ...state, network: this.#nextNetwork(state, state.members, consumedEnvelope, []), spent, touched };
     }
     const before = defined(state.members[member], 'a member has a local state');
-    const { local, sends } = this.#locals.step(before, this.#toEvent(state, action));
+    const { localId, sentEnvelopes } = this.#localStates.step(before, this.#toEvent(state, action));
     // Skip a delivery that has no effect in this state. The message stays in flight and may arrive later, so no
     // behaviour is missed.
-    if (local === before && sends.length === 0) return null;
-    const members = local === before ? state.members : state.members.map((each, i) => (i === member ? local : each));
+    if (localId === before && sentEnvelopes.length === 0) return null;
+    const members =
+      localId === before ? state.members : state.members.map((each, i) => (i === member ? localId : each));
     return {
       members,
-      facts: local === before ? state.facts : this.#facts.extend(state.facts, local, this.#locals.view(local)),
-      network: this.#inFlight(state, members, consumedEnvelope, sends),
+      facts:
+        localId === before ? state.facts : this.#facts.extend(state.facts, localId, this.#localStates.view(localId)),
+      network: this.#nextNetwork(state, members, consumedEnvelope, sentEnvelopes),
       spent,
       touched,
     };
@@ -150,25 +152,25 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
    * Returns the envelopes in flight after removing `consumedEnvelope` and adding `sentEnvelopes`, in ascending order.
    * Messages that their receivers will always ignore are dropped.
    */
-  #inFlight(
+  #nextNetwork(
     from: SystemState,
     members: readonly number[],
     consumedEnvelope: number,
-    sends: readonly number[],
+    sentEnvelopes: readonly number[],
   ): number[] {
     const network: number[] = [];
     let toRemove = consumedEnvelope;
     for (const envelope of from.network) {
-      const receiver = this.#locals.receiver(envelope);
+      const receiver = this.#localStates.receiverIndex(envelope);
       const [before, receiverState] = [from.members[receiver], defined(members[receiver], 'a receiver is a member')];
       if (envelope === toRemove) toRemove = NONE;
-      else if (before === receiverState || !this.#locals.ignores(receiverState, envelope)) network.push(envelope);
+      else if (before === receiverState || !this.#localStates.ignores(receiverState, envelope)) network.push(envelope);
     }
-    for (const envelope of sends) {
-      const receiverState = defined(members[this.#locals.receiver(envelope)], 'a receiver is a member');
-      if (!this.#locals.ignores(receiverState, envelope)) network.push(envelope);
+    for (const envelope of sentEnvelopes) {
+      const receiverState = defined(members[this.#localStates.receiverIndex(envelope)], 'a receiver is a member');
+      if (!this.#localStates.ignores(receiverState, envelope)) network.push(envelope);
     }
-    return sends.length > 0 ? network.sort((a, b) => a - b) : network;
+    return sentEnvelopes.length > 0 ? network.sort((a, b) => a - b) : network;
   }
 
   encode({ members, facts, network, spent, touched }: SystemState): number[] {
@@ -192,7 +194,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
       case 'deliver':
       case 'duplicate':
       case 'drop': {
-        const { from, to, message } = this.#locals.envelope(action.envelope);
+        const { from, to, message } = this.#localStates.envelope(action.envelope);
         const suffix = { deliver: '', duplicate: ', and stays in flight', drop: ', and is lost' }[action.type];
         return `${from} → ${to}: ${this.#system.describe(message)}${suffix}`;
       }
@@ -208,8 +210,8 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     return { type: action.type };
   }
 
-  #acceptsProposals(local: number): boolean {
-    return this.#system.takesProposals?.(this.#locals.view(local).status) ?? true;
+  #acceptsProposals(localId: number): boolean {
+    return this.#system.takesProposals?.(this.#localStates.view(localId).status) ?? true;
   }
 }
 

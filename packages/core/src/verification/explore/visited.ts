@@ -5,7 +5,7 @@ import type { Encoding } from './model.ts';
 
 export const NONE = -1;
 
-export interface Visited {
+export interface VisitedSet {
   readonly size: number;
   readonly memoryBytes: number;
   /** Returns the id of the state with this encoding, or NONE. */
@@ -20,7 +20,7 @@ const STATES_PER_PAGE = 1 << 14;
 const FIELDS_PER_STATE = 3;
 const INITIAL_SLOTS = 1 << 12;
 /** A state's id plus 1 must fit into a 32-bit slot. */
-const STATES_MAX = 0xfffffffe;
+const MAX_STATES = 0xfffffffe;
 
 /**
  * Stores fingerprints instead of whole states, in 18 to 24 bytes for each state. Twelve bytes hold the fingerprint's two
@@ -31,7 +31,7 @@ const STATES_MAX = 0xfffffffe;
  * missed. Among n states this happens with a probability of about n² / 2^65: 3 in a million for ten million states.
  * This can hide a violation but never invent one, because a counterexample is replayed before it is reported.
  */
-export class VisitedFingerprints implements Visited {
+export class VisitedFingerprints implements VisitedSet {
   readonly #fingerprint = new Fingerprint();
   #pages: Uint32Array[] = [];
   #slots = new Uint32Array(INITIAL_SLOTS);
@@ -56,7 +56,7 @@ export class VisitedFingerprints implements Visited {
       const entry = this.#slots[slot] as number;
       if (entry === 0) break;
       const state = entry - 1;
-      if (this.#field(state, 0) === low && this.#field(state, 1) === high) return state;
+      if (this.#readField(state, 0) === low && this.#readField(state, 1) === high) return state;
       slot = (slot + 1) & mask;
     }
     this.#freeSlot = slot;
@@ -64,7 +64,7 @@ export class VisitedFingerprints implements Visited {
   }
 
   append(parent: number): void {
-    assert(this.#size < STATES_MAX, 'states are numbered in 32 bits');
+    assert(this.#size < MAX_STATES, 'states are numbered in 32 bits');
     assert(this.#slots[this.#freeSlot] === 0, 'append follows a find that found nothing');
     const indexInPage = this.#size % STATES_PER_PAGE;
     if (indexInPage === 0) this.#pages.push(new Uint32Array(STATES_PER_PAGE * FIELDS_PER_STATE));
@@ -78,10 +78,10 @@ export class VisitedFingerprints implements Visited {
   }
 
   getParent(state: number): number {
-    return this.#field(state, 2) - 1;
+    return this.#readField(state, 2) - 1;
   }
 
-  #field(state: number, field: number): number {
+  #readField(state: number, field: number): number {
     const page = this.#pages[Math.floor(state / STATES_PER_PAGE)] as Uint32Array;
     return page[(state % STATES_PER_PAGE) * FIELDS_PER_STATE + field] as number;
   }
@@ -90,7 +90,7 @@ export class VisitedFingerprints implements Visited {
     const slots = new Uint32Array(this.#slots.length * 2);
     const mask = slots.length - 1;
     for (let state = 0; state < this.#size; state++) {
-      let slot = this.#field(state, 0) & mask;
+      let slot = this.#readField(state, 0) & mask;
       while (slots[slot] !== 0) slot = (slot + 1) & mask;
       slots[slot] = state + 1;
     }
@@ -102,8 +102,8 @@ export class VisitedFingerprints implements Visited {
  * Stores whole encodings, so there are no collisions. This needs more memory and is used to verify
  * `VisitedFingerprints`.
  */
-export class VisitedEncodings implements Visited {
-  readonly #states = new Map<string, number>();
+export class VisitedEncodings implements VisitedSet {
+  readonly #stateIds = new Map<string, number>();
   readonly #parents: number[] = [];
   #lastEncoding = '';
   #memoryBytes = 0;
@@ -119,12 +119,12 @@ export class VisitedEncodings implements Visited {
 
   find(encoding: Encoding): number {
     this.#lastEncoding = typeof encoding === 'string' ? encoding : packToString(encoding);
-    return this.#states.get(this.#lastEncoding) ?? NONE;
+    return this.#stateIds.get(this.#lastEncoding) ?? NONE;
   }
 
   append(parent: number): void {
-    assert(!this.#states.has(this.#lastEncoding), 'append follows a find that found nothing');
-    this.#states.set(this.#lastEncoding, this.size);
+    assert(!this.#stateIds.has(this.#lastEncoding), 'append follows a find that found nothing');
+    this.#stateIds.set(this.#lastEncoding, this.size);
     this.#parents.push(parent);
     this.#memoryBytes += this.#lastEncoding.length * 2 + 8;
   }

@@ -4,11 +4,11 @@
  */
 import { checkArgument, createValidator, OBJECT, objectWith } from '../../base/argument-checks.ts';
 
-export const MEMBERS_MAX = 31;
+export const MAX_MEMBERS = 31;
 
 export const MEMBER_COUNT = createValidator(
-  (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MEMBERS_MAX,
-  `a number of members from 1 to ${MEMBERS_MAX}`,
+  (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_MEMBERS,
+  `a number of members from 1 to ${MAX_MEMBERS}`,
 );
 export const MICROSECONDS = createValidator(
   (value) => typeof value === 'number' && value >= 0,

@@ -60,7 +60,10 @@ export function isPromise(value: unknown): boolean {
 export function requirePlainJson(value: unknown, name: string, usage: string): void {
   const invalidPart = findNonJson(value);
   if (invalidPart === null) return;
-  const path = name + invalidPart.path.slice(0, PATH_MAX).join('') + (invalidPart.path.length > PATH_MAX ? ' …' : '');
+  const path =
+    name +
+    invalidPart.path.slice(0, MAX_PATH_SEGMENTS).join('') +
+    (invalidPart.path.length > MAX_PATH_SEGMENTS ? ' …' : '');
   const reason = `${usage} it, but it would not survive JSON serialization`;
   throw new ScenarioError(
     'NotPlainJson',
@@ -83,8 +86,8 @@ interface NonJsonPart {
   readonly replacement: string;
 }
 
-const PATH_MAX = 8;
-const DEPTH_MAX = 1_000;
+const MAX_PATH_SEGMENTS = 8;
+const MAX_DEPTH = 1_000;
 
 /** Finds the first part of a value that would not survive a JSON round trip. Paths are built only on failure. */
 function findNonJson(value: unknown, depth = 0): NonJsonPart | null {
@@ -105,7 +108,7 @@ function findNonJson(value: unknown, depth = 0): NonJsonPart | null {
 }
 
 function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
-  if (depth > DEPTH_MAX) return createNonJsonPart('a cycle', 'a name or a number that refers to the object');
+  if (depth > MAX_DEPTH) return createNonJsonPart('a cycle', 'a name or a number that refers to the object');
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
       const invalidPart = findNonJson(value[i], depth + 1);

@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../base/assert.ts';
-import { type Archive, Archived, bool, list, orNull, part, varint } from '../../consensus/codecs.ts';
+import { Archivable, type Archive, bool, list, objectCodec, orNull, varint } from '../../consensus/codecs.ts';
 import type { Activity, Control, Process, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { eventCodec, type WorldEvent } from './world/event-queue.ts';
 import { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-world.ts';
@@ -23,7 +23,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
 }
 
 /** A member of a simulation: a process that may crash and restart, and a `MemberWorld` whose disk survives crashes. */
-export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
+export class SimulatedMember<Types extends ProtocolTypes> extends Archivable {
   readonly world: MemberWorld;
   readonly #options: MemberOptions<Types>;
   #process: Process<Types['status']> | null = null;
@@ -146,7 +146,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#isTurnQueued = field(bool, this.#isTurnQueued);
     this.#inbox = field(list(eventCodec), this.#inbox) as ProcessEvent[];
     this.#backlog = field(list(eventCodec), this.#backlog) as (ProcessEvent | TurnEvent)[];
-    this.#process = field(orNull(part(() => this.#newProcess())), this.#process);
+    this.#process = field(orNull(objectCodec(() => this.#newProcess())), this.#process);
   }
 
   /**

@@ -20,12 +20,12 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import {
   type Archive,
-  archivePart,
+  archiveObject,
   bytes,
-  loadingFrom,
+  createLoadArchive,
+  createSaveArchive,
   map,
   record,
-  savingTo,
   sortedSet,
   varint,
 } from '../../consensus/codecs.ts';
@@ -516,7 +516,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   saveTo(writer: ByteWriter): void {
-    this.#archive(savingTo(writer));
+    this.#archive(createSaveArchive(writer));
   }
 
   /**
@@ -530,7 +530,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   loadFrom(reader: ByteReader): void {
-    this.#archive(loadingFrom(reader));
+    this.#archive(createLoadArchive(reader));
   }
 
   #memberIdValidator(): Validator {
@@ -544,11 +544,11 @@ export class Simulation<Types extends ProtocolTypes> {
     this.#lastId = field(varint, this.#lastId);
     const members = this.ids.map((id) => this.member(id));
     const parts = [this.#hash, this.random, this.decisions, this.#queue, this.network, ...members];
-    for (const each of parts) archivePart(field, each);
+    for (const each of parts) archiveObject(field, each);
     this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
     this.#damagedMembers = field(sortedSet, this.#damagedMembers);
     this.#stopped = field(map(varint, ERROR_CODEC), this.#stopped);
-    for (const each of [this.protocolRun, ...this.#actors]) archivePart(field, each);
+    for (const each of [this.protocolRun, ...this.#actors]) archiveObject(field, each);
   }
 
   #newMember(id: number, diskSpeed: DiskSpeed): SimulatedMember<Types> {

@@ -196,7 +196,7 @@ export class ReplacementService {
     const { options, clusterMembers } = this.#host;
     this.#isStepping = true;
     // One change per check, because each step is derived from the current configuration.
-    for (const step of this.#replacements.nextSteps(this.#host.nowUs(), this.#host.status())) {
+    for (const step of this.#replacements.nextChanges(this.#host.nowUs(), this.#host.status())) {
       if ((await this.#change([step])) !== null) continue;
       if (step.type === 'promote') {
         this.#stepCounts.promoted++;

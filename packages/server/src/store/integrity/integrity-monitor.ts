@@ -182,7 +182,7 @@ export class IntegrityMonitor {
     }
     this.#isBackfilling = isBackfilling;
     if (!isBackfilling) return null;
-    return store.addChecksums(BACKFILL.stepBytes) ? BACKFILL.pauseMs : BACKFILL.waitMs;
+    return store.planChecksumBackfill(BACKFILL.stepBytes) ? BACKFILL.pauseMs : BACKFILL.waitMs;
   }
 
   #scrub(store: OpenStore): number {
@@ -205,7 +205,7 @@ export class IntegrityMonitor {
     const store = this.#store;
     const startMs = performance.now();
     if (!this.#mayCompare || startMs < this.#retryAtMs) return IDLE_MS;
-    const awaitsChecksums = store?.checksums.awaitsBackfill === true && this.#backfillApprovedStore !== store;
+    const awaitsChecksums = store?.checksums.needsBackfill === true && this.#backfillApprovedStore !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
     const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
     if (!awaitsChecksums && !(isDue && members.length > 1)) return IDLE_MS;

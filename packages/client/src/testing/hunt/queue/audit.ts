@@ -5,7 +5,7 @@ import { QueueControl } from '../../../queue/control.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
 import { SortKeyGenerator } from '../../../queue/sort-keys.ts';
 import { queueMetrics } from '../../../queue-page/metrics.ts';
-import { isUndisturbed, type Model, type ModelJob } from './model.ts';
+import { isFaultFreeAttempt, type Model, type ModelJob } from './model.ts';
 import type { SafetyChecker } from './safety.ts';
 import { QUEUE_NAME, type Simulation, Violation } from './simulation.ts';
 
@@ -34,7 +34,7 @@ export class Auditor {
   }
 
   /** Lists all jobs, checks the lists, and records in the model the outcomes that were previously unknown. */
-  async snapshot(): Promise<Snapshot> {
+  async takeSnapshot(): Promise<Snapshot> {
     const simulation = this.#simulation;
     const { queue } = simulation.observer;
     const { nowMs } = simulation;
@@ -47,7 +47,7 @@ export class Auditor {
     if (simulation.nowMs !== nowMs) throw new Error('Virtual time passed during a snapshot, so it is not consistent.');
     const snapshot = new Map<ModelJob, ListedJob>();
     const record = (entry: { id: string; key?: string | undefined; value: unknown }, listing: ListedJob): void => {
-      const job = this.#model.identify(entry);
+      const job = this.#model.identifyJob(entry);
       const duplicate = snapshot.get(job);
       if (duplicate !== undefined)
         throw new Violation('Q1', `The ${job.name} is ${duplicate.state} and ${listing.state}.`, job);
@@ -67,14 +67,14 @@ export class Auditor {
   /** Must be called only while no faults are active. */
   async checkGauges(): Promise<void> {
     const simulation = this.#simulation;
-    const states = [...(await this.snapshot()).values()].map(({ state }) => state);
+    const states = [...(await this.takeSnapshot()).values()].map(({ state }) => state);
     const text = await queueMetrics(simulation.observer.store, { queues: [QUEUE_NAME] })();
-    const read = (name: string): number =>
+    const readGauge = (name: string): number =>
       Number(new RegExp(`^polder_queue_${name}\\{.*\\} (.+)$`, 'm').exec(text)?.[1]);
     for (const state of ['waiting', 'running', 'failed']) {
       this.#expectFields(
         'A gauge',
-        { [state]: read(`${state}_jobs`) },
+        { [state]: readGauge(`${state}_jobs`) },
         { [state]: states.filter((each) => each === state).length },
       );
     }
@@ -84,7 +84,7 @@ export class Auditor {
       ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - MAX_ACK_DELAY_MS,
     );
     if (!isSteady || simulation.nowMs < graceUntilMs) return;
-    this.#expectFields('A gauge', { workers: read('workers') }, { workers: liveWorkers.length });
+    this.#expectFields('A gauge', { workers: readGauge('workers') }, { workers: liveWorkers.length });
   }
 
   /**
@@ -96,18 +96,18 @@ export class Auditor {
     const oldest = this.#model.jobs.find(({ isStored, plan }) => isStored === 'yes' && plan.afterMs === 0);
     if (oldest === undefined) return;
     const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new SortKeyGenerator(observer.clock));
-    const { readyForMs } = await control.counts();
+    const { oldestReadyAgeMs } = await control.counts();
     const [minMs, maxMs] = [nowMs - oldest.createdMs - settings.maxSkewMs, nowMs + settings.maxSkewMs];
-    if (readyForMs !== null && readyForMs >= minMs && readyForMs <= maxMs) return;
+    if (oldestReadyAgeMs !== null && oldestReadyAgeMs >= minMs && oldestReadyAgeMs <= maxMs) return;
     throw new Violation(
       'Q11',
-      `The oldest ready job has an age of ${readyForMs} ms, instead of ${minMs} to ${maxMs}.`,
+      `The oldest ready job has an age of ${oldestReadyAgeMs} ms, instead of ${minMs} to ${maxMs}.`,
       oldest,
     );
   }
 
   /** Must be called after all jobs have finished and all workers have stopped. */
-  async checkEnd(): Promise<void> {
+  async checkFinalState(): Promise<void> {
     const { queue, store } = this.#simulation.observer;
     await this.checkGauges();
     const lostJob = this.#model.jobs.find(({ isMissing }) => isMissing);
@@ -132,14 +132,14 @@ export class Auditor {
     const job = random.pick(knownJobs);
     const details = await observer.queue.get(job.id as string);
     const state = details?.state === 'delayed' ? 'waiting' : details?.state;
-    if (state === snapshot.get(job)?.state && (details === null || this.#model.identify(details) === job)) return;
+    if (state === snapshot.get(job)?.state && (details === null || this.#model.identifyJob(details) === job)) return;
     throw new Violation('Q11', `The ${job.name} is ${snapshot.get(job)?.state}, but get says ${details?.state}.`, job);
   }
 
   #reconcile(job: ModelJob, listing: ListedJob | undefined): void {
-    const violation = (predicate: string): Violation => new Violation('Q11', `The ${job.name} ${predicate}.`, job);
+    const violation = (description: string): Violation => new Violation('Q11', `The ${job.name} ${description}.`, job);
     const lastAttempt = job.attempts.at(-1);
-    const isHeld = lastAttempt !== undefined && lastAttempt.endedMs === null && isUndisturbed(lastAttempt);
+    const isHeld = lastAttempt !== undefined && lastAttempt.endedMs === null && isFaultFreeAttempt(lastAttempt);
     if (isHeld && listing?.state !== 'running' && !job.isCommitted && job.isRemoved === 'no') {
       throw violation(`is executing, but ${listing === undefined ? 'not listed' : `listed as ${listing.state}`}`);
     }
@@ -156,11 +156,11 @@ export class Auditor {
     }
     if (job.isMissing) throw violation('is listed, although no list showed it earlier');
     if (job.isCommitted || job.isRemoved === 'yes') throw violation(`is finished, but listed as ${listing.state}`);
-    const isRecorded =
+    const mustBeAcked =
       lastAttempt?.endedMs != null &&
-      isUndisturbed(lastAttempt) &&
+      isFaultFreeAttempt(lastAttempt) &&
       lastAttempt.endedMs < this.#simulation.nowMs - MAX_ACK_DELAY_MS;
-    if (isRecorded && lastAttempt.outcome === 'done')
+    if (mustBeAcked && lastAttempt.outcome === 'done')
       throw violation(`has succeeded, but is listed as ${listing.state}`);
     job.isStored = 'yes';
     if (listing.state !== 'failed' || job.isDeadLettered) return;

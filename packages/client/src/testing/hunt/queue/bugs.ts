@@ -27,7 +27,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q1',
     breaks: 'an add whose response was lost is retried without its dedup key, and stores the job again',
     source: SPEC,
-    injection: dropConditionsOn(KEYS.adds),
+    injection: dropConditionsOn(KEYS.requestDedup),
   },
   {
     id: 'queue-claims-expire-with-their-worker',
@@ -62,7 +62,7 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     invariant: 'Q4',
     breaks: 'a job counts as done when it returns early because the store is closing',
     source: SPEC,
-    injection: { store: completeInterruptedJobs },
+    injection: { overrideStore: completeInterruptedJobs },
   },
   {
     id: 'queue-backlog-is-read-backwards',
@@ -155,24 +155,26 @@ interface Write {
 interface Rewrite {
   readonly shouldKeep?: (condition: Condition) => boolean;
   /** Returns the operations that replace a write, or undefined to keep it. */
-  readonly write?: (write: Write) => readonly Operation[] | undefined;
-  readonly read?: (result: RangeResult) => RangeResult;
+  readonly rewriteWrite?: (write: Write) => readonly Operation[] | undefined;
+  readonly rewriteRead?: (result: RangeResult) => RangeResult;
 }
 
 const decoder = new TextDecoder();
 
 function rewriteTransactions({
   shouldKeep = () => true,
-  write = () => undefined,
-  read = (result) => result,
+  rewriteWrite = () => undefined,
+  rewriteRead = (result) => result,
 }: Rewrite): BugInjection {
   const rewrite = (operations: readonly Operation[]): Operation[] =>
     (operations as readonly Step[]).flatMap((step): readonly Operation[] => {
       if (step.type === 'get') return [step];
       if (step.type === 'delete')
-        return write({ type: 'delete', key: decoder.decode(step.span.from), value: '' }) ?? [step];
+        return rewriteWrite({ type: 'delete', key: decoder.decode(step.span.from), value: '' }) ?? [step];
       if (step.type === 'put')
-        return write({ type: 'put', key: decoder.decode(step.key), value: decoder.decode(step.value) }) ?? [step];
+        return (
+          rewriteWrite({ type: 'put', key: decoder.decode(step.key), value: decoder.decode(step.value) }) ?? [step]
+        );
       const nested: Step = {
         ...step,
         when: step.when.filter(shouldKeep),
@@ -182,21 +184,21 @@ function rewriteTransactions({
       return [nested];
     });
   return {
-    basic: (store) => ({
+    overrideBasicStore: (store) => ({
       txn: async (when, success, failure = [], options = {}) => {
         const response = await store.txn(when.filter(shouldKeep), rewrite(success), rewrite(failure), options);
-        return { ...response, read: response.read.map(read) };
+        return { ...response, read: response.read.map(rewriteRead) };
       },
     }),
   };
 }
 
-function rewriteWrites(write: NonNullable<Rewrite['write']>): BugInjection {
-  return rewriteTransactions({ write });
+function rewriteWrites(rewriteWrite: NonNullable<Rewrite['rewriteWrite']>): BugInjection {
+  return rewriteTransactions({ rewriteWrite });
 }
 
-function rewriteReads(read: NonNullable<Rewrite['read']>): BugInjection {
-  return rewriteTransactions({ read });
+function rewriteReads(rewriteRead: NonNullable<Rewrite['rewriteRead']>): BugInjection {
+  return rewriteTransactions({ rewriteRead });
 }
 
 function dropConditionsOn(prefix: string): BugInjection {
@@ -213,16 +215,19 @@ function isClaimList(key: string): boolean {
  * Relies on the order of an admission's writes: delete the backlog entry, put the index entry, record the new sort key.
  */
 function backdateAdmissions(): BugInjection {
-  let time: string | null = null;
-  const backdate = (sortKey: string): string => `${time}${sortKey.slice(time?.length)}`;
+  let addTimestamp: string | null = null;
+  const backdate = (sortKey: string): string => `${addTimestamp}${sortKey.slice(addTimestamp?.length)}`;
   return rewriteWrites(({ type, key, value }) => {
-    if (type === 'put' && time !== null && key.startsWith(KEYS.index)) {
+    if (type === 'put' && addTimestamp !== null && key.startsWith(KEYS.readyIndex)) {
       const sortKey = extractSortKey(key);
       return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
     }
     const movedWrite =
-      type === 'put' && time !== null && key.startsWith(KEYS.moved) ? [put(key, backdate(value))] : undefined;
-    time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
+      type === 'put' && addTimestamp !== null && key.startsWith(KEYS.newSortKeys)
+        ? [put(key, backdate(value))]
+        : undefined;
+    addTimestamp =
+      type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
     return movedWrite;
   });
 }
@@ -230,7 +235,7 @@ function backdateAdmissions(): BugInjection {
 // ── replacing methods ───────────────────────────────────────────────────────────────────────────────────────────
 
 function replaceQueueMethods(methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): BugInjection {
-  return { store: (store) => withMethods(store, methods) };
+  return { overrideStore: (store) => withMethods(store, methods) };
 }
 
 function withMethods(store: Store, methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): Pick<Store, 'queue'> {

@@ -17,14 +17,14 @@ export class FaultInjector {
   readonly #simulation: Simulation;
   readonly #stopController = new AbortController();
   readonly #requestFaultRate: number;
-  readonly #faultEveryMs: number;
+  readonly #faultIntervalMs: number;
   readonly #targets: ClientProcess[] = [];
   #leaderlessUntilMs = 0;
 
   /** Injects faults into existing and future processes until `end` is called. */
   constructor(simulation: Simulation) {
     this.#simulation = simulation;
-    this.#faultEveryMs = Math.min(MAX_FAULT_INTERVAL_MS, simulation.settings.faultPhaseMs / 3);
+    this.#faultIntervalMs = Math.min(MAX_FAULT_INTERVAL_MS, simulation.settings.faultPhaseMs / 3);
     this.#requestFaultRate = this.#isEnabled('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
     for (const process of simulation.processes) this.#attach(process);
     simulation.onSpawn = (process) => this.#attach(process);
@@ -35,12 +35,12 @@ export class FaultInjector {
    * Stops injecting faults. Resolves once `pendingCalls` has settled, the faults' effects are over, and the affected leases
    * have expired.
    */
-  async end(calls: Promise<unknown>): Promise<void> {
+  async end(pendingCalls: Promise<unknown>): Promise<void> {
     const { clock, settings } = this.#simulation;
     this.#stopController.abort();
     this.#simulation.onSpawn = () => undefined;
     this.#simulation.log('no more faults are injected');
-    await calls;
+    await pendingCalls;
     do await clock.sleep(POLL_MS);
     while (this.#targets.some(({ host }) => host.isImpaired && !host.isKilled));
     await clock.sleep(RECOVERY_MS + settings.ttlMs);
@@ -66,7 +66,7 @@ export class FaultInjector {
   }
 
   /** Resolves with false if the fault phase has ended meanwhile. */
-  async #wait(maxMs: number): Promise<boolean> {
+  async #sleepRandomly(maxMs: number): Promise<boolean> {
     const { clock, random } = this.#simulation;
     await clock.sleep(random.between(1, maxMs), this.#stopController.signal);
     return !this.#stopController.signal.aborted;
@@ -76,7 +76,7 @@ export class FaultInjector {
     const simulation = this.#simulation;
     const { random, settings } = simulation;
     const { host, name } = process;
-    while ((await this.#wait(2 * this.#faultEveryMs)) && !host.isKilled) {
+    while ((await this.#sleepRandomly(2 * this.#faultIntervalMs)) && !host.isKilled) {
       const type = random.pick(settings.faults);
       if (type === 'pauses') {
         const ms = random.between(1, MAX_FAULT_MS);
@@ -84,8 +84,8 @@ export class FaultInjector {
         host.pause(ms);
       } else if (type === 'partitions') {
         simulation.log(`${name} is cut off`);
-        host.cut();
-        await this.#wait(MAX_FAULT_MS);
+        host.partition();
+        await this.#sleepRandomly(MAX_FAULT_MS);
         simulation.log(`${name} is connected again`);
         host.heal();
         process.connection?.break();
@@ -111,7 +111,7 @@ export class FaultInjector {
   async #injectServerFaults(): Promise<void> {
     const simulation = this.#simulation;
     const { random, server } = simulation;
-    while (await this.#wait(this.#faultEveryMs)) {
+    while (await this.#sleepRandomly(this.#faultIntervalMs)) {
       if (this.#isEnabled('elections') && random.chance(0.3)) {
         simulation.log('the leader changes');
         this.#leaderlessUntilMs = simulation.nowMs + random.between(0, MAX_ELECTION_MS);

@@ -58,7 +58,7 @@ export interface JobPlan {
 }
 
 /** When a call began or ended: the model's sequence number, and the wall-clock time of the calling process. */
-export interface Stamp {
+export interface CallStamp {
   readonly sequence: number;
   readonly wallMs: number;
 }
@@ -71,10 +71,10 @@ export class ModelJob {
   readonly json: string;
   readonly producer: ClientProcess;
   readonly createdMs: number;
-  readonly addCallStamp: Stamp;
+  readonly addCallStamp: CallStamp;
   readonly attempts: Attempt[] = [];
   /** Null until a call has confirmed the add. */
-  addResolveStamp: Stamp | null = null;
+  addResolveStamp: CallStamp | null = null;
   /** Shared by the jobs of one `addAll` or transaction, whose relative order is guaranteed. */
   batch: object | null = null;
   id: string | undefined;
@@ -84,7 +84,7 @@ export class ModelJob {
   /** Whether `cancel` may have removed the job while it was claimed. */
   mayBeCancelledWhileRunning = false;
   /** When the cancellation of the running job was confirmed. */
-  cancelledRunningMs: number | null = null;
+  cancelConfirmedMs: number | null = null;
   /**
    * Who may address this job by its id: the operator or `replace`. Never both, so that a call by id has only one
    * possible target.
@@ -116,7 +116,7 @@ export class ModelJob {
   /** Whether the job was waiting during the current pause of the queue, and so must not start. */
   isBlockedByPause = false;
 
-  constructor(serial: number, plan: JobPlan, producer: ClientProcess, addCallStamp: Stamp) {
+  constructor(serial: number, plan: JobPlan, producer: ClientProcess, addCallStamp: CallStamp) {
     this.serial = serial;
     this.plan = plan;
     this.group = plan.group;
@@ -171,13 +171,13 @@ export class Model {
     this.#simulation = simulation;
   }
 
-  stamp({ clock }: ClientProcess): Stamp {
+  createStamp({ clock }: ClientProcess): CallStamp {
     return { sequence: ++this.#sequence, wallMs: clock.wallMs() };
   }
 
   /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
-    const job = new ModelJob(this.jobs.length, plan, producer, this.stamp(producer));
+    const job = new ModelJob(this.jobs.length, plan, producer, this.createStamp(producer));
     job.isBlockedByPause = this.isPaused === 'yes';
     this.jobs.push(job);
     this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);
@@ -189,7 +189,7 @@ export class Model {
   }
 
   /** Returns the model job for an entry from the queue, after checking that its id and value are intact. */
-  identify({ id, value }: { readonly id: string; readonly value: unknown }): ModelJob {
+  identifyJob({ id, value }: { readonly id: string; readonly value: unknown }): ModelJob {
     const job = this.jobs[typeof value === 'number' ? value : ((value as { serial: number } | null)?.serial ?? -1)];
     if (job === undefined || JSON.stringify(value) !== job.json || id !== (job.id ?? id)) {
       const description = JSON.stringify({ id, value }).slice(0, 200);
@@ -221,6 +221,6 @@ export class Model {
 }
 
 /** Whether the worker has been fault-free since the attempt started, so it must have recorded the attempt's end. */
-export function isUndisturbed({ worker, startedMs }: Attempt): boolean {
+export function isFaultFreeAttempt({ worker, startedMs }: Attempt): boolean {
   return worker.process.isFaultFreeSince(startedMs);
 }

@@ -56,7 +56,7 @@ export class Operator {
         stop,
       );
       if (stop.aborted) return;
-      if (random.chance(0.15)) await this.#auditor.snapshot();
+      if (random.chance(0.15)) await this.#auditor.takeSnapshot();
       if (actions.length > 0) await random.pick(actions)();
     }
   }
@@ -75,15 +75,15 @@ export class Operator {
   /** Calls `act` on a random job whose state is probably `likelyState`. */
   async #actOn(likelyState: ListedJob['state'], act: (target: Target) => Promise<void>): Promise<void> {
     const { random, observer } = this.#simulation;
-    const snapshot = random.chance(0.3) ? await this.#auditor.snapshot() : null;
+    const snapshot = random.chance(0.3) ? await this.#auditor.takeSnapshot() : null;
     const knownJobs = this.#model.jobs.filter(
       (job) => job.id !== undefined && job.isStored === 'yes' && job.idUser !== 'replace',
     );
-    const isLikely = (job: ModelJob): boolean =>
+    const isProbablyInState = (job: ModelJob): boolean =>
       likelyState === 'failed'
         ? job.isDeadLettered || job.attempts.at(-1)?.outcome === 'failed'
         : job.isPending && (likelyState === 'waiting' || job.attempts.length > 0);
-    const candidates = random.chance(0.9) ? knownJobs.filter(isLikely) : knownJobs;
+    const candidates = random.chance(0.9) ? knownJobs.filter(isProbablyInState) : knownJobs;
     if (candidates.length === 0) return;
     const job = random.pick(candidates);
     job.idUser = 'operator';
@@ -103,7 +103,7 @@ export class Operator {
       process.queue.cancel(id, { running: true }),
     );
     if (job.isRemoved === 'no') job.mayBeCancelledWhileRunning = mayBeCancelledWhileRunning;
-    if (job.isRemoved === 'yes') job.cancelledRunningMs ??= this.#simulation.nowMs;
+    if (job.isRemoved === 'yes') job.cancelConfirmedMs ??= this.#simulation.nowMs;
   }
 
   /**
@@ -115,13 +115,13 @@ export class Operator {
     const { random, observer } = simulation;
     const call = random.pick(['retryAll', 'discardAll']);
     const olderThan = random.pick([undefined, 1_000]);
-    await this.#auditor.snapshot();
-    const isOld = ({ failedMs = Number.NaN }): boolean =>
+    await this.#auditor.takeSnapshot();
+    const isOldEnough = ({ failedMs = Number.NaN }): boolean =>
       olderThan === undefined || failedMs <= observer.clock.wallMs() - olderThan;
     const failed = await observer.queue.failed();
     // The specification leaves open whether `olderThan` selects a job of exactly that age.
     if (failed.some(({ failedMs }) => failedMs === observer.clock.wallMs() - (olderThan ?? 0))) return;
-    const jobs = failed.filter(isOld).map((entry) => this.#model.identify(entry));
+    const jobs = failed.filter(isOldEnough).map((entry) => this.#model.identifyJob(entry));
     if (jobs.some((job) => job.hasDuplicate || job.idUser === 'replace')) return;
     for (const job of jobs) {
       simulation.log(`${call} covers ${job.name}`, job);
@@ -139,11 +139,16 @@ export class Operator {
     await this.#remove(target, 'discard', ['failed'], () => target.process.queue.discard(target.id));
   }
 
-  async #remove(target: Target, name: string, states: readonly string[], call: () => Promise<boolean>): Promise<void> {
+  async #remove(
+    target: Target,
+    name: string,
+    validStates: readonly string[],
+    call: () => Promise<boolean>,
+  ): Promise<void> {
     const { job } = target;
     const wasRemoved = job.isRemoved;
     if (wasRemoved === 'no') job.isRemoved = 'maybe';
-    const result = await this.#call(target, name, states, call);
+    const result = await this.#callAndCheck(target, name, validStates, call);
     if (result === false) job.isRemoved = wasRemoved;
     if (result !== true) return;
     job.isRemoved = 'yes';
@@ -154,13 +159,13 @@ export class Operator {
     const { job, id, process } = target;
     const after = this.#simulation.random.pick([0, 300, 3_000]);
     const { minDueMs, maxDueMs, isMoved } = job;
-    const dueNowMs = (): number => (after === 0 ? 0 : process.clock.wallMs() + after);
-    const earliestMs = dueNowMs();
+    const computeDueMs = (): number => (after === 0 ? 0 : process.clock.wallMs() + after);
+    const earliestMs = computeDueMs();
     Object.assign(job, { isMoved: true, minDueMs: Math.min(minDueMs, earliestMs), maxDueMs: Number.POSITIVE_INFINITY });
-    const result = await this.#call(target, `reschedule by ${after} ms`, ['waiting'], () =>
+    const result = await this.#callAndCheck(target, `reschedule by ${after} ms`, ['waiting'], () =>
       process.queue.reschedule(id, { after }),
     );
-    job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : dueNowMs());
+    job.maxDueMs = Math.max(maxDueMs, result === false ? 0 : computeDueMs());
     if (result === false) Object.assign(job, { isMoved, minDueMs });
     // An earlier call with an unknown outcome may still move the job.
     if (result === true && process.isFaultFreeSince(job.createdMs) && !isMoved) job.minDueMs = earliestMs;
@@ -170,7 +175,7 @@ export class Operator {
     const { job, id, process } = target;
     const { isMoved, isRevived } = job;
     Object.assign(job, { isMoved: true, isRevived: true });
-    const result = await this.#call(target, 'retry', ['failed'], () => process.queue.retry(id));
+    const result = await this.#callAndCheck(target, 'retry', ['failed'], () => process.queue.retry(id));
     if (result === false) Object.assign(job, { isMoved, isRevived });
     else job.isPending = true;
   }
@@ -178,10 +183,10 @@ export class Operator {
   /**
    * Resolves with null if the outcome is unknown. The call must succeed if and only if the job is in one of `validStates`.
    */
-  async #call(
+  async #callAndCheck(
     target: Target,
     name: string,
-    states: readonly string[],
+    validStates: readonly string[],
     call: () => Promise<boolean>,
   ): Promise<boolean | null> {
     const simulation = this.#simulation;
@@ -189,7 +194,7 @@ export class Operator {
     simulation.log(`${process.name} calls ${name} for ${job.name}`, job);
     const result = await this.#tryCall(process, name, call);
     simulation.log(`${name} for ${job.name} resolves with ${result ?? 'an error'}`, job);
-    if (state !== null && result !== states.includes(state)) {
+    if (state !== null && result !== validStates.includes(state)) {
       simulation.violate('Q11', `The ${job.name} is ${state}, but ${name} resolves with ${result}.`, job);
     }
     return result;
@@ -215,9 +220,9 @@ export class Operator {
     // The snapshot immediately follows the observer's pause, so it also exposes claims that were in flight.
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.isPaused === 'yes') {
-      for (const [job, { state }] of await this.#auditor.snapshot()) job.isBlockedByPause = state === 'waiting';
+      for (const [job, { state }] of await this.#auditor.takeSnapshot()) job.isBlockedByPause = state === 'waiting';
       await clock.sleep(this.#simulation.settings.maxLatencyMs);
-      await this.#auditor.snapshot();
+      await this.#auditor.takeSnapshot();
     }
     await clock.sleep(this.#simulation.random.pick([20, 300, MAX_PAUSE_MS]), stop);
     for (const job of model.jobs) job.isBlockedByPause = false;

@@ -4,7 +4,7 @@ import type { Condition, Operation } from '../../../store/operations.ts';
 import type { AddOptions } from '../../../store/types.ts';
 import type { ClientError } from '../../../support/error.ts';
 import type { JobPlan, Model, ModelJob } from './model.ts';
-import { type Group, HOUR_MS, oddName, PRIORITIES } from './settings.ts';
+import { type Group, HOUR_MS, PRIORITIES, unusualName } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 const UNUSUAL_PAYLOADS: readonly unknown[] = [
@@ -54,7 +54,7 @@ export class Producer {
     const job = this.#createJob('add', { ...plan, extraData });
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
       const isStored = retries === 0 ? 'no' : job.isStored;
-      const isAdded = await this.#call([job], isStored === 'no', async () => {
+      const isAdded = await this.#trackAdd([job], isStored === 'no', async () => {
         const { id, isNew } = await this.#process.queue.add(job.value, toAddOptions(job));
         if (!isNew && isStored === 'no')
           this.#simulation.violate('Q1', `The new ${job.name} was reported as a duplicate.`, job);
@@ -66,7 +66,7 @@ export class Producer {
 
   async addAll(count: number): Promise<void> {
     const jobs = this.#createBatch(count, 'addAll');
-    await this.#call(jobs, false, async () => {
+    await this.#trackAdd(jobs, false, async () => {
       const addedCount = await this.#process.queue.addAll(
         jobs.map((job) => ({ value: job.value, ...toAddOptions(job) })),
       );
@@ -83,7 +83,7 @@ export class Producer {
       await queue.add(job.value, { ...toAddOptions(job), transaction });
     });
     job.isStored = 'yes';
-    job.addResolveStamp = this.#model.stamp(this.#process);
+    job.addResolveStamp = this.#model.createStamp(this.#process);
     if (job.attempts.length === 0) job.isPending = true;
   }
 
@@ -97,7 +97,7 @@ export class Producer {
         for (const job of jobs) await queue.add(job.value, { ...toAddOptions(job), transaction });
         if (isRolledBack) throw rollback;
       });
-    if (!isRolledBack) return void (await this.#call(jobs, true, transact));
+    if (!isRolledBack) return void (await this.#trackAdd(jobs, true, transact));
     for (const job of jobs) job.isStored = 'no';
     await transact().catch(() => undefined);
   }
@@ -141,7 +141,7 @@ export class Producer {
     for (const each of [...earlierJobs, job]) Object.assign(each, { idUser: 'replace', sharesId: true });
     for (const target of targets) target.isRemoved = 'maybe';
     replacingIds.add(id);
-    await this.#call([job], true, async () => {
+    await this.#trackAdd([job], true, async () => {
       const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
       const isUnambiguous = earlierJobs.every((each) => each.isRemoved === 'yes' || each === targets[0]);
@@ -154,14 +154,14 @@ export class Producer {
    * Runs an add and records its outcome for each job. With `isAtomic`, the outcome `notApplied` means that no job was
    * stored.
    */
-  async #call(jobs: readonly ModelJob[], isAtomic: boolean, call: () => Promise<void>): Promise<boolean> {
+  async #trackAdd(jobs: readonly ModelJob[], isAtomic: boolean, call: () => Promise<void>): Promise<boolean> {
     const simulation = this.#simulation;
     const process = this.#process;
     const calledMs = simulation.nowMs;
     for (const job of jobs) if (job.isStored === 'no') job.isStored = 'maybe';
     try {
       await call();
-      const resolvedStamp = this.#model.stamp(process);
+      const resolvedStamp = this.#model.createStamp(process);
       for (const job of jobs) {
         job.isStored = 'yes';
         job.addResolveStamp = resolvedStamp;
@@ -191,19 +191,19 @@ export class Producer {
     }
   }
 
-  #createBatch(count: number, call: string): ModelJob[] {
+  #createBatch(count: number, methodName: string): ModelJob[] {
     const { random, settings } = this.#simulation;
     const burstGroup =
       settings.groups.length > 0 && random.chance(settings.burstShare) ? random.pick(settings.groups) : undefined;
-    const jobs = Array.from({ length: count }, () => this.#createJob(call, this.#createPlan(burstGroup)));
+    const jobs = Array.from({ length: count }, () => this.#createJob(methodName, this.#createPlan(burstGroup)));
     for (const job of jobs) job.batch = jobs;
     return jobs;
   }
 
-  #createJob(call: string, plan: JobPlan): ModelJob {
+  #createJob(methodName: string, plan: JobPlan): ModelJob {
     const job = this.#model.createJob(plan, this.#process);
     const { key: _, ...options } = toAddOptions(job);
-    this.#simulation.log(`${this.#process.name} adds ${job.name} with ${call}, ${JSON.stringify(options)}`, job);
+    this.#simulation.log(`${this.#process.name} adds ${job.name} with ${methodName}, ${JSON.stringify(options)}`, job);
     return job;
   }
 
@@ -221,7 +221,7 @@ export class Producer {
       afterMs: simulation.shouldUse('longDelays', 0.1) ? HOUR_MS : shortDelayMs,
       id: simulation.shouldUse('ids', 0.6)
         ? simulation.hasFeature('oddInput')
-          ? oddName(serial)
+          ? unusualName(serial)
           : `id${serial}`
         : undefined,
       extraData: simulation.shouldUse('oddInput', 0.5) ? random.pick(UNUSUAL_PAYLOADS) : undefined,

@@ -8,7 +8,7 @@ import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
 import type { Group } from './settings.ts';
 import type { Simulation } from './simulation.ts';
 
-const SAMPLE_MS = 200;
+const SAMPLE_INTERVAL_MS = 200;
 /** The longest time that Q8 lets a ready job wait while a worker is idle. */
 const MAX_READY_MS = 2_000;
 /**
@@ -17,7 +17,7 @@ const MAX_READY_MS = 2_000;
  */
 const TURNAROUND_MS = 400;
 /** Once a job has waited this long, the checker takes a snapshot to see whether it is claimed. */
-const SUSPICIOUS_MS = 600;
+const SUSPICIOUS_WAIT_MS = 600;
 /**
  * A prefetched job is claimed and thus not ready. It must still start or be released within this time, or Q8 would be
  * vacuous.
@@ -27,18 +27,18 @@ const MAX_PREFETCHED_MS = 3_000;
 const MAX_QUARANTINE_MS = 1_400;
 
 /** A job that could start, or the next job of a group that has a free slot. */
-interface Wait {
+interface ExpectedStart {
   /** One of these jobs should start. */
   readonly jobs: readonly ModelJob[];
   readonly sinceMs: number;
   /** When one of the jobs was last seen in a claim. */
-  claimedMs: number;
+  lastClaimedMs: number;
 }
 
 /** A group in which `startCount` jobs have had their first attempt since `sinceMs`. */
 interface BusyGroup {
   readonly group: Group;
-  readonly starts: number;
+  readonly startCount: number;
   readonly sinceMs: number;
 }
 
@@ -46,7 +46,7 @@ export class ProgressChecker {
   readonly #simulation: Simulation;
   readonly #model: Model;
   readonly #auditor: Auditor;
-  #waits = new Map<ModelJob | Group, Wait>();
+  #expectedStarts = new Map<ModelJob | Group, ExpectedStart>();
   /** The time since which each job has been due but not executing. */
   #dueSince = new Map<ModelJob, number>();
   /** The time since which each healthy worker has had a free slot. */
@@ -55,7 +55,7 @@ export class ProgressChecker {
    * For each snapshot, the number of jobs that may have been quarantined (see `queue/quarantine.ts`). Each such job can
    * keep one worker idle.
    */
-  readonly #quarantineSamples: { readonly atMs: number; readonly jobs: number }[] = [];
+  readonly #quarantineSamples: { readonly atMs: number; readonly jobCount: number }[] = [];
 
   constructor(simulation: Simulation, model: Model, auditor: Auditor) {
     this.#simulation = simulation;
@@ -68,11 +68,11 @@ export class ProgressChecker {
     const simulation = this.#simulation;
     for (;;) {
       if (simulation.nowMs < this.#model.graceUntilMs || this.#model.isPaused !== 'no') {
-        for (const map of [this.#waits, this.#dueSince, this.#freeSince]) map.clear();
+        for (const map of [this.#expectedStarts, this.#dueSince, this.#freeSince]) map.clear();
       } else {
         await this.#check();
       }
-      await simulation.clock.sleep(SAMPLE_MS);
+      await simulation.clock.sleep(SAMPLE_INTERVAL_MS);
     }
   }
 
@@ -80,38 +80,39 @@ export class ProgressChecker {
     const { nowMs } = this.#simulation;
     this.#sampleWorkers();
     this.#sampleJobs();
-    const hasFreeWorker = this.#findFreeWorkers(nowMs - SUSPICIOUS_MS).length > 0;
+    const hasFreeWorker = this.#findFreeWorkers(nowMs - SUSPICIOUS_WAIT_MS).length > 0;
     const busyGroups = this.#findBusyGroups(0.5);
-    const isSuspicious = (wait: Wait): boolean =>
-      (hasFreeWorker && wait.sinceMs <= nowMs - SUSPICIOUS_MS) || this.#findOvertaker(wait, busyGroups) !== undefined;
-    if (![...this.#waits.values()].some(isSuspicious)) return;
-    const snapshot = await this.#auditor.snapshot();
+    const isSuspicious = (wait: ExpectedStart): boolean =>
+      (hasFreeWorker && wait.sinceMs <= nowMs - SUSPICIOUS_WAIT_MS) ||
+      this.#findOvertaker(wait, busyGroups) !== undefined;
+    if (![...this.#expectedStarts.values()].some(isSuspicious)) return;
+    const snapshot = await this.#auditor.takeSnapshot();
     this.#sampleJobs();
     const exemptJobs = this.#findQuarantined(snapshot);
     const groupsOverBound = this.#findBusyGroups(1);
-    for (const [waiter, wait] of this.#waits) {
+    for (const [waiter, wait] of this.#expectedStarts) {
       if (wait.jobs.some((job) => exemptJobs.has(job))) {
-        this.#waits.delete(waiter);
+        this.#expectedStarts.delete(waiter);
         continue;
       }
-      if (wait.jobs.some((job) => snapshot.get(job)?.state === 'running')) wait.claimedMs = nowMs;
+      if (wait.jobs.some((job) => snapshot.get(job)?.state === 'running')) wait.lastClaimedMs = nowMs;
       this.#checkLiveness(wait);
       const overtaker = this.#findOvertaker(wait, groupsOverBound);
       if (overtaker === undefined) continue;
-      const others = `${overtaker.starts} jobs of ${JSON.stringify(overtaker.group.key)}`;
-      this.#simulation.violate('Q9', `While the ${wait.jobs[0]?.name} was ready, ${others} started.`);
+      const overtakingJobs = `${overtaker.startCount} jobs of ${JSON.stringify(overtaker.group.key)}`;
+      this.#simulation.violate('Q9', `While the ${wait.jobs[0]?.name} was ready, ${overtakingJobs} started.`);
     }
   }
 
-  #checkLiveness(wait: Wait): void {
+  #checkLiveness(wait: ExpectedStart): void {
     const simulation = this.#simulation;
     const { nowMs } = simulation;
     const [job] = wait.jobs as readonly [ModelJob];
-    const isOverdue = Math.max(wait.sinceMs, wait.claimedMs) < nowMs - MAX_READY_MS;
+    const isOverdue = Math.max(wait.sinceMs, wait.lastClaimedMs) < nowMs - MAX_READY_MS;
     const waitedMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
     const idleWorkers = wait.sinceMs < nowMs - waitedMs ? this.#findFreeWorkers(nowMs - waitedMs) : [];
     const isExcused = this.#quarantineSamples.some(
-      ({ atMs, jobs }) => atMs >= nowMs - waitedMs && jobs >= idleWorkers.length,
+      ({ atMs, jobCount }) => atMs >= nowMs - waitedMs && jobCount >= idleWorkers.length,
     );
     if (idleWorkers.length === 0 || isExcused) return;
     const names = idleWorkers.map(({ process }) => process.name).join(', ');
@@ -123,20 +124,23 @@ export class ProgressChecker {
   #findBusyGroups(fraction: number): BusyGroup[] {
     const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
     return this.#simulation.settings.groups.flatMap((group) => {
-      const starts = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
+      const startCount = Math.floor(fraction * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
       const times = this.#model.jobsInGroup(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
-      const sinceMs = times.sort((a, b) => a - b).at(-starts);
-      return sinceMs === undefined ? [] : [{ group, starts, sinceMs }];
+      const sinceMs = times.sort((a, b) => a - b).at(-startCount);
+      return sinceMs === undefined ? [] : [{ group, startCount, sinceMs }];
     });
   }
 
-  #findOvertaker({ jobs, sinceMs, claimedMs }: Wait, busyGroups: readonly BusyGroup[]): BusyGroup | undefined {
+  #findOvertaker(
+    { jobs, sinceMs, lastClaimedMs }: ExpectedStart,
+    busyGroups: readonly BusyGroup[],
+  ): BusyGroup | undefined {
     const [{ group: ownGroup, plan }] = jobs as readonly [ModelJob];
     if (ownGroup?.priority === null || busyGroups.length === 0) return undefined;
     const ownStarts =
       ownGroup === null ? [] : this.#model.jobsInGroup(ownGroup).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
     // A job from a producer whose clock is ahead sorts after the jobs that other producers add within the clock skew.
-    const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
+    const fromMs = Math.max(sinceMs, lastClaimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
       (busy) => busy.group !== ownGroup && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
     );
@@ -148,14 +152,18 @@ export class ProgressChecker {
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
     const { settings, nowMs } = this.#simulation;
-    const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.faultyUntilMs));
-    const possiblyCrashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
+    const lastWorkerLossMs = Math.max(
+      ...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.faultyUntilMs),
+    );
+    const possiblyCrashed = [...snapshot].filter(
+      ([job, { state }]) => state !== 'failed' && job.createdMs <= lastWorkerLossMs,
+    );
     const onLastAttempt = possiblyCrashed.filter(([, { chargedAttempts }]) => chargedAttempts >= settings.attempts - 1);
     const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean =>
       endedMs === null && startedMs < nowMs - MAX_QUARANTINE_MS;
     this.#quarantineSamples.push({
       atMs: nowMs,
-      jobs: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length,
+      jobCount: onLastAttempt.filter(([job]) => !job.attempts.some(hasRunLong)).length,
     });
     const exemptJobs =
       onLastAttempt.length === 0
@@ -171,12 +179,12 @@ export class ProgressChecker {
   #sampleWorkers(): void {
     const { nowMs } = this.#simulation;
     const freeWorkers = this.#model.workers.filter(
-      ({ state, attempts, concurrency }) => state === 'working' && this.#countOccupied(attempts) < concurrency,
+      ({ state, attempts, concurrency }) => state === 'working' && this.#countBusySlots(attempts) < concurrency,
     );
     this.#freeSince = new Map(freeWorkers.map((worker) => [worker, this.#freeSince.get(worker) ?? nowMs]));
   }
 
-  #countOccupied(attempts: readonly Attempt[]): number {
+  #countBusySlots(attempts: readonly Attempt[]): number {
     const fromMs = this.#simulation.nowMs - TURNAROUND_MS;
     return attempts.filter(({ endedMs }) => endedMs === null || endedMs > fromMs).length;
   }
@@ -186,14 +194,14 @@ export class ProgressChecker {
     const activeWorkers = this.#model.workers.filter(({ state }) => state === 'working');
     const wallMs = Math.min(...activeWorkers.map(({ process }) => process.clock.wallMs()));
     const isDue = (job: ModelJob): boolean =>
-      job.isPending && job.isStored !== 'no' && job.latestDueMs <= wallMs && this.#countOccupied(job.attempts) === 0;
+      job.isPending && job.isStored !== 'no' && job.latestDueMs <= wallMs && this.#countBusySlots(job.attempts) === 0;
     const dueJobs = this.#model.jobs.filter(isDue);
     this.#dueSince = new Map(dueJobs.map((job) => [job, this.#dueSince.get(job) ?? nowMs]));
-    const waits = new Map<ModelJob | Group, Wait>();
+    const waits = new Map<ModelJob | Group, ExpectedStart>();
     const recordWait = (waiter: ModelJob | Group, jobs: readonly ModelJob[]): void => {
-      const { sinceMs, claimedMs } = this.#waits.get(waiter) ?? { sinceMs: nowMs, claimedMs: 0 };
+      const { sinceMs, lastClaimedMs } = this.#expectedStarts.get(waiter) ?? { sinceMs: nowMs, lastClaimedMs: 0 };
       const dueSinceMs = Math.min(...jobs.map((job) => this.#dueSince.get(job) ?? nowMs));
-      waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), claimedMs });
+      waits.set(waiter, { jobs, sinceMs: Math.max(sinceMs, dueSinceMs), lastClaimedMs });
     };
     const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
     for (const job of dueJobs) if (isAdmitted(job)) recordWait(job, [job]);
@@ -201,12 +209,12 @@ export class ProgressChecker {
       const queued = this.#model.jobsInGroup(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
       if (queued.length > 0 && this.#hasFreeSlot(group)) recordWait(group, queued);
     }
-    this.#waits = waits;
+    this.#expectedStarts = waits;
   }
 
   #hasFreeSlot(group: Group): boolean {
     const mayHoldSlot = (job: ModelJob): boolean => {
-      if (this.#countOccupied(job.attempts) > 0) return true;
+      if (this.#countBusySlots(job.attempts) > 0) return true;
       return job.isPending && (job.isMoved ? !this.#dueSince.has(job) : job.attempts.length > 0);
     };
     return this.#model.jobsInGroup(group).filter(mayHoldSlot).length < Math.min(...group.limits);

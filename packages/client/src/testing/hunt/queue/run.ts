@@ -16,7 +16,7 @@ import { Simulation, Violation } from './simulation.ts';
 import { WorkerPool } from './workers.ts';
 
 /** Longest time between two replacements of a worker. */
-const MAX_REPLACE_MS = 4_000;
+const MAX_REPLACE_INTERVAL_MS = 4_000;
 const POLL_MS = 400;
 /** The time that workers get to clean up after cancelled jobs and dead workers (Q12). */
 const CLEANUP_MS = 1_500;
@@ -60,8 +60,8 @@ class Run {
   async run(): Promise<void> {
     const simulation = this.#simulation;
     const { settings, clock, random } = simulation;
-    const isBacklogLate = settings.backlogAgeMs === 0 && settings.faults.length > 0;
-    if (settings.backlog > 0 && !isBacklogLate) {
+    const addsBacklogDuringFaults = settings.backlogAgeMs === 0 && settings.faults.length > 0;
+    if (settings.backlog > 0 && !addsBacklogDuringFaults) {
       for (let part = 0; part < settings.backlogParts; part++) {
         await random.pick(this.#producers).addAll(Math.ceil(settings.backlog / settings.backlogParts));
         await clock.sleep(settings.backlogAgeMs / settings.backlogParts);
@@ -70,7 +70,7 @@ class Run {
       await this.#auditor.checkReadyAge();
     }
     for (const concurrency of settings.workers) this.#pool.start(concurrency);
-    if (settings.faults.length > 0) await this.#runFaultPhase(isBacklogLate ? settings.backlog : 0);
+    if (settings.faults.length > 0) await this.#runFaultPhase(addsBacklogDuringFaults ? settings.backlog : 0);
     simulation.log('the quiet phase begins');
     const progress = new ProgressChecker(simulation, this.#model, this.#auditor);
     if (settings.rateLimit === undefined) simulation.runInBackground(progress.run());
@@ -79,7 +79,7 @@ class Run {
     await this.#drain();
     this.#safety.checkOrder();
     await this.#pool.stopAll();
-    await this.#auditor.checkEnd();
+    await this.#auditor.checkFinalState();
   }
 
   /** `backlog` is the number of jobs to add in one call while faults are active. */
@@ -93,7 +93,7 @@ class Run {
     await this.#simulation.clock.sleep(this.#simulation.settings.faultPhaseMs);
     await faults.end(actors);
     await this.#operator.settlePause();
-    await this.#auditor.snapshot();
+    await this.#auditor.takeSnapshot();
   }
 
   /** Runs the producers, the operator and worker replacements for `ms`. Resolves when their last calls have ended. */
@@ -112,7 +112,10 @@ class Run {
     const { random, clock } = simulation;
     const stopMethods = (['stops', 'closes', 'kills'] as const).filter((method) => simulation.hasFeature(method));
     while (stopMethods.length > 0) {
-      await clock.sleep(random.between(1, Math.min(MAX_REPLACE_MS, 10 * simulation.settings.addEveryMs)), stop);
+      await clock.sleep(
+        random.between(1, Math.min(MAX_REPLACE_INTERVAL_MS, 10 * simulation.settings.addEveryMs)),
+        stop,
+      );
       if (stop.aborted) return;
       // A rolling deployment replaces all workers, oldest first.
       const { activeWorkers } = this.#pool;
@@ -144,11 +147,11 @@ class Run {
       }
       const isBusy = attempts.some(({ endedMs }) => endedMs === null || endedMs > simulation.nowMs - POLL_MS);
       if (isBusy || simulation.nowMs < model.graceUntilMs + POLL_MS) continue;
-      const pendingJobs = [...(await this.#auditor.snapshot()).keys()].filter(({ isPending }) => isPending);
+      const pendingJobs = [...(await this.#auditor.takeSnapshot()).keys()].filter(({ isPending }) => isPending);
       const [first] = pendingJobs;
       if (first === undefined) return clock.sleep(CLEANUP_MS);
-      const slowestMs = clock.wallMs() - settings.maxSkewMs;
-      const dueInMs = Math.max(...pendingJobs.map(({ latestDueMs }) => latestDueMs)) - slowestMs;
+      const slowestClockMs = clock.wallMs() - settings.maxSkewMs;
+      const dueInMs = Math.max(...pendingJobs.map(({ latestDueMs }) => latestDueMs)) - slowestClockMs;
       if (dueInMs > MAX_IDLE_MS && simulation.nowMs > lastProgressMs + 3_000) {
         await this.#skipTime(dueInMs);
         lastProgressMs = simulation.nowMs;

@@ -1,5 +1,5 @@
 /** Checks the safety invariants Q1 to Q7 of `queue/SPEC.md` whenever an attempt starts or ends. */
-import { type Attempt, isUndisturbed, type Model, type ModelJob } from './model.ts';
+import { type Attempt, isFaultFreeAttempt, type Model, type ModelJob } from './model.ts';
 import type { Invariant, Simulation } from './simulation.ts';
 
 /** The maximum time that a fault-free worker needs to notice that its job was cancelled. */
@@ -30,18 +30,18 @@ export class SafetyChecker {
     if (job.isDeadLettered && !job.isRevived) this.#violate('Q11', job, 'starts, although it was listed as failed');
     if (job.isBlockedByPause) this.#violate('Q7', job, 'was claimed while the queue was paused');
     const previous = job.attempts.findLast(({ isZombie }) => !isZombie);
-    if (previous !== undefined) this.#checkSuccession(previous, attempt);
+    if (previous !== undefined) this.#checkAgainstPrevious(previous, attempt);
     if (handle.attempt > this.#simulation.settings.attempts) this.#violate('Q3', job, 'starts more often than allowed');
     this.#checkCharges(job, handle.attempt - 1);
     this.#checkDue(job, previous);
-    this.#checkLimit(job);
+    this.#checkGroupLimit(job);
     this.#checkRate(attempt);
   }
 
   checkEnd(attempt: Attempt): void {
     const { job, startedMs, handle } = attempt;
-    if (job.cancelledRunningMs === null || !isUndisturbed(attempt)) return;
-    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelledRunningMs) + MAX_CANCEL_DELAY_MS) return;
+    if (job.cancelConfirmedMs === null || !isFaultFreeAttempt(attempt)) return;
+    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelConfirmedMs) + MAX_CANCEL_DELAY_MS) return;
     attempt.hasUsedSignal = true;
     if (!handle.signal.aborted) this.#violate('Q4', job, 'was cancelled, but its signal is not aborted');
   }
@@ -82,11 +82,11 @@ export class SafetyChecker {
     }
   }
 
-  #checkSuccession(previous: Attempt, { job, handle }: Attempt): void {
+  #checkAgainstPrevious(previous: Attempt, { job, handle }: Attempt): void {
     if (handle.token <= previous.handle.token) {
       this.#violate('Q2', job, `has the token ${handle.token} after ${previous.handle.token}`);
     }
-    if (!isUndisturbed(previous) || job.isRevived) return;
+    if (!isFaultFreeAttempt(previous) || job.isRevived) return;
     if (previous.outcome === 'done' || previous.endedMs === null) {
       this.#violate('Q1', job, 'starts again, although no fault affected its last attempt: it is stored twice');
     }
@@ -97,7 +97,7 @@ export class SafetyChecker {
   }
 
   #checkCharges(job: ModelJob, chargedAttempts: number): void {
-    const isUncharged = (attempt: Attempt): boolean => attempt.outcome === 'interrupted' && isUndisturbed(attempt);
+    const isUncharged = (attempt: Attempt): boolean => attempt.outcome === 'interrupted' && isFaultFreeAttempt(attempt);
     const excess = chargedAttempts - job.attempts.filter((attempt) => !isUncharged(attempt)).length;
     if (excess <= (this.#overcharges.get(job) ?? 0)) return;
     this.#overcharges.set(job, excess);
@@ -110,14 +110,14 @@ export class SafetyChecker {
   }
 
   #checkDue(job: ModelJob, previous: Attempt | undefined): void {
-    const isDelayRecorded = previous !== undefined && isUndisturbed(previous) && !job.isMoved;
+    const isDelayRecorded = previous !== undefined && isFaultFreeAttempt(previous) && !job.isMoved;
     const dueMs = Math.max(job.minDueMs, isDelayRecorded ? (previous.nextDue?.minMs ?? 0) : 0);
     if (dueMs === 0) return;
     const earlyMs = dueMs - Math.max(...this.#model.workers.map(({ process }) => process.clock.wallMs()));
     if (earlyMs > 0) this.#violate('Q7', job, `starts ${earlyMs} ms before it is due`);
   }
 
-  #checkLimit(job: ModelJob): void {
+  #checkGroupLimit(job: ModelJob): void {
     const { group } = job;
     if (group === null) return;
     const limit = Math.max(...group.limits);
@@ -144,14 +144,15 @@ export class SafetyChecker {
    */
   #checkRate(attempt: Attempt): void {
     const { rateLimit } = this.#simulation.settings;
-    if (rateLimit === undefined || !isUndisturbed(attempt)) return;
+    if (rateLimit === undefined || !isFaultFreeAttempt(attempt)) return;
     const { limit, per } = rateLimit;
-    const isRecent = (other: Attempt): boolean => other.startedMs > attempt.startedMs - per && isUndisturbed(other);
+    const isRecent = (other: Attempt): boolean =>
+      other.startedMs > attempt.startedMs - per && isFaultFreeAttempt(other);
     const recentCount = this.#model.workers.flatMap(({ attempts }) => attempts.filter(isRecent)).length;
     if (recentCount >= limit) this.#violate('Q7', attempt.job, `starts after ${recentCount} others within ${per} ms`);
   }
 
-  #violate(invariant: Invariant, job: ModelJob, predicate: string): void {
-    this.#simulation.violate(invariant, `The ${job.name} ${predicate}.`, job);
+  #violate(invariant: Invariant, job: ModelJob, description: string): void {
+    this.#simulation.violate(invariant, `The ${job.name} ${description}.`, job);
   }
 }

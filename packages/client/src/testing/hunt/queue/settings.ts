@@ -85,7 +85,7 @@ export interface Settings {
 export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 
 /** Names that are long, are prefixes of each other, or have a special meaning in paths, URLs or JavaScript. */
-const ODD_NAMES = [
+const UNUSUAL_NAMES = [
   'a',
   'a/',
   'a/b',
@@ -103,8 +103,8 @@ const ODD_NAMES = [
 ];
 
 /** Returns a different name for each number. */
-export function oddName(number: number): string {
-  return `${ODD_NAMES[number % ODD_NAMES.length]}${number < ODD_NAMES.length ? '' : number}`;
+export function unusualName(number: number): string {
+  return `${UNUSUAL_NAMES[number % UNUSUAL_NAMES.length]}${number < UNUSUAL_NAMES.length ? '' : number}`;
 }
 
 export function randomSettings(random: Random): Settings {
@@ -136,10 +136,10 @@ export function randomSettings(random: Random): Settings {
     burstShare: 0.3,
     addEveryMs: random.pick([700, 2_000, 4_000]),
   };
-  const shape = random.between(1, 100);
-  if (shape <= 10) return withLongBacklog(random, settings);
+  const profileRoll = random.between(1, 100);
+  if (profileRoll <= 10) return withLongBacklog(random, settings);
   // Races need overlapping calls. These runs are short, to keep them cheap.
-  if (shape <= 30) {
+  if (profileRoll <= 30) {
     const groups = settings.groups.slice(0, 2);
     return {
       ...settings,
@@ -168,10 +168,10 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
     rateLimit: undefined,
   };
   const fewWorkers = settings.workers.slice(0, 2);
-  const wideWorkers = [random.pick([50, 150]), ...fewWorkers.slice(1)];
-  const wideGroups = [{ key: 'wide', limits: [random.pick([50, 100])], priority: 'normal' } as const];
-  const shape = random.between(1, 100);
-  if (shape <= 70) {
+  const highConcurrencyWorkers = [random.pick([50, 150]), ...fewWorkers.slice(1)];
+  const highLimitGroups = [{ key: 'wide', limits: [random.pick([50, 100])], priority: 'normal' } as const];
+  const profileRoll = random.between(1, 100);
+  if (profileRoll <= 70) {
     const groups = createGroups(random, [], random.between(2, 8));
     const bursts = {
       backlog: random.between(60, 110),
@@ -189,22 +189,31 @@ function withLongBacklog(random: Random, settings: Settings): Settings {
       workers: fewWorkers.map((concurrency) => Math.min(concurrency, 4)),
     };
   }
-  if (shape <= 85)
-    return { ...shortRunSettings, groups: wideGroups, workers: wideWorkers, backlog: random.between(150, 300) };
-  if (shape <= 97) {
+  if (profileRoll <= 85)
+    return {
+      ...shortRunSettings,
+      groups: highLimitGroups,
+      workers: highConcurrencyWorkers,
+      backlog: random.between(150, 300),
+    };
+  if (profileRoll <= 97) {
     const groups = createGroups(random, settings.features, random.between(50, 200));
-    return { ...shortRunSettings, groups, workers: wideWorkers, backlog: random.between(150, 300) };
+    return { ...shortRunSettings, groups, workers: highConcurrencyWorkers, backlog: random.between(150, 300) };
   }
   // A prefix with this many keys is read by a different code path.
-  const deepBacklog = { groups: random.pick([[], wideGroups]), keyedShare: 1, backlog: random.between(1_200, 1_500) };
-  return { ...shortRunSettings, ...deepBacklog, workers: wideWorkers };
+  const deepBacklog = {
+    groups: random.pick([[], highLimitGroups]),
+    keyedShare: 1,
+    backlog: random.between(1_200, 1_500),
+  };
+  return { ...shortRunSettings, ...deepBacklog, workers: highConcurrencyWorkers };
 }
 
 function createGroups(random: Random, features: readonly Feature[], count: number): Group[] {
-  const firstName = random.between(0, ODD_NAMES.length - 1);
+  const firstNameIndex = random.between(0, UNUSUAL_NAMES.length - 1);
   const pickLimit = (): number => random.pick([1, 1, 1, 2, 3, 5]);
   return Array.from({ length: count }, (_, index) => ({
-    key: features.includes('oddInput') ? oddName(firstName + index) : `g${index}`,
+    key: features.includes('oddInput') ? unusualName(firstNameIndex + index) : `g${index}`,
     limits: features.includes('mixedLimits') ? [pickLimit(), pickLimit()] : [pickLimit()],
     priority: features.includes('priorities') ? random.pick([...PRIORITIES, null]) : 'normal',
   }));

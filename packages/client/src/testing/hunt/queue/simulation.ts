@@ -12,21 +12,21 @@ import { type Feature, randomSettings, type Settings } from './settings.ts';
 
 export const QUEUE_NAME = 'mail';
 /** Number of trace lines in the message of a violation. */
-const TRACE_TAIL = 20;
+const TRACE_TAIL_LINES = 20;
 
 /** The invariants of `queue/SPEC.md`. */
 export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12}`;
 
 /** The job that a trace line or a violation concerns. */
-export interface Subject {
+export interface TraceSubject {
   readonly group: { readonly key: string } | null;
 }
 
 export class Violation extends Error {
   readonly invariant: Invariant;
-  readonly subject: Subject | null;
+  readonly subject: TraceSubject | null;
 
-  constructor(invariant: Invariant, message: string, subject: Subject | null) {
+  constructor(invariant: Invariant, message: string, subject: TraceSubject | null) {
     super(message);
     this.invariant = invariant;
     this.subject = subject;
@@ -89,7 +89,7 @@ export class Simulation {
   onSpawn: (process: ClientProcess) => void = () => undefined;
   readonly #injection: BugInjection;
   readonly #environment: Environment;
-  readonly #trace: { readonly atMs: number; readonly text: string; readonly subject: Subject | null }[] = [];
+  readonly #trace: { readonly atMs: number; readonly text: string; readonly subject: TraceSubject | null }[] = [];
 
   constructor(environment: Environment, injection: BugInjection) {
     this.#environment = environment;
@@ -137,14 +137,14 @@ export class Simulation {
     task.catch((error: unknown) => this.fail(error));
   }
 
-  log(text: string, subject: Subject | null = null): void {
+  log(text: string, subject: TraceSubject | null = null): void {
     this.#trace.push({ atMs: this.nowMs, text, subject });
     this.#environment.log(text);
   }
 
   /** Ends the run. The message is followed by the last events that concern the subject. */
-  violate(invariant: Invariant, message: string, subject: Subject | null = null): void {
-    this.#environment.violate(invariant, [message, ...this.#formatTrace(subject).slice(-TRACE_TAIL)].join('\n'));
+  violate(invariant: Invariant, message: string, subject: TraceSubject | null = null): void {
+    this.#environment.violate(invariant, [message, ...this.#formatTrace(subject).slice(-TRACE_TAIL_LINES)].join('\n'));
   }
 
   fail(error: unknown): void {
@@ -153,8 +153,8 @@ export class Simulation {
   }
 
   /** Formats the trace. With a subject, omits the jobs outside the subject's group. */
-  #formatTrace(subject: Subject | null): string[] {
-    const isRelated = (other: Subject | null): boolean =>
+  #formatTrace(subject: TraceSubject | null): string[] {
+    const isRelated = (other: TraceSubject | null): boolean =>
       subject === null ||
       other === null ||
       other === subject ||

@@ -14,7 +14,7 @@ const MAX_SLOW_JOB_MS = 8_000;
  */
 const EXPIRY_MARGIN_MS = 600;
 /** Without faults, `work` must resolve within this time after its signal is aborted and its last job has ended. */
-const STOP_MS = 5_000;
+const STOP_TIMEOUT_MS = 5_000;
 
 /** Unusual values that a handler might throw. */
 const UNUSUAL_ERRORS: readonly (() => unknown)[] = [
@@ -36,7 +36,7 @@ const UNUSUAL_ERRORS: readonly (() => unknown)[] = [
   }),
 ];
 
-interface Controls {
+interface StopHandle {
   readonly stop: AbortController;
   readonly stopped: Promise<void>;
 }
@@ -45,9 +45,9 @@ export class WorkerPool {
   readonly #simulation: Simulation;
   readonly #model: Model;
   readonly #safety: SafetyChecker;
-  readonly #controls = new Map<ModelWorker, Controls>();
+  readonly #stopHandles = new Map<ModelWorker, StopHandle>();
   /** Whether each job kills its process, decided at its first start. */
-  readonly #crashes = new Map<ModelJob, boolean>();
+  readonly #isPoisonByJob = new Map<ModelJob, boolean>();
 
   constructor(simulation: Simulation, model: Model, safety: SafetyChecker) {
     this.#simulation = simulation;
@@ -67,18 +67,18 @@ export class WorkerPool {
     this.#model.workers.push(worker);
     simulation.log(`${process.name} starts with a concurrency of ${concurrency}`);
     const stop = new AbortController();
-    this.#controls.set(worker, { stop, stopped: this.#work(worker, stop.signal) });
+    this.#stopHandles.set(worker, { stop, stopped: this.#work(worker, stop.signal) });
   }
 
   /** Stops a worker gracefully, by its signal or by closing its store. Resolves when it has stopped. */
-  async stop(worker: ModelWorker, how: 'signal' | 'close'): Promise<void> {
+  async stop(worker: ModelWorker, method: 'signal' | 'close'): Promise<void> {
     const { process } = worker;
-    const { stop, stopped } = this.#controls.get(worker) as Controls;
+    const { stop, stopped } = this.#stopHandles.get(worker) as StopHandle;
     worker.state = 'stopping';
     // A paused process notices the stop only when it resumes.
     await process.clock.sleep(1);
-    this.#simulation.log(`${process.name} is stopped by ${how}`);
-    if (how === 'signal') {
+    this.#simulation.log(`${process.name} is stopped by ${method}`);
+    if (method === 'signal') {
       stop.abort();
       return stopped;
     }
@@ -91,12 +91,12 @@ export class WorkerPool {
   async stopAll(): Promise<void> {
     const simulation = this.#simulation;
     for (const worker of this.activeWorkers) simulation.runInBackground(this.stop(worker, 'signal'));
-    const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_MS;
+    const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_TIMEOUT_MS;
     for (;;) {
       await simulation.clock.sleep(200);
-      const stuck = this.#model.workers.find(({ state }) => state === 'stopping');
-      if (stuck === undefined) return;
-      if (simulation.nowMs > deadlineMs) return simulation.violate('Q8', `${stuck.process.name} does not stop.`);
+      const stuckWorker = this.#model.workers.find(({ state }) => state === 'stopping');
+      if (stuckWorker === undefined) return;
+      if (simulation.nowMs > deadlineMs) return simulation.violate('Q8', `${stuckWorker.process.name} does not stop.`);
     }
   }
 
@@ -107,7 +107,7 @@ export class WorkerPool {
     worker.killedMs = this.#simulation.nowMs;
     process.host.kill();
     process.faultyUntilMs = Number.POSITIVE_INFINITY;
-    for (const attempt of worker.attempts) this.#end(attempt, 'killed');
+    for (const attempt of worker.attempts) this.#endAttempt(attempt, 'killed');
     this.#model.extendGracePeriod(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS);
   }
 
@@ -115,15 +115,15 @@ export class WorkerPool {
     const simulation = this.#simulation;
     const { attempts, ttlMs, timeoutMs } = simulation.settings;
     const { name, queue } = worker.process;
-    const errors = new Map<unknown, Attempt>();
+    const attemptsByError = new Map<unknown, Attempt>();
     try {
-      await queue.work((job) => this.#handleJob(worker, job, errors), {
+      await queue.work((job) => this.#handleJob(worker, job, attemptsByError), {
         signal,
         concurrency: worker.concurrency,
         attempts,
         ttl: ttlMs,
         timeout: timeoutMs,
-        retry: (error) => this.#chooseRetryDelay(errors.get(error)),
+        retry: (error) => this.#chooseRetryDelay(attemptsByError.get(error)),
         onEnd: (end) => this.#onEnd(worker, end),
       });
     } catch (error) {
@@ -136,39 +136,39 @@ export class WorkerPool {
   }
 
   /** The job handler. It fills `attemptsByError`, because the `retry` callback receives the error but not the job. */
-  async #handleJob(worker: ModelWorker, handle: Job<unknown>, errors: Map<unknown, Attempt>): Promise<void> {
+  async #handleJob(worker: ModelWorker, handle: Job<unknown>, attemptsByError: Map<unknown, Attempt>): Promise<void> {
     const simulation = this.#simulation;
     const { host } = worker.process;
-    const attempt = host.isKilled ? null : this.#begin(worker, handle);
+    const attempt = host.isKilled ? null : this.#beginAttempt(worker, handle);
     if (attempt !== null && this.#isPoisonJob(attempt.job)) {
-      const isReplaced = worker.state === 'working';
+      const needsReplacement = worker.state === 'working';
       this.kill(worker);
-      if (isReplaced) this.start(worker.concurrency);
+      if (needsReplacement) this.start(worker.concurrency);
     }
     if (attempt === null || host.isKilled) return new Promise(() => undefined);
     try {
       await this.#runJobBody(attempt);
       if (simulation.shouldUse('failures', 0.25)) throw new Error('The job fails at random.');
-      if (attempt.hasUsedSignal && handle.signal.aborted) this.#end(attempt, 'aborted');
+      if (attempt.hasUsedSignal && handle.signal.aborted) this.#endAttempt(attempt, 'aborted');
       else if (simulation.shouldUse('postpone', 0.15)) this.#postpone(attempt);
-      else this.#end(attempt, 'returned');
+      else this.#endAttempt(attempt, 'returned');
     } catch (cause) {
-      this.#end(attempt, 'threw');
+      this.#endAttempt(attempt, 'threw');
       if (simulation.shouldUse('oddInput', 0.5)) throw simulation.random.pick(UNUSUAL_ERRORS)();
       const error = new Error('The attempt has failed.', { cause });
-      errors.set(error, attempt);
+      attemptsByError.set(error, attempt);
       throw error;
     }
   }
 
-  #begin(worker: ModelWorker, handle: Job<unknown>): Attempt | null {
+  #beginAttempt(worker: ModelWorker, handle: Job<unknown>): Attempt | null {
     const simulation = this.#simulation;
     const { process } = worker;
     const lease = process.leases.at(-1);
     try {
-      const job = this.#model.identify(handle);
+      const job = this.#model.identifyJob(handle);
       const isZombie = job.mayBeCancelledWhileRunning || (lease === process.revokedLease && !lease.lost.aborted);
-      const { sequence } = this.#model.stamp(process);
+      const { sequence } = this.#model.createStamp(process);
       const attempt: Attempt = {
         ...{ job, worker, handle, lease, sequence, startedMs: simulation.nowMs, isZombie },
         ...{ endedMs: null, result: null, outcome: null, hasUsedSignal: false, nextDue: null, isFinal: false },
@@ -187,14 +187,14 @@ export class WorkerPool {
   }
 
   #isPoisonJob(job: ModelJob): boolean {
-    if (!this.#crashes.has(job)) {
-      const isFirst = ![...this.#crashes.values()].includes(true);
-      this.#crashes.set(
+    if (!this.#isPoisonByJob.has(job)) {
+      const hasNoPoisonJob = ![...this.#isPoisonByJob.values()].includes(true);
+      this.#isPoisonByJob.set(
         job,
-        this.#simulation.hasFeature('crashingJobs') && isFirst && this.#simulation.random.chance(0.1),
+        this.#simulation.hasFeature('crashingJobs') && hasNoPoisonJob && this.#simulation.random.chance(0.1),
       );
     }
-    return this.#crashes.get(job) === true;
+    return this.#isPoisonByJob.get(job) === true;
   }
 
   async #runJobBody(attempt: Attempt): Promise<void> {
@@ -232,7 +232,7 @@ export class WorkerPool {
     const ms = this.#simulation.random.pick([0, 100, 1_500]);
     attempt.handle.postpone(ms);
     if (attempt.endedMs === null) this.#setDelay(attempt, ms);
-    this.#end(attempt, 'postponed');
+    this.#endAttempt(attempt, 'postponed');
   }
 
   #setDelay(attempt: Attempt, ms: number): void {
@@ -240,7 +240,7 @@ export class WorkerPool {
     attempt.nextDue = { minMs: dueMs, maxMs: dueMs };
   }
 
-  #end(attempt: Attempt, result: NonNullable<Attempt['result']>): void {
+  #endAttempt(attempt: Attempt, result: NonNullable<Attempt['result']>): void {
     if (attempt.endedMs !== null) return;
     const { job, worker } = attempt;
     attempt.endedMs = this.#simulation.nowMs;
@@ -273,14 +273,14 @@ export class WorkerPool {
   #onEnd(worker: ModelWorker, end: JobEnd<unknown>): void {
     const simulation = this.#simulation;
     const { attempt: attemptNumber, outcome } = end;
-    const job = this.#model.identify(end);
+    const job = this.#model.identifyJob(end);
     const unreportedAttempts = worker.attempts.filter(
       (each) => each.outcome === null && each.job === job && each.handle.attempt === attemptNumber,
     );
     // A job whose workers died is dead-lettered without a further attempt.
     const attempt = unreportedAttempts.find(({ endedMs }) => endedMs !== null) ?? unreportedAttempts[0];
     if (attempt !== undefined && worker.state !== 'killed') {
-      this.#end(attempt, 'timedOut');
+      this.#endAttempt(attempt, 'timedOut');
       attempt.outcome = outcome;
       if (outcome === 'again' && attempt.nextDue === null) {
         const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (attemptNumber - 1)];

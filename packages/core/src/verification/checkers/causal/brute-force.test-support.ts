@@ -35,10 +35,10 @@ function programOrder(operations: readonly RecordedOperation[]): Order {
 const orderCache = new Map<string, Order[]>();
 
 /** Returns every strict partial order that contains the given one. */
-function findExtendingOrders(start: Order): Order[] {
-  const cached = orderCache.get(start.join());
+function findExtendingOrders(baseOrder: Order): Order[] {
+  const cached = orderCache.get(baseOrder.join());
   if (cached !== undefined) return cached;
-  const extensions = new Map<string, Order>([[start.join(), start]]);
+  const extensions = new Map<string, Order>([[baseOrder.join(), baseOrder]]);
   for (const order of extensions.values()) {
     for (let a = 0; a < order.length; a++) {
       for (let b = 0; b < order.length; b++) {
@@ -50,7 +50,7 @@ function findExtendingOrders(start: Order): Order[] {
       }
     }
   }
-  orderCache.set(start.join(), [...extensions.values()]);
+  orderCache.set(baseOrder.join(), [...extensions.values()]);
   return [...extensions.values()];
 }
 
@@ -61,7 +61,7 @@ function isBefore(order: Order, before: number, after: number): boolean {
 function satisfies(operations: readonly RecordedOperation[], order: Order, model: CausalModel): boolean {
   const indexes = operations.map((_, index) => index);
   const getCausalPast = (index: number): number[] => indexes.filter((other) => isBefore(order, other, index));
-  const explains = (sequence: readonly number[], isChecked: (index: number) => boolean): boolean => {
+  const isLegalSequence = (sequence: readonly number[], isChecked: (index: number) => boolean): boolean => {
     const state = new Map<string, unknown>();
     return sequence.every((index) => {
       const { f, key, value } = operations[index] as RecordedOperation;
@@ -70,29 +70,35 @@ function satisfies(operations: readonly RecordedOperation[], order: Order, model
     });
   };
   if (model === 'CCv') {
-    return someExtension(order, indexes, (totalOrder) =>
+    return someLinearExtension(order, indexes, (totalOrder) =>
       indexes.every((index) =>
-        explains([...totalOrder.filter((other) => isBefore(order, other, index)), index], (other) => other === index),
+        isLegalSequence(
+          [...totalOrder.filter((other) => isBefore(order, other, index)), index],
+          (other) => other === index,
+        ),
       ),
     );
   }
   const isInSessionPrefix = (index: number, other: number): boolean =>
     operations[index]?.process === operations[other]?.process && other <= index && operations[other]?.outcome === 'ok';
   return indexes.every((index) =>
-    someExtension(order, getCausalPast(index), (sequence) =>
-      explains([...sequence, index], (other) => other === index || (model === 'CM' && isInSessionPrefix(index, other))),
+    someLinearExtension(order, getCausalPast(index), (sequence) =>
+      isLegalSequence(
+        [...sequence, index],
+        (other) => other === index || (model === 'CM' && isInSessionPrefix(index, other)),
+      ),
     ),
   );
 }
 
 /** Whether some linear extension of `order` over the items satisfies `predicate`. */
-function someExtension(
+function someLinearExtension(
   order: Order,
   items: readonly number[],
-  passes: (totalOrder: readonly number[]) => boolean,
+  predicate: (totalOrder: readonly number[]) => boolean,
 ): boolean {
   const extend = (totalOrder: readonly number[], rest: readonly number[]): boolean => {
-    if (rest.length === 0) return passes(totalOrder);
+    if (rest.length === 0) return predicate(totalOrder);
     return rest.some((next) => {
       const others = rest.filter((other) => other !== next);
       return !others.some((other) => isBefore(order, other, next)) && extend([...totalOrder, next], others);

@@ -139,13 +139,13 @@ describe('compared with a brute-force checker', () => {
 
   test.each(MODELS)('%s: agrees on every one-key history of two sessions with up to four operations', (model) => {
     let count = 0;
-    for (const shape of [
+    for (const processIds of [
       [0, 1],
       [0, 0, 1],
       [0, 0, 1, 1],
       [0, 1, 1, 1],
     ]) {
-      for (const history of allHistories(shape)) {
+      for (const history of allHistories(processIds)) {
         const { result } = checkCausal(history, { model });
         if (result === 'unknown') continue;
         count++;
@@ -156,15 +156,15 @@ describe('compared with a brute-force checker', () => {
   });
 });
 
-function allHistories(shape: readonly number[]): RecordedOperation[][] {
+function allHistories(processIds: readonly number[]): RecordedOperation[][] {
   let all: OperationTuple[][] = [[]];
-  for (const [index, process] of shape.entries()) {
-    all = all.flatMap((start) => {
-      const reads = [null, ...shape.map((_, other) => other + 1)].map((value): OperationTuple[] => [
-        ...start,
+  for (const [index, process] of processIds.entries()) {
+    all = all.flatMap((prefix) => {
+      const reads = [null, ...processIds.map((_, other) => other + 1)].map((value): OperationTuple[] => [
+        ...prefix,
         [process, 'read', value],
       ]);
-      return [...reads, [...start, [process, 'write', index + 1]]];
+      return [...reads, [...prefix, [process, 'write', index + 1]]];
     });
   }
   return all.map((tuples) => sequentialHistory(...tuples));
@@ -174,45 +174,61 @@ function allHistories(shape: readonly number[]): RecordedOperation[][] {
  * Simulates replicas with causal delivery. Conflicts are resolved by Lamport timestamp if `isLastWriterWins` is set,
  * and otherwise by arrival order.
  */
-function runReplicas(seed: number, lastWins: boolean, operations: number): RecordedOperation[] {
+function runReplicas(seed: number, isLastWriterWins: boolean, operationCount: number): RecordedOperation[] {
   let draws = 0;
-  const pick = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
-  const count = 3;
-  type Write = { key: string; value: number; from: number; number: number; after: number[]; stamp: number };
-  const replicas = Array.from({ length: count }, () => {
-    return { seen: new Array<number>(count).fill(0), state: new Map<string, Write>(), clock: 0 };
+  const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+  const replicaCount = 3;
+  type Write = {
+    key: string;
+    value: number;
+    from: number;
+    sequence: number;
+    dependencies: number[];
+    timestamp: number;
+  };
+  const replicas = Array.from({ length: replicaCount }, () => {
+    return { seen: new Array<number>(replicaCount).fill(0), state: new Map<string, Write>(), clock: 0 };
   });
   const sent: Write[] = [];
   const history: OperationTuple[] = [];
   const apply = (to: number, write: Write): void => {
     const replica = replicas[to] as (typeof replicas)[number];
-    replica.seen[write.from] = write.number;
-    replica.clock = Math.max(replica.clock, write.stamp);
+    replica.seen[write.from] = write.sequence;
+    replica.clock = Math.max(replica.clock, write.timestamp);
     const old = replica.state.get(write.key);
-    const isOlder =
-      old === undefined || old.stamp < write.stamp || (old.stamp === write.stamp && old.from < write.from);
-    if (!lastWins || isOlder) replica.state.set(write.key, write);
+    const isNewerWrite =
+      old === undefined ||
+      old.timestamp < write.timestamp ||
+      (old.timestamp === write.timestamp && old.from < write.from);
+    if (!isLastWriterWins || isNewerWrite) replica.state.set(write.key, write);
   };
-  for (let step = 1; step <= operations; step++) {
-    const process = pick(count);
+  for (let step = 1; step <= operationCount; step++) {
+    const process = randomBelow(replicaCount);
     const replica = replicas[process] as (typeof replicas)[number];
-    for (let tries = pick(4); tries > 0; tries--) {
-      const ready = sent.filter(({ from, number, after }) => {
+    for (let tries = randomBelow(4); tries > 0; tries--) {
+      const deliverable = sent.filter(({ from, sequence, dependencies }) => {
         return (
-          number === (replica.seen[from] ?? 0) + 1 &&
-          after.every((seen, other) => other === from || seen <= (replica.seen[other] ?? 0))
+          sequence === (replica.seen[from] ?? 0) + 1 &&
+          dependencies.every((seen, other) => other === from || seen <= (replica.seen[other] ?? 0))
         );
       });
-      const write = ready[pick(Math.max(1, ready.length))];
+      const write = deliverable[randomBelow(Math.max(1, deliverable.length))];
       if (write !== undefined) apply(process, write);
     }
-    const key = `k${pick(2)}`;
-    if (pick(2) === 0) {
+    const key = `k${randomBelow(2)}`;
+    if (randomBelow(2) === 0) {
       history.push([process, 'read', replica.state.get(key)?.value ?? null, key]);
       continue;
     }
-    const number = (replica.seen[process] ?? 0) + 1;
-    const write = { key, value: step, from: process, number, after: [...replica.seen], stamp: replica.clock + 1 };
+    const sequence = (replica.seen[process] ?? 0) + 1;
+    const write = {
+      key,
+      value: step,
+      from: process,
+      sequence,
+      dependencies: [...replica.seen],
+      timestamp: replica.clock + 1,
+    };
     sent.push(write);
     apply(process, write);
     history.push([process, 'write', step, key]);

@@ -3,7 +3,7 @@ import { checkOperations, POSITIVE } from '../arguments.ts';
 import { buildVerdict, inInvocationOrder, type RecordedOperation, whyInconclusive } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
-import { checkMemory } from './memory.ts';
+import { checkCausalMemory } from './memory.ts';
 import { CAUSAL_EDGES, type CausalModel, type CausalVerdict, type CausalViolation } from './model.ts';
 import { findCausalPatterns, findCyclicConflict, findThinAirReads } from './patterns.ts';
 
@@ -41,7 +41,7 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   if (clocks === null) return buildVerdict(violations, null);
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));
   if (model !== 'CM') return buildVerdict(violations, null);
-  const memory = checkMemory(history, maxCells);
-  if (memory.type === 'gave-up') return buildVerdict(violations, limitReason);
-  return buildVerdict([...violations, ...memory.violations], null);
+  const causalMemoryResult = checkCausalMemory(history, maxCells);
+  if (causalMemoryResult.type === 'gave-up') return buildVerdict(violations, limitReason);
+  return buildVerdict([...violations, ...causalMemoryResult.violations], null);
 }

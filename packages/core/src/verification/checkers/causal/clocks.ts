@@ -11,8 +11,8 @@ export class Clocks {
   readonly #chainCount: number;
   readonly #cells: Int32Array;
 
-  private constructor(chains: number, cells: Int32Array) {
-    this.#chainCount = chains;
+  private constructor(chainCount: number, cells: Int32Array) {
+    this.#chainCount = chainCount;
     this.#cells = cells;
   }
 
@@ -58,20 +58,20 @@ export class Clocks {
   }
 
   /** Returns the number of the chain's accesses that causally precede or equal this access. */
-  count(access: Access, chain: number): number {
+  countInPast(access: Access, chain: number): number {
     return this.#cells[access.id * this.#chainCount + chain] ?? 0;
   }
 
   /** Whether `before` causally precedes or equals `after`. */
-  includes(after: Access, before: Access): boolean {
-    return this.count(after, before.chain) > before.position;
+  hasInPast(after: Access, before: Access): boolean {
+    return this.countInPast(after, before.chain) > before.position;
   }
 
   /** Returns the last of the writes that comes before the access, or null. All writes must belong to one chain. */
   findLatestWrite(access: Access, writes: readonly Access[]): Access | null {
     const first = writes[0];
     if (first === undefined) return null;
-    const limit = this.count(access, first.chain);
+    const limit = this.countInPast(access, first.chain);
     let [from, to] = [0, writes.length];
     while (from < to) {
       const middle = (from + to) >> 1;

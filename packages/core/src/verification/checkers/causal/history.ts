@@ -37,12 +37,12 @@ export class CausalHistory {
    * For each read, the write that it reads from. Null stands for the initial value, undefined for a value that nobody
    * wrote.
    */
-  readonly #sources = new Map<number, Access | null | undefined>();
-  readonly #writers = new Map<string, Map<unknown, Access>>();
+  readonly #readsFrom = new Map<number, Access | null | undefined>();
+  readonly #writeByKeyAndValue = new Map<string, Map<unknown, Access>>();
   /** The writes of each key, by chain and in order of position. */
-  readonly #writes = new Map<string, Map<number, Access[]>>();
+  readonly #writesByKeyAndChain = new Map<string, Map<number, Access[]>>();
   /** Edges from a process's last access to the chain of its indeterminate write. */
-  readonly #branches: (readonly [number, number])[] = [];
+  readonly #branchEdges: (readonly [number, number])[] = [];
   /** The reason why the history is too ambiguous to check, or null. */
   readonly ambiguityReason: string | null;
 
@@ -57,12 +57,12 @@ export class CausalHistory {
       const chain = outcome === 'info' || processChain === undefined ? this.chains.push([]) - 1 : processChain;
       if (outcome === 'ok') chainByProcess.set(process, chain);
       else if (processChain !== undefined)
-        this.#branches.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
+        this.#branchEdges.push([defined(this.chains[processChain]?.at(-1), 'no chain is empty'), chain]);
       this.#add(operation, chain);
     }
     this.ambiguityReason = whyAmbiguous(operations);
     for (const access of this.accesses) {
-      if (access.type === 'read') this.#sources.set(access.id, this.#findSource(access));
+      if (access.type === 'read') this.#readsFrom.set(access.id, this.#findSource(access));
     }
   }
 
@@ -77,12 +77,12 @@ export class CausalHistory {
   /**
    * Returns the write that a read reads from, null for the initial value, or undefined if no possible write matches.
    */
-  source(read: Access): Access | null | undefined {
-    return this.#sources.get(read.id);
+  sourceWrite(read: Access): Access | null | undefined {
+    return this.#readsFrom.get(read.id);
   }
 
   getWritesByChain(key: string): ReadonlyMap<number, readonly Access[]> {
-    return this.#writes.get(key) ?? new Map<number, Access[]>();
+    return this.#writesByKeyAndChain.get(key) ?? new Map<number, Access[]>();
   }
 
   /** Builds a graph of program order and reads-from. */
@@ -92,8 +92,9 @@ export class CausalHistory {
       for (const [index, id] of chain.entries())
         if (index > 0) builder.addEdge(chain[index - 1] ?? id, id, ORDER.program);
     }
-    for (const [from, chain] of this.#branches) builder.addEdge(from, this.chains[chain]?.[0] ?? from, ORDER.program);
-    for (const [read, source] of this.#sources) if (source) builder.addEdge(source.id, read, ORDER.readsFrom);
+    for (const [from, chain] of this.#branchEdges)
+      builder.addEdge(from, this.chains[chain]?.[0] ?? from, ORDER.program);
+    for (const [read, source] of this.#readsFrom) if (source) builder.addEdge(source.id, read, ORDER.readsFrom);
     return builder;
   }
 
@@ -125,15 +126,15 @@ export class CausalHistory {
 
   #addWrite(access: Access): void {
     const { key, chain, value } = access;
-    const writers = this.#writers.get(key) ?? new Map<unknown, Access>();
-    this.#writers.set(key, writers.set(toMapKey(value), access));
-    const chains = this.#writes.get(key) ?? new Map<number, Access[]>();
-    this.#writes.set(key, chains);
+    const writers = this.#writeByKeyAndValue.get(key) ?? new Map<unknown, Access>();
+    this.#writeByKeyAndValue.set(key, writers.set(toMapKey(value), access));
+    const chains = this.#writesByKeyAndChain.get(key) ?? new Map<number, Access[]>();
+    this.#writesByKeyAndChain.set(key, chains);
     addTo(chains, chain, access);
   }
 
   #findSource({ key, value }: Access): Access | null | undefined {
-    return value === null || value === undefined ? null : this.#writers.get(key)?.get(toMapKey(value));
+    return value === null || value === undefined ? null : this.#writeByKeyAndValue.get(key)?.get(toMapKey(value));
   }
 }
 

@@ -3,9 +3,9 @@ import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL_EDGES, type CausalViolation, ORDER } from './model.ts';
-import { createViolation, describeInitialRead, findCycleViolation } from './patterns.ts';
+import { createViolation, describeStaleInitialRead, findCycleViolation } from './patterns.ts';
 
-export type MemoryResult =
+export type CausalMemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
   | { readonly type: 'gave-up' };
 
@@ -25,7 +25,7 @@ const ALL_EDGES = CAUSAL_EDGES | ORDER.happenedBefore;
  * al. (POPL 2017); it suffices to compute it for the last operation of each process. `maxCells` limits the number of
  * vector clock entries computed.
  */
-export function checkMemory(history: CausalHistory, maxCells: number): MemoryResult {
+export function checkCausalMemory(history: CausalHistory, maxCells: number): CausalMemoryResult {
   const readsByChain = new Map<number, Access[]>();
   for (const read of history.reads()) addTo(readsByChain, read.chain, read);
   const causalGraph = history.causalGraph().build();
@@ -43,7 +43,7 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
         violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL_EDGES));
         break;
       }
-      const initialReadViolation = findInitialRead(history, reads, clocks, edges);
+      const initialReadViolation = findStaleInitialRead(history, reads, clocks, edges);
       if (initialReadViolation !== null) {
         violations.push(initialReadViolation);
         break;
@@ -60,19 +60,19 @@ function buildGraphWith(history: CausalHistory, edges: Iterable<ForcedEdge>): Di
   return builder.build();
 }
 
-function findInitialRead(
+function findStaleInitialRead(
   history: CausalHistory,
   reads: readonly Access[],
   clocks: Clocks,
   edges: ReadonlyMap<string, ForcedEdge>,
 ): CausalViolation | null {
   for (const read of reads) {
-    if (history.source(read) !== null) continue;
+    if (history.sourceWrite(read) !== null) continue;
     for (const writes of history.getWritesByChain(read.key).values()) {
       const write = clocks.findLatestWrite(read, writes);
       if (write === null) continue;
       const graph = buildGraphWith(history, edges.values());
-      return createViolation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
+      return createViolation('WriteHBInitRead', [write, read], describeStaleInitialRead(history, graph, write, read));
     }
   }
   return null;
@@ -88,14 +88,14 @@ function addForcedEdges(
 ): boolean {
   const previousEdgeCount = edges.size;
   for (const read of reads) {
-    const source = history.source(read);
+    const source = history.sourceWrite(read);
     if (!source) continue;
     for (const writes of history.getWritesByChain(read.key).values()) {
       const write = clocks.findLatestWrite(read, writes);
-      if (write === null || write === source || clocks.includes(source, write)) continue;
-      const name = `${write.id} ${source.id}`;
-      if (edges.has(name)) continue;
-      edges.set(name, { from: write.id, to: source.id, read: read.id });
+      if (write === null || write === source || clocks.hasInPast(source, write)) continue;
+      const edgeKey = `${write.id} ${source.id}`;
+      if (edges.has(edgeKey)) continue;
+      edges.set(edgeKey, { from: write.id, to: source.id, read: read.id });
       addTo(successors, write.id, source.id);
     }
   }

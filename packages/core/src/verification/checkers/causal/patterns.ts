@@ -18,7 +18,7 @@ export function findThinAirReads(
   history: CausalHistory,
   operations: readonly RecordedOperation[],
 ): readonly CausalViolation[] {
-  const thinAirReads = history.reads().filter((read) => history.source(read) === undefined);
+  const thinAirReads = history.reads().filter((read) => history.sourceWrite(read) === undefined);
   return thinAirReads.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
     const failedWrite = operations.find((operation) => {
       const { f, key, outcome } = operation;
@@ -39,12 +39,12 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
   const violations: CausalViolation[] = [];
   const counts = { WriteCOInitRead: 0, WriteCORead: 0 };
   for (const read of history.reads()) {
-    const source = history.source(read);
+    const source = history.sourceWrite(read);
     if (source === undefined) continue;
     for (const writes of history.getWritesByChain(read.key).values()) {
       const write: Access | null =
         source === null ? findFirstPrecedingWrite(clocks, read, writes) : clocks.findLatestWrite(read, writes);
-      if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
+      if (write === null || write === source || (source !== null && !clocks.hasInPast(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
       if (counts[pattern]++ < MAX_PER_PATTERN)
         violations.push(staleReadViolation(pattern, history, graph, source, write, read));
@@ -89,7 +89,7 @@ function staleReadViolation(
 export function findCyclicConflict(history: CausalHistory, clocks: Clocks): CausalViolation[] {
   const builder = history.causalGraph();
   for (const read of history.reads()) {
-    const source = history.source(read);
+    const source = history.sourceWrite(read);
     if (!source) continue;
     for (const writes of history.getWritesByChain(read.key).values()) {
       const write = clocks.findLatestWrite(read, writes);
@@ -106,13 +106,13 @@ export function findCycleViolation(
   pattern: CausalPattern,
   history: CausalHistory,
   graph: Digraph,
-  start: number,
+  firstEdgeMask: number,
   mask: number,
 ): CausalViolation {
   const { componentOf, cyclicComponents } = findComponents(graph, mask);
   const search = new CycleSearch(graph, MAX_VISITS);
   const cycles = cyclicComponents.map((members) =>
-    search.findShortest(members, componentOf, { start, rest: mask }, null),
+    search.findShortest(members, componentOf, { requiredLabels: firstEdgeMask, otherLabels: mask }, null),
   );
   const cycle = cycles.filter((each) => each !== null).sort((a, b) => a.length - b.length)[0];
   assert(cycle !== undefined, 'a graph with no topological order has a cycle through the added edge type');
@@ -124,10 +124,10 @@ export function findCycleViolation(
   return createViolation(pattern, accesses, sentence);
 }
 
-function describePattern(pattern: CausalPattern, history: CausalHistory, reader: number): string {
+function describePattern(pattern: CausalPattern, history: CausalHistory, readId: number): string {
   if (pattern === 'CyclicCO') return 'the causal order has a cycle';
   if (pattern === 'CyclicCF') return 'no single order of concurrent writes explains what was read';
-  return `no order explains everything that process ${clientOf(history.access(reader).operation)} read`;
+  return `no order explains everything that process ${clientOf(history.access(readId).operation)} read`;
 }
 
 export function createViolation(
@@ -139,7 +139,7 @@ export function createViolation(
   return { pattern, operations: accesses.map(({ operation }) => operation), sentence: text };
 }
 
-export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
+export function describeStaleInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
   const path = describePath(history, findShortestPath(graph, write.id, read.id, CAUSAL_EDGES | ORDER.happenedBefore));
   const reader = `process ${clientOf(read.operation)}`;
   return `${describeAccess(read)} saw the initial value, yet according to what ${reader} read, ${describeAccess(write)} came before it: ${path}.`;

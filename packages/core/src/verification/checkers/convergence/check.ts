@@ -69,12 +69,12 @@ export function checkConvergence(
   const inconclusiveKeys: string[] = [];
   let keys = 0;
   let hasNonEmptyRead = false;
-  for (const [key, values] of finalReads) {
-    if (values.size < 2) continue;
+  for (const [key, readsByProcess] of finalReads) {
+    if (readsByProcess.size < 2) continue;
     keys++;
-    for (const { value } of values.values()) hasNonEmptyRead ||= value !== null && value !== undefined;
-    const observations = [...values.values()].map((read) => ({
-      holder: `process ${clientOf(read)}`,
+    for (const { value } of readsByProcess.values()) hasNonEmptyRead ||= value !== null && value !== undefined;
+    const observations = [...readsByProcess.values()].map((read) => ({
+      replicaName: `process ${clientOf(read)}`,
       value: read.value ?? null,
     }));
     const difference = findDifference(key, observations);
@@ -83,7 +83,7 @@ export function checkConvergence(
       options.settled === true
         ? []
         : orderedOperations.filter((each) => each.key === key && isIndeterminateWrite(each));
-    if (mayExplain(indeterminateWrites, difference)) inconclusiveKeys.push(key);
+    if (mayExplainDifference(indeterminateWrites, difference)) inconclusiveKeys.push(key);
     else violations.push(difference);
   }
   return { ...buildVerdict(violations, getUnknownReason(keys, hasNonEmptyRead, inconclusiveKeys)), keys };
@@ -98,7 +98,7 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
   const keys = new Set(states.flatMap(({ entries }) => [...entries.keys()]));
   const violations: ConvergenceViolation[] = [];
   for (const key of keys) {
-    const observations = states.map(({ name, entries }) => ({ holder: name, value: entries.get(key) }));
+    const observations = states.map(({ name, entries }) => ({ replicaName: name, value: entries.get(key) }));
     const difference = findDifference(key, observations);
     if (difference !== null) violations.push(difference);
   }
@@ -125,7 +125,10 @@ function isIndeterminateWrite({ f, outcome }: RecordedOperation): boolean {
  * Whether indeterminate writes could explain a difference: ignoring the values that they wrote leaves at most one
  * distinct value.
  */
-function mayExplain(indeterminateWrites: readonly RecordedOperation[], { groups }: ConvergenceViolation): boolean {
+function mayExplainDifference(
+  indeterminateWrites: readonly RecordedOperation[],
+  { groups }: ConvergenceViolation,
+): boolean {
   if (indeterminateWrites.length === 0) return false;
   if (indeterminateWrites.some(({ f }) => f !== 'write' && f !== 'cas')) return true;
   const lateValues = new Set(
@@ -134,8 +137,12 @@ function mayExplain(indeterminateWrites: readonly RecordedOperation[], { groups 
   return groups.filter(({ value }) => !lateValues.has(formatValue(value))).length <= 1;
 }
 
-function getUnknownReason(keys: number, hasNonEmptyRead: boolean, inconclusiveKeys: readonly string[]): string | null {
-  if (keys === 0)
+function getUnknownReason(
+  keyCount: number,
+  hasNonEmptyRead: boolean,
+  inconclusiveKeys: readonly string[],
+): string | null {
+  if (keyCount === 0)
     return 'no key was read by two processes after the writes had ended: have each process read every key at the end';
   if (!hasNonEmptyRead) return 'all final reads were empty, so their equality proves nothing: write first';
   const [first, ...others] = inconclusiveKeys;

@@ -15,14 +15,14 @@ export interface ConvergenceViolation {
  */
 export function findDifference(
   key: string,
-  observations: readonly { readonly holder: string; readonly value: unknown }[],
+  observations: readonly { readonly replicaName: string; readonly value: unknown }[],
 ): ConvergenceViolation | null {
   const byValue = new Map<unknown, { value: unknown; holders: string[] }>();
-  for (const { holder, value } of observations) {
+  for (const { replicaName, value } of observations) {
     const identity = value === undefined ? undefined : toMapKey(value);
     const group = byValue.get(identity);
-    if (group === undefined) byValue.set(identity, { value, holders: [holder] });
-    else group.holders.push(holder);
+    if (group === undefined) byValue.set(identity, { value, holders: [replicaName] });
+    else group.holders.push(replicaName);
   }
   if (byValue.size < 2) return null;
   const groups = [...byValue.values()].sort((a, b) => b.holders.length - a.holders.length);

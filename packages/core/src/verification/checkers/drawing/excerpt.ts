@@ -29,7 +29,7 @@ const MAX_AFTER_VIOLATION = 3;
 export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): Excerpt {
   const operations = drawing.operations.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const violation = drawing.violation?.operation;
-  const selection = select(operations, violation, maxOperations);
+  const selection = selectOperations(operations, violation, maxOperations);
   const candidates =
     selection.otherKeyOperationCount === 0 ? operations : operations.filter(({ key }) => key === violation?.key);
   const rows: Row[] = [];
@@ -52,7 +52,7 @@ export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): E
   };
 }
 
-function select(
+function selectOperations(
   operations: readonly DrawnOperation[],
   violation: DrawnOperation | undefined,
   limit: number,
@@ -96,7 +96,7 @@ function writesValue({ f, value }: DrawnOperation, observedValue: string): boole
 function selectSpansAndAxis(
   drawing: HistoryDrawing,
   drawnOperations: readonly DrawnOperation[],
-  isComplete: boolean,
+  showsAllOperations: boolean,
 ): Omit<Excerpt, 'rows' | 'otherKeyOperationCount'> {
   const positions = new Set<number>();
   for (const { invokedAt, completedAt } of drawnOperations) {
@@ -107,15 +107,15 @@ function selectSpansAndAxis(
   const { timesUs, faults = [], leaders = [] } = drawing;
   assert(timesUs !== undefined || faults.length + leaders.length === 0, 'drawing faults or leaders requires timesUs');
   if (timesUs === undefined) {
-    const moments = sortedPositions.map((position) => ({ position, timeUs: null }));
-    return { axis: new Axis(moments), faults: [], leaders: [], omittedFaultCount: 0 };
+    const points = sortedPositions.map((position) => ({ position, timeUs: null }));
+    return { axis: new Axis(points), faults: [], leaders: [], omittedFaultCount: 0 };
   }
   const events = sortedPositions.map((position) => ({
     position,
     timeUs: defined(timesUs[position], 'every event of the history has a time'),
   }));
-  const fromUs = isComplete ? Number.NEGATIVE_INFINITY : (events[0]?.timeUs ?? 0);
-  const toUs = isComplete ? Number.POSITIVE_INFINITY : (events.at(-1)?.timeUs ?? 0);
+  const fromUs = showsAllOperations ? Number.NEGATIVE_INFINITY : (events[0]?.timeUs ?? 0);
+  const toUs = showsAllOperations ? Number.POSITIVE_INFINITY : (events.at(-1)?.timeUs ?? 0);
   const overlapsWindow = (span: FaultSpan | LeaderSpan): boolean =>
     span.fromUs <= toUs && (span.toUs ?? Number.POSITIVE_INFINITY) >= fromUs;
   const byStart = (a: FaultSpan | LeaderSpan, b: FaultSpan | LeaderSpan): number => a.fromUs - b.fromUs;
@@ -127,7 +127,7 @@ function selectSpansAndAxis(
   const visibleBoundaries = boundaries.filter((timeUs) => timeUs >= fromUs && timeUs <= toUs);
   return {
     axis: new Axis(
-      merge(
+      mergeAxisPoints(
         events,
         [...new Set(visibleBoundaries)].sort((a, b) => a - b),
       ),
@@ -138,14 +138,17 @@ function selectSpansAndAxis(
   };
 }
 
-interface Moment {
+interface AxisPoint {
   /** The position of a history event, or null for the start or end of a fault. */
   readonly position: number | null;
   readonly timeUs: number | null;
 }
 
-function merge(events: readonly { position: number; timeUs: number }[], boundaries: readonly number[]): Moment[] {
-  const moments: Moment[] = [];
+function mergeAxisPoints(
+  events: readonly { position: number; timeUs: number }[],
+  boundaries: readonly number[],
+): AxisPoint[] {
+  const points: AxisPoint[] = [];
   let next = 0;
   for (const event of events) {
     for (
@@ -153,11 +156,11 @@ function merge(events: readonly { position: number; timeUs: number }[], boundari
       boundaryUs !== undefined && boundaryUs <= event.timeUs;
       boundaryUs = boundaries[++next]
     ) {
-      moments.push({ position: null, timeUs: boundaryUs });
+      points.push({ position: null, timeUs: boundaryUs });
     }
-    moments.push(event);
+    points.push(event);
   }
-  return [...moments, ...boundaries.slice(next).map((timeUs) => ({ position: null, timeUs }))];
+  return [...points, ...boundaries.slice(next).map((timeUs) => ({ position: null, timeUs }))];
 }
 
 /**
@@ -165,13 +168,13 @@ function merge(events: readonly { position: number; timeUs: number }[], boundari
  * squeeze everything else into one column.
  */
 export class Axis {
-  readonly #moments: readonly Moment[];
+  readonly #points: readonly AxisPoint[];
   readonly #rankOfPosition = new Map<number, number>();
   readonly #rankOfBoundary = new Map<number, number>();
 
-  constructor(moments: readonly Moment[]) {
-    this.#moments = moments;
-    for (const [rank, { position, timeUs }] of moments.entries()) {
+  constructor(points: readonly AxisPoint[]) {
+    this.#points = points;
+    for (const [rank, { position, timeUs }] of points.entries()) {
       if (position !== null) this.#rankOfPosition.set(position, rank);
       else if (timeUs !== null) this.#rankOfBoundary.set(timeUs, rank);
     }
@@ -179,7 +182,7 @@ export class Axis {
 
   /** Number of points on the axis. A point's rank is its index, counted from 0. */
   get length(): number {
-    return this.#moments.length;
+    return this.#points.length;
   }
 
   rankOfEvent(position: number): number {
@@ -192,6 +195,6 @@ export class Axis {
   }
 
   timeUs(rank: number): number | null {
-    return this.#moments[rank]?.timeUs ?? null;
+    return this.#points[rank]?.timeUs ?? null;
   }
 }

@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { HistoryDrawing } from './history-drawing.ts';
 import { drawHtml } from './html.ts';
-import { operation, sequence } from './operations.test-support.ts';
+import { operation, sequentialOperations } from './operations.test-support.ts';
 
 const staleRead = operation(0, 'read', 1, 4, 5);
 
@@ -123,7 +123,10 @@ describe('drawHtml', () => {
     });
     fc.assert(
       fc.property(fc.array(fc.tuple(specialCharacters, specialCharacters), { minLength: 1, maxLength: 6 }), (pairs) => {
-        const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
+        const operations = sequentialOperations(pairs.length, (i) => ({
+          key: pairs[i]?.[0] ?? '',
+          value: pairs[i]?.[1],
+        }));
         const html = drawHtml({ operations, notes: [pairs[0]?.[0] ?? ''] });
         const { elements, attributes } = collectMarkupNames(html);
         for (const name of elements) expect(allowedMarkup.elements).toContain(name);
@@ -137,7 +140,7 @@ describe('drawHtml', () => {
   });
 
   it('omits the least relevant operations of a long history, and says how many it drew', () => {
-    const operations = [...sequence(1_000, () => ({})), operation(0, 'read', 3, 2_000, 2_001)];
+    const operations = [...sequentialOperations(1_000, () => ({})), operation(0, 'read', 3, 2_000, 2_001)];
     const violation = { operation: operation(0, 'read', 3, 2_000, 2_001), sentence: 'Too late.' };
     const html = drawHtml({ operations, violation });
     expect(html).toContain('1001 operations');

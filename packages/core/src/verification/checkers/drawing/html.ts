@@ -11,7 +11,7 @@ import { drawSpaceTimeSvg } from './space-time.ts';
 import { drawText } from './text.ts';
 
 const DEFAULT_MAX_OPERATIONS = 300;
-const MAX_LISTED_ORDER = 200;
+const MAX_ORDER_ITEMS = 200;
 
 const STYLE = `:root { color-scheme: light dark; }
 body { margin: 0 auto; padding: 16px 32px 48px; max-width: 1500px; background: light-dark(#fff, #0f171d); font: 15px/1.5 system-ui, sans-serif; }
@@ -43,7 +43,7 @@ export function drawHtml(drawing: HistoryDrawing): string {
     verdict === undefined ? '' : `<p class="verdict">${escapeText(verdict)}</p>`,
     violation === undefined ? '' : `<p>${linkTo(violation.operation, 'Jump to the first error')}</p>`,
     renderStory(drawing),
-    `<figure>${chartSvg(chart, { title: 'Operations and faults in order of time', times, anchor: 'operation' })}</figure>`,
+    `<figure>${chartSvg(chart, { title: 'Operations and faults in order of time', times, idPrefix: 'operation' })}</figure>`,
     renderLongestOrder(drawing, chart),
     ...notes.map((note) => `<p>${escapeText(note)}</p>`),
     `<details><summary>Text version</summary><pre>${escapeMarkup(drawText({ ...drawing, widthColumns: 100 }))}</pre></details>`,
@@ -77,7 +77,7 @@ function renderStory({ story }: HistoryDrawing): string {
 function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): string {
   const order = violation?.longestOrder ?? [];
   if (order.length === 0) return '';
-  const skipped = Math.max(0, order.length - MAX_LISTED_ORDER);
+  const skipped = Math.max(0, order.length - MAX_ORDER_ITEMS);
   const drawn = new Set(marks.map(({ id }) => id));
   const items = order.slice(skipped).map((operation) => {
     const label = `${escapeText(formatFullLabel(operation))} (${escapeText(formatClient(operation))})`;
@@ -121,7 +121,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   ];
   const formatLaneNames = (letter: string, numbers: readonly number[]): string[] =>
     [...new Set(numbers)].sort((a, b) => a - b).map((number) => `${letter}${number}`);
-  const names = [
+  const laneNames = [
     ...(spans.some(({ members }) => members.length === 0) ? ['all'] : []),
     ...formatLaneNames(
       'm',
@@ -129,7 +129,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
     ),
   ];
   const builder = new ChartBuilder();
-  for (const name of names) builder.lanes.push({ name, type: 'process' });
+  for (const name of laneNames) builder.lanes.push({ name, type: 'process' });
   const clientLanes = addClientLanes(builder, operations);
   // Several spans may begin or end at the same position on the time axis, and each needs a row.
   const endpoints = [
@@ -148,7 +148,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   for (const [x, { item }] of endpoints.entries()) rowsByItem.set(item, [...(rowsByItem.get(item) ?? []), x]);
   const getRows = (item: Span | DrawnOperation): number[] => rowsByItem.get(item) ?? [];
   for (const span of spans) {
-    const lanes = span.members.length === 0 ? [0] : span.members.map((member) => names.indexOf(`m${member}`));
+    const lanes = span.members.length === 0 ? [0] : span.members.map((member) => laneNames.indexOf(`m${member}`));
     addSpan(builder, span, lanes, getRows(span), endpoints.length);
   }
   // A process continues after an operation of unknown outcome, so the operation's bar ends before the next one.
@@ -157,7 +157,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
     const { process, invokedAt, outcome } = operation;
     const [x = 0, endX = (nextRows.get(process) ?? endpoints.length + 1) - 1] = getRows(operation);
     nextRows.set(process, x);
-    const description = describe(operation, drawing);
+    const description = describeOperation(operation, drawing);
     const from = builder.mark({ id: invokedAt, lane: clientLanes.get(process) ?? 0, x, ...description });
     builder.bar(from, -1, endX, description.label, outcome);
   }
@@ -165,7 +165,7 @@ function layOut(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerp
   return { chart: builder.finish(endpoints.length, null), times };
 }
 
-function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, endX]: number[], length: number): void {
+function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, endX]: number[], rowCount: number): void {
   const { fromUs, toUs, members, type } = span;
   const who = members.length === 0 ? 'all' : members.map((member) => `member ${member}`).join(', ');
   const until = toUs === null ? 'to the end' : `to ${formatDuration(toUs)}`;
@@ -175,13 +175,13 @@ function addSpan(builder: ChartBuilder, span: Span, lanes: number[], [x = 0, end
   const tone = type === 'leads' ? 'lead' : 'fault';
   for (const [i, lane] of lanes.entries()) {
     builder.mark({ id: -1, lane, x, label: i === 0 ? name : '', text, tone });
-    if (toUs !== fromUs) builder.spans.push({ lane, x, endX: endX ?? length, type });
+    if (toUs !== fromUs) builder.spans.push({ lane, x, endX: endX ?? rowCount, type });
     const end = type === 'leads' ? `m${members[0]} no longer leads` : `end of ${name}`;
     if (endX !== undefined) builder.mark({ id: -1, lane, x: endX, label: i === 0 ? end : '', text, tone });
   }
 }
 
-function describe(
+function describeOperation(
   operation: DrawnOperation,
   { violation, timesUs }: HistoryDrawing,
 ): { label: string; text: string; tone: ChartTone } {

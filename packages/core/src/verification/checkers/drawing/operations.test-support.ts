@@ -15,7 +15,10 @@ export function operation(
 }
 
 /** Returns sequential operations: the i-th is invoked at 2i and returns at 2i + 1. */
-export function sequence(count: number, getOverrides: (i: number) => Partial<DrawnOperation>): DrawnOperation[] {
+export function sequentialOperations(
+  count: number,
+  getOverrides: (i: number) => Partial<DrawnOperation>,
+): DrawnOperation[] {
   return Array.from({ length: count }, (_, i) => ({
     ...operation(i % 3, 'write', i, 2 * i, 2 * i + 1),
     ...getOverrides(i),

@@ -78,12 +78,12 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   );
   const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
   const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_MOMENTS.text);
-  const pitch = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
-  const columns = members.map(() => pitch);
+  const laneWidth = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
+  const columns = members.map(() => laneWidth);
   const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
   const formatRowTime = (x: number): string => toCharset(times[x] ?? '');
   const timeColumns = Math.max(4, ...rows.map(({ mark }) => displayWidth(formatRowTime(mark.x))));
-  const lanesColumns = pitch * Math.max(members.length - 1, 0) + 3;
+  const lanesColumns = laneWidth * Math.max(members.length - 1, 0) + 3;
   const labelColumns = widthColumns - timeColumns - 2 - lanesColumns - 2;
   const margin = ' '.repeat(timeColumns + 2);
   const lines = [margin + header];
@@ -118,7 +118,7 @@ function checkDrawing(drawing: SpaceTimeDrawing | undefined, name: string): void
 }
 
 /** An event with its own row. A message gets its row at its arrival time or, if lost, at its send time. */
-type Moment =
+type RowEvent =
   | { readonly type: 'arrival' | 'loss'; readonly atUs: number; readonly message: DrawnMessage }
   | { readonly type: 'change'; readonly atUs: number; readonly change: MemberChange };
 
@@ -138,25 +138,25 @@ function layOut(
   drawing: SpaceTimeDrawing,
   maxMoments: number,
 ): { chart: Chart; times: string[]; omittedCount: number } {
-  const toMoment = (message: DrawnMessage): Moment =>
+  const toRowEvent = (message: DrawnMessage): RowEvent =>
     message.receivedUs === null
       ? { type: 'loss', atUs: message.sentUs, message }
       : { type: 'arrival', atUs: message.receivedUs, message };
-  const all: Moment[] = [
-    ...drawing.messages.map(toMoment),
-    ...drawing.changes.map((change): Moment => ({ type: 'change', atUs: change.atUs, change })),
+  const events: RowEvent[] = [
+    ...drawing.messages.map(toRowEvent),
+    ...drawing.changes.map((change): RowEvent => ({ type: 'change', atUs: change.atUs, change })),
   ];
-  all.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
-  const omittedCount = Math.max(0, all.length - maxMoments);
-  const rows = new RowBuilder(drawing.members, all[omittedCount - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
-  for (const moment of all.slice(0, omittedCount)) if (moment.type === 'change') rows.setState(moment.change, -1);
-  const drawnMoments = all.slice(omittedCount);
-  const pendingSends = drawnMoments.flatMap((moment) => (moment.type === 'arrival' ? moment.message : []));
+  events.sort((a, b) => a.atUs - b.atUs || ORDER[a.type] - ORDER[b.type]);
+  const omittedCount = Math.max(0, events.length - maxMoments);
+  const rows = new RowBuilder(drawing.members, events[omittedCount - 1]?.atUs ?? Number.NEGATIVE_INFINITY);
+  for (const event of events.slice(0, omittedCount)) if (event.type === 'change') rows.setState(event.change, -1);
+  const drawnEvents = events.slice(omittedCount);
+  const pendingSends = drawnEvents.flatMap((event) => (event.type === 'arrival' ? event.message : []));
   pendingSends.sort((a, b) => b.sentUs - a.sentUs);
-  for (const moment of drawnMoments) {
-    while ((pendingSends.at(-1)?.sentUs ?? moment.atUs) < moment.atUs) rows.addSend(pendingSends.pop() as DrawnMessage);
-    if (moment.type === 'change') rows.addChange(moment.change);
-    else rows.addMessage(moment.message);
+  for (const event of drawnEvents) {
+    while ((pendingSends.at(-1)?.sentUs ?? event.atUs) < event.atUs) rows.addSend(pendingSends.pop() as DrawnMessage);
+    if (event.type === 'change') rows.addChange(event.change);
+    else rows.addMessage(event.message);
   }
   return { chart: rows.finish(), times: rows.times, omittedCount };
 }
@@ -166,22 +166,22 @@ class RowBuilder {
   readonly times: string[] = [];
   readonly #members: readonly number[];
   /** Time of the last omitted event. Messages sent before it start above the first row. */
-  readonly #sinceUs: number;
+  readonly #cutoffUs: number;
   readonly #builder = new ChartBuilder();
   readonly #sendMarks = new Map<string, number>();
   /** The current state of each lane, and the row at which it began. */
   readonly #states = new Map<number, { readonly type: ChartSpan['type'] | null; readonly x: number }>();
 
-  constructor(members: readonly number[], sinceUs: number) {
+  constructor(members: readonly number[], cutoffUs: number) {
     this.#members = members;
-    this.#sinceUs = sinceUs;
+    this.#cutoffUs = cutoffUs;
     for (const member of members) this.#builder.lanes.push({ name: `m${member}`, type: 'process' });
   }
 
   setState({ member, state }: Pick<MemberChange, 'member' | 'state'>, x: number): void {
-    const { type = null, x: since = 0 } = this.#states.get(member) ?? {};
+    const { type = null, x: startRow = 0 } = this.#states.get(member) ?? {};
     const lane = this.#members.indexOf(member);
-    if (type !== null && since < x && lane >= 0) this.#builder.spans.push({ lane, x: since, endX: x, type });
+    if (type !== null && startRow < x && lane >= 0) this.#builder.spans.push({ lane, x: startRow, endX: x, type });
     this.#states.set(member, { type: STATE_STYLES[state][0], x });
   }
 
@@ -194,11 +194,11 @@ class RowBuilder {
 
   /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
   addSend({ from, sentUs }: DrawnMessage): number {
-    const name = `${from} ${sentUs}`;
+    const sendKey = `${from} ${sentUs}`;
     const mark =
-      this.#sendMarks.get(name) ??
-      this.#addMark(from, sentUs < this.#sinceUs ? -1 : this.#addRow(sentUs), '', `m${from} sends`, 'plain');
-    this.#sendMarks.set(name, mark);
+      this.#sendMarks.get(sendKey) ??
+      this.#addMark(from, sentUs < this.#cutoffUs ? -1 : this.#addRow(sentUs), '', `m${from} sends`, 'plain');
+    this.#sendMarks.set(sendKey, mark);
     return mark;
   }
 
@@ -213,7 +213,7 @@ class RowBuilder {
       return;
     }
     const latency = formatDuration(receivedUs - sentUs);
-    const sent = this.addSend(message);
+    const sendMark = this.addSend(message);
     const mark = this.#addMark(
       to,
       this.#addRow(receivedUs),
@@ -221,7 +221,7 @@ class RowBuilder {
       `${route}, arrived ${latency} later`,
       'plain',
     );
-    this.#builder.arrow(sent, mark, label);
+    this.#builder.arrow(sendMark, mark, label);
   }
 
   finish(): Chart {

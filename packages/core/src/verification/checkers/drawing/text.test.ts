@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { displayWidth } from './describe.ts';
 import type { HistoryDrawing } from './history-drawing.ts';
-import { operation, sequence } from './operations.test-support.ts';
+import { operation, sequentialOperations } from './operations.test-support.ts';
 import { drawText } from './text.ts';
 
 const stale = operation(1, 'read', 1, 8, 9);
@@ -21,7 +21,7 @@ const STALE_READ: HistoryDrawing = {
   },
 };
 
-const SEEN_THEN_GONE: HistoryDrawing = {
+const VANISHING_WRITE: HistoryDrawing = {
   operations: [
     operation(0, 'write', 'paid', 0, 1, { key: 'order' }),
     operation(1, 'write', 'shipped', 2, Number.POSITIVE_INFINITY, { key: 'order' }),
@@ -62,7 +62,7 @@ describe('drawText', () => {
   });
 
   it('shows faults, leaders, unknown outcomes, times, the longest legal order and notes', () => {
-    expect(drawText(SEEN_THEN_GONE)).toMatchInlineSnapshot(`
+    expect(drawText(VANISHING_WRITE)).toMatchInlineSnapshot(`
       "  m3 leads, term 2                                        ┣━━━━━━━━━━━━━━━━━━━━▸
         partition {1,2}|{3}                       ┣━━━━━━━━━━┫
         crash m2                                         ◆
@@ -82,7 +82,7 @@ describe('drawText', () => {
   });
 
   it('can be drawn in ASCII only, at any width', () => {
-    const text = drawText({ ...SEEN_THEN_GONE, ascii: true, widthColumns: 60 });
+    const text = drawText({ ...VANISHING_WRITE, ascii: true, widthColumns: 60 });
     expect(text).toMatchInlineSnapshot(`
       "  m3 leads, term 2                          <###############
         partition {1,2}|{3}             <#######>
@@ -116,7 +116,7 @@ describe('drawText', () => {
   });
 
   it('fits 30 operations into 80 columns without omitting any', () => {
-    const lines = drawText({ operations: sequence(30, () => ({})) })
+    const lines = drawText({ operations: sequentialOperations(30, () => ({})) })
       .trimEnd()
       .split('\n');
     expect(lines).toHaveLength(31);
@@ -127,7 +127,10 @@ describe('drawText', () => {
     const anything = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (pairs) => {
-        const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
+        const operations = sequentialOperations(pairs.length, (i) => ({
+          key: pairs[i]?.[0] ?? '',
+          value: pairs[i]?.[1],
+        }));
         const text = drawText({ operations, widthColumns: 60 });
         expect(Math.max(...text.split('\n').map(displayWidth))).toBeLessThanOrEqual(60);
         expect(text.split('\n')).toHaveLength(2 + operations.length);
@@ -159,17 +162,17 @@ describe('drawText', () => {
   });
 
   it('gives the same bytes for the same drawing', () => {
-    expect(drawText(structuredClone(SEEN_THEN_GONE))).toBe(drawText(SEEN_THEN_GONE));
+    expect(drawText(structuredClone(VANISHING_WRITE))).toBe(drawText(VANISHING_WRITE));
   });
 });
 
 describe('drawText with a long history', () => {
-  const last = operation(0, 'read', 'old', 400, 401);
+  const staleRead = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
   it('keeps the violation, its predecessors and the write it saw, and counts omitted operations', () => {
-    const operations = [...sequence(200, (i) => ({ value: i === 17 ? 'old' : i })), last];
-    const text = drawText({ operations, violation: { operation: last, sentence }, maxOperations: 5 });
+    const operations = [...sequentialOperations(200, (i) => ({ value: i === 17 ? 'old' : i })), staleRead];
+    const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 5 });
     expect(text).toMatchInlineSnapshot(`
       "                   time ───────────────────────────────────────────────────────▸
         ⋮ 17 operations left out
@@ -185,15 +188,15 @@ describe('drawText with a long history', () => {
   });
 
   it('omits operations on other keys first', () => {
-    const operations = [...sequence(200, (i) => ({ key: i % 50 === 0 ? 'x' : 'y' })), last];
-    const text = drawText({ operations, violation: { operation: last, sentence }, maxOperations: 10 });
+    const operations = [...sequentialOperations(200, (i) => ({ key: i % 50 === 0 ? 'x' : 'y' })), staleRead];
+    const text = drawText({ operations, violation: { operation: staleRead, sentence }, maxOperations: 10 });
     expect(text).not.toContain(' y ');
     expect(text).toContain('196 operations on other keys left out.');
     expect(text).not.toContain('⋮');
   });
 
   it('shows the first and last operations if there is no violation', () => {
-    const text = drawText({ operations: sequence(200, () => ({})), maxOperations: 6 });
+    const text = drawText({ operations: sequentialOperations(200, () => ({})), maxOperations: 6 });
     expect(text.match(/write x \d+|⋮ .*/g)).toEqual([
       ...[
         'write x 0',
@@ -208,12 +211,12 @@ describe('drawText with a long history', () => {
   });
 
   it('omits faults that ended before the drawn window, and counts them', () => {
-    const operations = [...sequence(200, () => ({})), last];
+    const operations = [...sequentialOperations(200, () => ({})), staleRead];
     const timesUs = Array.from({ length: 402 }, (_, i) => i * 1_000);
     const span = (label: string, fromUs: number, toUs: number | null) =>
       ({ label, fromUs, toUs, members: [1], kind: 'paused' }) as const;
     const faults = [span('pause early', 10_000, 20_000), span('pause late', 50_000, null)];
-    const drawing = { operations, timesUs, faults, violation: { operation: last, sentence }, maxOperations: 8 };
+    const drawing = { operations, timesUs, faults, violation: { operation: staleRead, sentence }, maxOperations: 8 };
     expect(drawText(drawing)).toContain('pause late');
     expect(drawText(drawing)).not.toContain('pause early');
     expect(drawText(drawing)).toContain('1 fault outside this picture left out.');

@@ -30,9 +30,9 @@ interface Strokes {
   readonly info: Stroke;
   readonly violation: Stroke;
   readonly fault: Stroke;
-  readonly open: Stroke;
+  readonly openSpan: Stroke;
   readonly axis: Stroke;
-  readonly arrow: string;
+  readonly violationMarker: string;
 }
 
 /** The characters for the start, middle and end of a bar, and for a bar that is one column wide. */
@@ -44,9 +44,9 @@ const UNICODE: Strokes = {
   info: ['├', '╌', '▸', '▸'],
   violation: ['╞', '═', '╡', '╪'],
   fault: ['┣', '━', '┫', '◆'],
-  open: ['┣', '━', '▸', '▸'],
+  openSpan: ['┣', '━', '▸', '▸'],
   axis: ['─', '─', '▸', '▸'],
-  arrow: '→',
+  violationMarker: '→',
 };
 
 const ASCII: Strokes = {
@@ -55,13 +55,13 @@ const ASCII: Strokes = {
   info: ['|', '.', '>', '>'],
   violation: ['[', '=', ']', '#'],
   fault: ['<', '#', '>', '*'],
-  open: ['<', '#', '#', '#'],
+  openSpan: ['<', '#', '#', '#'],
   axis: ['-', '-', '>', '>'],
-  arrow: '>',
+  violationMarker: '>',
 };
 
 const DEFAULT_MAX_OPERATIONS = 40;
-const MAX_LISTED_ORDER = 8;
+const MAX_ORDER_ITEMS = 8;
 
 /**
  * Draws a history for a terminal: one line per operation in invocation order, with a bar from invocation to return.
@@ -72,19 +72,19 @@ export function drawText(drawing: TextDrawing): string {
   const widthColumns = drawing.widthColumns ?? 80;
   checkArgument(WIDTH, widthColumns, 'widthColumns', 'drawText({ operations, widthColumns: 80 })');
   const excerpt = selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS);
-  const picture = new TextPicture(drawing, excerpt, widthColumns);
+  const renderer = new TextRenderer(drawing, excerpt, widthColumns);
   const lines = [
-    ...picture.renderSpans(),
-    ...picture.renderTimeAxis(),
-    ...picture.renderOperations(),
-    ...picture.renderRemarks(),
+    ...renderer.renderSpans(),
+    ...renderer.renderTimeAxis(),
+    ...renderer.renderOperations(),
+    ...renderer.renderRemarks(),
   ];
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
   // Strings that were truncated after the conversion to ASCII end with "…".
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
 }
 
-class TextPicture {
+class TextRenderer {
   readonly #drawing: TextDrawing;
   readonly #excerpt: Excerpt;
   readonly #widthColumns: number;
@@ -102,16 +102,16 @@ class TextPicture {
     this.#strokes = drawing.ascii === true ? ASCII : UNICODE;
     let processColumns = 0;
     let labelColumns = 10;
-    let isOpen = [...excerpt.faults, ...excerpt.leaders].some(({ toUs }) => toUs === null);
+    let hasOpenBar = [...excerpt.faults, ...excerpt.leaders].some(({ toUs }) => toUs === null);
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
-      isOpen ||= row.operation.outcome === 'info';
+      hasOpenBar ||= row.operation.outcome === 'info';
       processColumns = Math.max(processColumns, displayWidth(this.#formatClient(row.operation)));
       labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(formatFullLabel(row.operation))));
     }
     for (const span of excerpt.faults)
       labelColumns = Math.max(labelColumns, displayWidth(this.#sanitize(span.label)) - processColumns - 1);
-    this.#lastRank = excerpt.axis.length - (isOpen ? 0 : 1);
+    this.#lastRank = excerpt.axis.length - (hasOpenBar ? 0 : 1);
     this.#processColumns = processColumns;
     this.#labelColumns = Math.min(labelColumns, Math.floor(widthColumns * 0.4) - processColumns);
     this.#barColumns = widthColumns - 2 - processColumns - 1 - this.#labelColumns - 2;
@@ -143,9 +143,9 @@ class TextPicture {
       }
       const { operation, isViolation } = row;
       const process = pad(this.#formatClient(operation), this.#processColumns);
-      const mark = isViolation ? this.#strokes.arrow : ' ';
+      const mark = isViolation ? this.#strokes.violationMarker : ' ';
       lines.push(`${mark} ${process} ${this.#formatLabel(operation)}  ${this.#renderBar(operation, isViolation)}`);
-      if (isViolation) lines.push(...this.#paragraph(this.#drawing.violation?.sentence ?? '', ' '.repeat(4)));
+      if (isViolation) lines.push(...this.#wrapParagraph(this.#drawing.violation?.sentence ?? '', ' '.repeat(4)));
     }
     return lines;
   }
@@ -159,11 +159,11 @@ class TextPicture {
     if (omittedFaultCount > 0) remarks.push(`${plural(omittedFaultCount, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
-      const last = order.slice(-MAX_LISTED_ORDER).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
+      const last = order.slice(-MAX_ORDER_ITEMS).map((each) => `${formatFullLabel(each)} (${formatClient(each)})`);
       const before = order.length > last.length ? `${order.length - last.length} earlier, ` : '';
       remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${before}${last.join(', ')}.`);
     }
-    const paragraphs = [...remarks, ...(this.#drawing.notes ?? [])].flatMap((text) => this.#paragraph(text, '  '));
+    const paragraphs = [...remarks, ...(this.#drawing.notes ?? [])].flatMap((text) => this.#wrapParagraph(text, '  '));
     return paragraphs.length === 0 ? [] : ['', ...paragraphs];
   }
 
@@ -179,30 +179,30 @@ class TextPicture {
 
   #renderBar(operation: DrawnOperation, isViolation: boolean): string {
     const { axis } = this.#excerpt;
-    const from = this.#column(axis.rankOfEvent(operation.invokedAt));
+    const from = this.#rankToColumn(axis.rankOfEvent(operation.invokedAt));
     const to =
-      operation.outcome === 'info' ? this.#barColumns - 1 : this.#column(axis.rankOfEvent(operation.completedAt));
+      operation.outcome === 'info' ? this.#barColumns - 1 : this.#rankToColumn(axis.rankOfEvent(operation.completedAt));
     return drawBar(from, to, isViolation ? this.#strokes.violation : this.#strokes[operation.outcome]);
   }
 
   #renderSpan(label: string, span: FaultSpan | LeaderSpan): string {
     const { axis } = this.#excerpt;
     const columns = this.#processColumns + 1 + this.#labelColumns;
-    const from = this.#column(axis.rankOfBoundary(span.fromUs));
-    const to = span.toUs === null ? this.#barColumns - 1 : this.#column(axis.rankOfBoundary(span.toUs));
+    const from = this.#rankToColumn(axis.rankOfBoundary(span.fromUs));
+    const to = span.toUs === null ? this.#barColumns - 1 : this.#rankToColumn(axis.rankOfBoundary(span.toUs));
     const isInstantaneous = span.toUs === span.fromUs;
-    const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
+    const stroke = span.toUs === null ? this.#strokes.openSpan : this.#strokes.fault;
     const name = pad(truncate(this.#sanitize(label), columns), columns);
     // A span shorter than a column must not look instantaneous.
     return `  ${name}  ${drawBar(from, isInstantaneous ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
   }
 
-  #column(rank: number): number {
+  #rankToColumn(rank: number): number {
     if (rank < 0 || this.#lastRank <= 0) return 0;
     return Math.round(Math.min(rank / this.#lastRank, 1) * (this.#barColumns - 1));
   }
 
-  #paragraph(text: string, indent: string): string[] {
+  #wrapParagraph(text: string, indent: string): string[] {
     return wrap(this.#sanitize(text), this.#widthColumns - indent.length).map((line) => indent + line);
   }
 

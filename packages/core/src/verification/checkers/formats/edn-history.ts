@@ -25,7 +25,7 @@ export function parseEdnHistory(text: string): RecordedHistory {
       else if (closingBracket === null && reader.tryConsume('(')) closingBracket = ')';
       else addEvent(reader, collector);
     }
-    if (closingBracket !== null) reader.next();
+    if (closingBracket !== null) reader.readForm();
   } catch (error) {
     if (error instanceof EdnError)
       throw malformedHistoryError(`line ${error.line}`, `${error.message}: write a vector of maps`);
@@ -53,7 +53,7 @@ function unquoteValue(event: HistoryEvent): HistoryEvent {
 function addEvent(reader: EdnReader, collector: EventCollector): void {
   const { line } = reader;
   const location = `line ${line}`;
-  const form = reader.next();
+  const form = reader.readForm();
   if (typeof form !== 'object' || form === null || Array.isArray(form))
     throw malformedHistoryError(location, `is not a map: ${ADVICE}`);
   const fields = form as Readonly<Record<string, unknown>>;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { canonicalJson } from '../history.ts';
 import { EdnReader } from './edn.ts';
 
-const read = (text: string): unknown => new EdnReader(text).next();
+const read = (text: string): unknown => new EdnReader(text).readForm();
 
 describe('two values are equal exactly when EDN says so (F2)', () => {
   test.each([

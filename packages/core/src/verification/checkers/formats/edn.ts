@@ -69,10 +69,10 @@ export class EdnReader {
   /** Skips the tag of a record, such as `#jepsen.history.Op` before a map. */
   skipTag(): void {
     this.#skipIgnored(0);
-    if (/^#[^\s"#{(]/.test(this.#text.slice(this.#position, this.#position + 2))) this.#match(TOKEN);
+    if (/^#[^\s"#{(]/.test(this.#text.slice(this.#position, this.#position + 2))) this.#consume(TOKEN);
   }
 
-  next(depth = 0): unknown {
+  readForm(depth = 0): unknown {
     if (depth > MAX_DEPTH) throw this.#createError(`is nested more than ${MAX_DEPTH} deep`);
     this.#skipIgnored(depth);
     const character = this.#text[this.#position];
@@ -90,7 +90,7 @@ export class EdnReader {
         const start = this.#position;
         // The character itself may be one that would end a symbol.
         this.#position += 2;
-        this.#match(TOKEN);
+        this.#consume(TOKEN);
         return encodeCharacter(this.#text.slice(start + 1, this.#position));
       }
       case '#':
@@ -100,21 +100,21 @@ export class EdnReader {
       case '}':
         throw this.#createError(`has a "${character}" with no matching opening bracket`);
       default:
-        return encodeAtom(this.#match(TOKEN));
+        return encodeAtom(this.#consume(TOKEN));
     }
   }
 
   /** Skips space, commas, comments and discarded forms. */
   #skipIgnored(depth: number): void {
     for (;;) {
-      this.#match(SPACE);
+      this.#consume(SPACE);
       const character = this.#text[this.#position];
       if (character === ';') {
         const end = this.#text.indexOf('\n', this.#position);
         this.#position = end < 0 ? this.#text.length : end;
       } else if (character === '#' && this.#text[this.#position + 1] === '_') {
         this.#position += 2;
-        this.next(depth + 1);
+        this.readForm(depth + 1);
       } else {
         return;
       }
@@ -130,7 +130,7 @@ export class EdnReader {
         this.#position++;
         return items;
       }
-      items.push(this.next(depth + 1));
+      items.push(this.readForm(depth + 1));
     }
   }
 
@@ -154,9 +154,9 @@ export class EdnReader {
       case '{':
         return encodeSet(this.#readItems('}', depth));
       case '#':
-        return encodeAtom(`#${this.#match(TOKEN)}`);
+        return encodeAtom(`#${this.#consume(TOKEN)}`);
       case ':': {
-        const namespace = this.#match(TOKEN).slice(1);
+        const namespace = this.#consume(TOKEN).slice(1);
         if (this.#text[this.#position] !== '{') throw this.#createError('has a namespace without a map after it');
         return this.#readMap(depth, namespace);
       }
@@ -164,15 +164,15 @@ export class EdnReader {
         // A regular expression, as Clojure prints it.
         return { '#regex': this.#readString() };
       default: {
-        const tag = this.#match(TOKEN);
+        const tag = this.#consume(TOKEN);
         if (tag === '') throw this.#createError('has a "#" with nothing to read after it');
-        return encodeTagged(tag, this.next(depth + 1));
+        return encodeTagged(tag, this.readForm(depth + 1));
       }
     }
   }
 
   #readString(): string {
-    const string = this.#match(STRING);
+    const string = this.#consume(STRING);
     if (string === '') throw this.#createError('has a string that is not closed');
     const inner = string.slice(1, -1);
     if (!inner.includes('\\')) return inner;
@@ -186,7 +186,7 @@ export class EdnReader {
   }
 
   /** Consumes and returns the text that the pattern matches at the current position. */
-  #match(pattern: RegExp): string {
+  #consume(pattern: RegExp): string {
     pattern.lastIndex = this.#position;
     const start = this.#position;
     if (pattern.test(this.#text)) this.#position = pattern.lastIndex;

@@ -44,11 +44,11 @@ export class EventCollector {
   readonly events: HistoryEvent[] = [];
   readonly #lines: number[] = [];
   readonly #skippedLines = new Map<string, { count: number; firstLine: number }>();
-  readonly #keys = new Map<string, unknown>();
+  readonly #keyIdentities = new Map<string, unknown>();
   /** The provisional process number of each named client: -1, -2 and so on. */
   readonly #provisionalNumbers = new Map<string, number>();
   /** The first line in which the nemesis invokes each function. */
-  readonly #nemesisCalls = new Map<unknown, number>();
+  readonly #nemesisLineByFunction = new Map<unknown, number>();
   #uncertaintyReason: string | null = null;
   #lastIndex = -1;
 
@@ -72,8 +72,8 @@ export class EventCollector {
     const isNumber = typeof unquoted === 'number' || JSON.isRawJSON(unquoted);
     const name = isNumber ? canonicalJson(unquoted) : unquoted;
     if (typeof name !== 'string' || name.trim() === '') {
-      const found = client === undefined || client === null ? '' : `, only ${canonicalJson(client)}`;
-      throw malformedHistoryError(`line ${line}`, `has no process${found}: give each client a number or a name`);
+      const foundSuffix = client === undefined || client === null ? '' : `, only ${canonicalJson(client)}`;
+      throw malformedHistoryError(`line ${line}`, `has no process${foundSuffix}: give each client a number or a name`);
     }
     if (!this.#provisionalNumbers.has(name)) this.#provisionalNumbers.set(name, -1 - this.#provisionalNumbers.size);
     return this.#provisionalNumbers.get(name) as number;
@@ -81,7 +81,7 @@ export class EventCollector {
 
   skipNemesisEvent(type: unknown, f: unknown, line: number): void {
     this.skipLine('events of the nemesis', line);
-    if (type === 'invoke' && !this.#nemesisCalls.has(f)) this.#nemesisCalls.set(f, line);
+    if (type === 'invoke' && !this.#nemesisLineByFunction.has(f)) this.#nemesisLineByFunction.set(f, line);
   }
 
   add(event: HistoryEvent, line: number): void {
@@ -129,8 +129,8 @@ export class EventCollector {
   formatKey(key: unknown): string {
     const identity = toMapKey(key);
     let text = typeof key === 'string' ? key : canonicalJson(key);
-    while (this.#keys.has(text) && this.#keys.get(text) !== identity) text = JSON.stringify(text);
-    this.#keys.set(text, identity);
+    while (this.#keyIdentities.has(text) && this.#keyIdentities.get(text) !== identity) text = JSON.stringify(text);
+    this.#keyIdentities.set(text, identity);
     return text;
   }
 
@@ -141,7 +141,7 @@ export class EventCollector {
   finish(translate?: (event: HistoryEvent) => HistoryEvent): RecordedHistory {
     const lines = this.#lines;
     const where: Where = (position) => `line ${lines[position] ?? '?'}`;
-    for (const [f, line] of this.#nemesisCalls) {
+    for (const [f, line] of this.#nemesisLineByFunction) {
       if (!this.events.some((event) => event.f === f)) continue;
       this.markUncertain(
         `line ${line} is a ${canonicalJson(f)} by "nemesis", whose events are skipped: if that process is a client, rename it`,

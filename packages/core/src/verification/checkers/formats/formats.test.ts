@@ -88,7 +88,7 @@ describe('EDN (F2)', () => {
       [{ '#inst': '2026' }, "'symbol/name", JSON.rawJSON('9007199254740993')],
     ],
   ])('%s is read', (text, value) => {
-    expect(new EdnReader(text).next()).toEqual(value);
+    expect(new EdnReader(text).readForm()).toEqual(value);
   });
 
   test.each([
@@ -135,14 +135,16 @@ describe('malformed files are rejected with a line number (F3)', () => {
 });
 
 test('integers beyond 2^53 stay distinct, and are shown with all their digits (F1)', () => {
-  const lines = (read: string): string => `{"process":0,"type":"invoke","f":"write","value":9007199254740993}
+  const buildHistoryText = (
+    readValue: string,
+  ): string => `{"process":0,"type":"invoke","f":"write","value":9007199254740993}
 {"process":0,"type":"ok","f":"write","value":9007199254740993}
 {"process":1,"type":"invoke","f":"read","time":1700000000000000001}
-{"process":1,"type":"ok","f":"read","value":${read}}`;
-  expect(checkLinearizable(readHistory(lines('9007199254740993')).events).result).toBe('valid');
-  const { result, violation } = checkLinearizable(readHistory(lines('9007199254740992')).events);
+{"process":1,"type":"ok","f":"read","value":${readValue}}`;
+  expect(checkLinearizable(readHistory(buildHistoryText('9007199254740993')).events).result).toBe('valid');
+  const { result, violation } = checkLinearizable(readHistory(buildHistoryText('9007199254740992')).events);
   expect([result, violation?.sentence]).toEqual(['invalid', expect.stringContaining('read 9007199254740992')]);
-  expect(JSON.stringify(readHistory(lines('0')).events[0])).toContain('"value":9007199254740993');
+  expect(JSON.stringify(readHistory(buildHistoryText('0')).events[0])).toContain('"value":9007199254740993');
 });
 
 describe("Jepsen's values (F4)", () => {
@@ -198,13 +200,13 @@ describe("Jepsen's values (F4)", () => {
   });
 
   test('parsed transactions can be passed to checkTransactions', () => {
-    const skew = edn(
+    const writeSkew = edn(
       [0, 'invoke', 'txn', '[[:r :x nil] [:append :y 1]]'],
       [1, 'invoke', 'txn', '[[:r :y nil] [:append :x 2]]'],
       [0, 'ok', 'txn', '[[:r :x []] [:append :y 1]]'],
       [1, 'ok', 'txn', '[[:r :y []] [:append :x 2]]'],
     );
-    expect(checkTransactions(pairOperations(readHistory(skew).events)).anomalies).toEqual({ 'G2-item': 1 });
+    expect(checkTransactions(pairOperations(readHistory(writeSkew).events)).anomalies).toEqual({ 'G2-item': 1 });
   });
 
   test.each([
@@ -250,15 +252,17 @@ describe("Jepsen's values (F4)", () => {
 
 describe('skipped lines are counted, and make the verdict uncertain if they may be events (F5)', () => {
   test('nemesis events, header lines and footer lines are skipped', () => {
-    const { leftOut, doubt, events } = readHistory(
-      `Run 7\n{"process":"nemesis","type":"info","f":"start"}\n${JSONL}\nend\n`,
-    );
-    expect(leftOut).toEqual([
+    const {
+      leftOut: skippedLines,
+      doubt: uncertaintyReason,
+      events,
+    } = readHistory(`Run 7\n{"process":"nemesis","type":"info","f":"start"}\n${JSONL}\nend\n`);
+    expect(skippedLines).toEqual([
       { what: 'lines above the first event', count: 1, firstLine: 1 },
       { what: 'lines below the last event', count: 1, firstLine: 11 },
       { what: 'events of the nemesis', count: 1, firstLine: 2 },
     ]);
-    expect([doubt, events.length]).toEqual([null, 6]);
+    expect([uncertaintyReason, events.length]).toEqual([null, 6]);
   });
 
   test('two runs in one file are recognized by the restarting index', () => {

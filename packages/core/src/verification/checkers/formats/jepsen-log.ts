@@ -13,12 +13,12 @@ const OPERATION = /(?:^|\s)("[^"]+"|[^\s"]+)\s+:(invoke|ok|fail|info)\s+:([^\s]+
 const DAMAGED_OPERATION =
   /(?:^|\s):(?:invoke|ok|fail|info)\s+:\w|(?:^|\s)\d+\s+:(?:invoke|ok|fail|info)\s|^\s*"?\d+(?:\.\d+)?"?(?:\t|\s{2,})\S/;
 /** Spreadsheets may write 1 as 1.0 or 1E+00. */
-const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
+const PROCESS_NUMBER = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
 /**
  * Matches a client's name as a string, keyword or symbol. Does not match the EDN map key `:type` or a logger name such
  * as `jepsen.util`.
  */
-const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
+const CLIENT_NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
 /** Matches a cell that is not a plain client name: a timestamp, a log level, or a damaged number. */
 const LOG_PREFIX = /^[\d[+.,-]|\d:\d|\b(?:INFO|DEBUG|WARN)\b|^$/;
@@ -62,8 +62,8 @@ export function parseJepsenLog(text: string): RecordedHistory {
  * spaces.
  */
 function parseClient(word: string, line: string): number | string | undefined {
-  if (PROCESS.test(word)) return Number(word);
-  const [, quotedName, unquotedName] = NAME.exec(word) ?? [];
+  if (PROCESS_NUMBER.test(word)) return Number(word);
+  const [, quotedName, unquotedName] = CLIENT_NAME.exec(word) ?? [];
   const cell = FIRST_CELL.exec(line)?.[1]?.trim();
   return quotedName ?? (cell === undefined || LOG_PREFIX.test(cell) ? unquotedName : cell.replace(/^:/, ''));
 }
@@ -89,7 +89,7 @@ function parseValue(rest: string, type: string, line: number): unknown {
   if (rest === '') return undefined;
   try {
     const reader = new EdnReader(rest);
-    const value = reader.next();
+    const value = reader.readForm();
     if (reader.isAtColumnEnd) return value;
     throw new EdnError(line, 'is followed by other characters');
   } catch (error) {

@@ -25,7 +25,7 @@ export function parseHistory(jsonl: string): HistoryEvent[] {
  */
 export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
-  let fromMaelstrom = false;
+  let isFromMaelstrom = false;
   for (const { value, line } of parseJsonValues(stripHeaderAndFooter(text, /^[ \t]*[[{]/m, collector))) {
     if (!isObject(value)) {
       checkEvent(value, 0, () => `line ${line}`);
@@ -36,14 +36,14 @@ export function parseJsonLines(text: string): RecordedHistory {
       continue;
     }
     const isCompletion = isMaelstromCompletion(value);
-    fromMaelstrom ||= isCompletion;
+    isFromMaelstrom ||= isCompletion;
     const event = normalizeEvent(isCompletion ? convertMaelstromCompletion(value, line) : value, collector, line);
     collector.add(
       checkEvent(event, 0, () => `line ${line}`),
       line,
     );
   }
-  return collector.finish(fromMaelstrom ? convertMaelstromInvocation : undefined);
+  return collector.finish(isFromMaelstrom ? convertMaelstromInvocation : undefined);
 }
 
 function normalizeEvent(

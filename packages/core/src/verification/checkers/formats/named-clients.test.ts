@@ -24,8 +24,8 @@ function jsonLines(...rows: readonly Row[]): string {
 
 const edn = (client: string): string =>
   `{:process ${client} :type :invoke :f :write :value 1}\n{:process ${client} :type :ok :f :write :value 1}`;
-const log = (start: string, separator = ' '): string =>
-  ['invoke', 'ok'].map((type) => [start, `:${type}`, ':write', '1'].join(separator)).join('\n');
+const jepsenLog = (prefix: string, separator = ' '): string =>
+  ['invoke', 'ok'].map((type) => [prefix, `:${type}`, ':write', '1'].join(separator)).join('\n');
 const UUID = 'f81d4fae-7dec-11d0-a765-00a0c91e6bf6';
 
 test.each([
@@ -37,15 +37,15 @@ test.each([
   ['ann', edn('ann')],
   ['Ann Lee', edn('"Ann Lee"')],
   [UUID, edn(`#uuid "${UUID}"`)],
-  ['ann', log('INFO  jepsen.util - :ann')],
-  ['n1:7000/ann', log('n1:7000/ann')],
-  ['Ann Lee', log('"Ann Lee"')],
-  ['Ann Lee', log('Ann Lee', '\t')],
-  ['Ann Lee', log('INFO  jepsen.util - Ann Lee', '\t')],
-  ['ann', log('12:00:01 INFO ann', '\t')],
+  ['ann', jepsenLog('INFO  jepsen.util - :ann')],
+  ['n1:7000/ann', jepsenLog('n1:7000/ann')],
+  ['Ann Lee', jepsenLog('"Ann Lee"')],
+  ['Ann Lee', jepsenLog('Ann Lee', '\t')],
+  ['Ann Lee', jepsenLog('INFO  jepsen.util - Ann Lee', '\t')],
+  ['ann', jepsenLog('12:00:01 INFO ann', '\t')],
 ])('reads the client %j and writes it back (%#)', (client, text) => {
-  const { events, doubt } = readHistory(text);
-  expect([events.map(clientOf), doubt]).toEqual([[client, client], null]);
+  const { events, doubt: uncertaintyReason } = readHistory(text);
+  expect([events.map(clientOf), uncertaintyReason]).toEqual([[client, client], null]);
   expect(readHistory(formatHistory(events)).events.map(clientOf)).toEqual([client, client]);
 });
 
@@ -73,7 +73,7 @@ test('the messages of all checkers use client names', () => {
   ];
   const { events } = readHistory(jsonLines(...rows));
   const operations = pairOperations(events);
-  const stream = new LinearizabilityChecker('register');
+  const streamingChecker = new LinearizabilityChecker('register');
   const staleReadHistory = jsonLines(['bob', 'txn', [['append', 'x', 1]]], ['bob', 'txn', [['r', 'x', []]]]);
   const verdicts = [
     ...[checkCausal, checkSessions, checkSequential, checkConvergence].map((check) => check(operations)),
@@ -81,7 +81,7 @@ test('the messages of all checkers use client names', () => {
   ];
   const violations = [
     checkLinearizable(events).violation,
-    events.map((event) => stream.add(event)).at(-1),
+    events.map((event) => streamingChecker.add(event)).at(-1),
     ...verdicts.map((verdict) => verdict.violations[0]),
   ];
   for (const violation of violations) {

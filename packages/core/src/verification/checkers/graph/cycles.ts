@@ -3,9 +3,9 @@ import type { Digraph, Edge } from './digraph.ts';
 
 export interface CycleShape {
   /** At least one edge of the cycle has a label in this mask. The search starts from that edge. */
-  readonly start: number;
+  readonly requiredLabels: number;
   /** All other edges have a label in this mask. */
-  readonly rest: number;
+  readonly otherLabels: number;
   /** No two edges with a label in this mask may be adjacent on the cycle. */
   readonly nonAdjacentLabels?: number;
 }
@@ -21,12 +21,12 @@ export class CycleSearch {
   readonly #parentStates: Int32Array;
   readonly #parentEdges: Int32Array;
   #searchId = 0;
-  #budget: number;
+  #remainingVisits: number;
 
   /** `maxVisits` limits how many nodes all searches together may visit. */
   constructor(graph: Digraph, maxVisits: number) {
     this.#graph = graph;
-    this.#budget = maxVisits;
+    this.#remainingVisits = maxVisits;
     // A search state is a node plus a flag for whether the last edge had a label in `nonAdjacentLabels`.
     this.#visitedInSearch = new Int32Array(2 * graph.nodeCount);
     this.#parentStates = new Int32Array(2 * graph.nodeCount);
@@ -35,15 +35,15 @@ export class CycleSearch {
 
   /** Whether the visit budget sufficed. If false, the search may have missed a cycle or a shorter one. */
   get isExhaustive(): boolean {
-    return this.#budget > 0;
+    return this.#remainingVisits > 0;
   }
 
   /**
    * Returns the topological levels (see `computeLevels`) that prune the search for a shape, or null. They help only if
    * `otherLabels` and `requiredLabels` are disjoint, because the graph of the other edges is then mostly acyclic.
    */
-  levels(shape: CycleShape): Int32Array | null {
-    return (shape.rest & shape.start) === 0 ? computeLevels(this.#graph, shape.rest) : null;
+  pruningLevels(shape: CycleShape): Int32Array | null {
+    return (shape.otherLabels & shape.requiredLabels) === 0 ? computeLevels(this.#graph, shape.otherLabels) : null;
   }
 
   /**
@@ -58,12 +58,14 @@ export class CycleSearch {
   ): Edge[] | null {
     const graph = this.#graph;
     let best: Edge[] | null = null;
-    const isCycleGuaranteed = (shape.start & ~shape.rest) === 0 && shape.nonAdjacentLabels === undefined;
+    const isCycleGuaranteed =
+      (shape.requiredLabels & ~shape.otherLabels) === 0 && shape.nonAdjacentLabels === undefined;
     for (const node of members) {
       for (let edge = graph.firstEdge(node); edge < graph.firstEdge(node + 1); edge++) {
-        if ((graph.label(edge) & shape.start) === 0 || componentOf[graph.target(edge)] !== componentOf[node]) continue;
+        if ((graph.label(edge) & shape.requiredLabels) === 0 || componentOf[graph.target(edge)] !== componentOf[node])
+          continue;
         if (best?.length === 2) return best;
-        if (this.#budget <= 0 && (best !== null || !isCycleGuaranteed)) return best;
+        if (this.#remainingVisits <= 0 && (best !== null || !isCycleGuaranteed)) return best;
         const limit: number = best === null ? graph.nodeCount + 1 : best.length - 1;
         best = this.#searchFrom(node, edge, componentOf, shape, levels, limit) ?? best;
       }
@@ -76,7 +78,7 @@ export class CycleSearch {
     origin: number,
     edge: number,
     componentOf: Int32Array,
-    { rest, nonAdjacentLabels = 0 }: CycleShape,
+    { otherLabels, nonAdjacentLabels = 0 }: CycleShape,
     levels: Int32Array | null,
     limit: number,
   ): Edge[] | null {
@@ -86,16 +88,16 @@ export class CycleSearch {
       const level = levels?.[node] ?? -1;
       return originLevel >= 0 && (level < 0 || level >= originLevel);
     };
-    const search = ++this.#searchId;
+    const searchId = ++this.#searchId;
     const enter = (node: number, flag: number, from: number, viaEdge: number): number => {
       const state = 2 * node + flag;
       if (
-        this.#visitedInSearch[state] === search ||
+        this.#visitedInSearch[state] === searchId ||
         componentOf[node] !== componentOf[origin] ||
         cannotReachOrigin(node)
       )
         return -1;
-      this.#visitedInSearch[state] = search;
+      this.#visitedInSearch[state] = searchId;
       this.#parentStates[state] = from;
       this.#parentEdges[state] = viaEdge;
       return state;
@@ -106,12 +108,12 @@ export class CycleSearch {
     const expand = (state: number, successors: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
       const isJunction = graph.isJunction(node);
-      this.#budget--;
+      this.#remainingVisits--;
       for (let outgoingEdge = graph.firstEdge(node); outgoingEdge < graph.firstEdge(node + 1); outgoingEdge++) {
         const label = graph.label(outgoingEdge);
         const nonAdjacentFlag = (label & nonAdjacentLabels) === 0 ? 0 : 1;
         // Edges that leave the junction at the start of the cycle still belong to its first edge.
-        if ((label & rest) === 0 && !(isJunction && state === first && label === graph.label(edge))) continue;
+        if ((label & otherLabels) === 0 && !(isJunction && state === first && label === graph.label(edge))) continue;
         if (nonAdjacentFlag === 1 && flag === 1 && !isJunction) continue;
         const target = graph.target(outgoingEdge);
         if (target === origin && (nonAdjacentFlag === 0 || startFlag === 0)) return outgoingEdge;

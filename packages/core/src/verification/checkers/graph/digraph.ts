@@ -25,23 +25,23 @@ export class Digraph {
 
   constructor(builder: DigraphBuilder) {
     const { sources, targets, labels, first, second } = builder.columns();
-    const edges = sources.length;
+    const edgeCount = sources.length;
     this.nodeCount = builder.nodeCount;
     this.plainNodeCount = builder.plainNodeCount;
     this.#offsets = new Int32Array(this.nodeCount + 1);
-    for (let edge = 0; edge < edges; edge++) {
+    for (let edge = 0; edge < edgeCount; edge++) {
       const row = (sources[edge] ?? 0) + 1;
       this.#offsets[row] = (this.#offsets[row] ?? 0) + 1;
     }
     for (let node = 0; node < this.nodeCount; node++) {
       this.#offsets[node + 1] = (this.#offsets[node + 1] ?? 0) + (this.#offsets[node] ?? 0);
     }
-    this.#targets = new Int32Array(edges);
-    this.#labels = new Uint8Array(edges);
-    this.#firstEvidence = new Int32Array(edges);
-    this.#secondEvidence = new Int32Array(edges);
+    this.#targets = new Int32Array(edgeCount);
+    this.#labels = new Uint8Array(edgeCount);
+    this.#firstEvidence = new Int32Array(edgeCount);
+    this.#secondEvidence = new Int32Array(edgeCount);
     const nextFreeSlots = this.#offsets.slice(0, this.nodeCount);
-    for (let edge = 0; edge < edges; edge++) {
+    for (let edge = 0; edge < edgeCount; edge++) {
       const source = sources[edge] ?? 0;
       const slot = nextFreeSlots[source] ?? 0;
       nextFreeSlots[source] = slot + 1;
@@ -87,9 +87,9 @@ export class DigraphBuilder {
   readonly #firstEvidence: number[] = [];
   readonly #secondEvidence: number[] = [];
 
-  constructor(plainNodes: number) {
-    this.plainNodeCount = plainNodes;
-    this.#nodeCount = plainNodes;
+  constructor(plainNodeCount: number) {
+    this.plainNodeCount = plainNodeCount;
+    this.#nodeCount = plainNodeCount;
   }
 
   get nodeCount(): number {
@@ -101,14 +101,14 @@ export class DigraphBuilder {
   }
 
   /** Adds an edge. Self-loops are ignored. */
-  addEdge(from: number, to: number, label: number, first = -1, second = -1): void {
+  addEdge(from: number, to: number, label: number, firstEvidence = -1, secondEvidence = -1): void {
     assert(label > 0 && (label & (label - 1)) === 0, 'a label is one bit');
     if (from === to) return;
     this.#sources.push(from);
     this.#targets.push(to);
     this.#labels.push(label);
-    this.#firstEvidence.push(first);
-    this.#secondEvidence.push(second);
+    this.#firstEvidence.push(firstEvidence);
+    this.#secondEvidence.push(secondEvidence);
   }
 
   columns(): Record<'sources' | 'targets' | 'labels' | 'first' | 'second', readonly number[]> {

@@ -13,11 +13,11 @@ const JUNCTIONS = 2;
 
 /** A junction's incoming and outgoing edges share one label, as in all real uses of junctions. */
 function buildGraph(
-  arrows: readonly EdgeTuple[],
+  edges: readonly EdgeTuple[],
   junctions: readonly (readonly [number[], number[], number])[],
 ): Digraph {
   const builder = new DigraphBuilder(PLAIN_NODES);
-  for (const [from, to, label] of arrows) builder.addEdge(from, to, label);
+  for (const [from, to, label] of edges) builder.addEdge(from, to, label);
   for (const [before, after, label] of junctions) {
     const junction = builder.addJunction();
     for (const from of before) builder.addEdge(from, junction, label);
@@ -50,19 +50,19 @@ const graphs = fc
  * is `guarded` if its last edge has a label in `nonAdjacentLabels`.
  */
 function bruteForceShortest(
-  arrows: readonly EdgeTuple[],
-  { start, rest, nonAdjacentLabels = 0 }: CycleShape,
+  edges: readonly EdgeTuple[],
+  { requiredLabels, otherLabels, nonAdjacentLabels = 0 }: CycleShape,
 ): number | null {
   for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
-    for (const first of arrows) {
-      if ((first[2] & start) === 0) continue;
+    for (const first of edges) {
+      if ((first[2] & requiredLabels) === 0) continue;
       let ends: { at: number; guarded: boolean }[] = [{ at: first[1], guarded: (first[2] & nonAdjacentLabels) !== 0 }];
       for (let step = 1; step < length; step++) {
         const next = ends.flatMap(({ at, guarded }) =>
-          arrows
+          edges
             .filter(
               ([from, , edgeLabel]) =>
-                from === at && (edgeLabel & rest) !== 0 && !(guarded && (edgeLabel & nonAdjacentLabels) !== 0),
+                from === at && (edgeLabel & otherLabels) !== 0 && !(guarded && (edgeLabel & nonAdjacentLabels) !== 0),
             )
             .map(([, to, edgeLabel]) => ({ at: to, guarded: (edgeLabel & nonAdjacentLabels) !== 0 })),
         );
@@ -76,19 +76,24 @@ function bruteForceShortest(
 }
 
 function searchShortest(graph: Digraph, shape: CycleShape): Edge[] | null {
-  const { componentOf, cyclicComponents } = findComponents(graph, shape.start | shape.rest);
+  const { componentOf, cyclicComponents } = findComponents(graph, shape.requiredLabels | shape.otherLabels);
   const search = new CycleSearch(graph, 1_000_000);
-  const all = cyclicComponents.map((members) => search.findShortest(members, componentOf, shape, search.levels(shape)));
+  const all = cyclicComponents.map((members) =>
+    search.findShortest(members, componentOf, shape, search.pruningLevels(shape)),
+  );
   expect(search.isExhaustive).toBe(true);
   return all.filter((cycle) => cycle !== null).sort((a, b) => a.length - b.length)[0] ?? null;
 }
 
 describe('cycles', () => {
   test.each<[string, CycleShape]>([
-    ['of one kind of edge', { start: SOLID, rest: SOLID }],
-    ['with at least one edge of a kind', { start: DASHED, rest: SOLID | DASHED }],
-    ['with exactly one edge of a kind', { start: DOTTED, rest: SOLID | DASHED }],
-    ['with non-adjacent edges of a kind', { start: DOTTED, rest: SOLID | DOTTED, nonAdjacentLabels: DOTTED }],
+    ['of one kind of edge', { requiredLabels: SOLID, otherLabels: SOLID }],
+    ['with at least one edge of a kind', { requiredLabels: DASHED, otherLabels: SOLID | DASHED }],
+    ['with exactly one edge of a kind', { requiredLabels: DOTTED, otherLabels: SOLID | DASHED }],
+    [
+      'with non-adjacent edges of a kind',
+      { requiredLabels: DOTTED, otherLabels: SOLID | DOTTED, nonAdjacentLabels: DOTTED },
+    ],
   ])(
     'the shortest cycle %s matches brute force',
     (_, shape) => {

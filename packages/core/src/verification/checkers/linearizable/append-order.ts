@@ -1,7 +1,7 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Call } from '../models/model.ts';
 import { toMapKey } from '../recorded.ts';
-import { type Columns, FAIL, OK } from './columns.ts';
+import { type ColumnarHistory, FAIL, OK } from './columns.ts';
 
 /** The result assigned to a read that no append order explains. No operation writes this value. */
 const IMPOSSIBLE_VALUE = 'impossible';
@@ -16,7 +16,7 @@ const NO_PREDECESSOR = -1;
  */
 export function translateAppendsToCas(
   history: readonly HistoryEvent[],
-  { invokedAt, completedAt, outcome }: Columns,
+  { invokedAt, completedAt, outcome }: ColumnarHistory,
   events: Int32Array,
   endPosition: number,
 ): ((operation: number) => Call | null) | null {

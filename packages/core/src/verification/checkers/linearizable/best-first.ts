@@ -1,6 +1,6 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { type Configurations, PLACED, SUPERSEDED } from './configurations.ts';
-import type { FrontierSearch, Pending, Round } from './frontier-search.ts';
+import type { FrontierSearch, PendingOp, Round } from './frontier-search.ts';
 
 /**
  * `lost` means that no path was found, but rounds that were evicted from memory may have held one. `full` means that
@@ -25,7 +25,7 @@ const RECORDS_PER_ROUND = 10;
  */
 interface TrackedRound {
   readonly round: Round;
-  enqueuedSeenCount: number;
+  enqueuedVisitedCount: number;
   enqueuedResultCount: number;
 }
 
@@ -37,11 +37,11 @@ interface TrackedRound {
  * The search for one operation's return is a *round*. A long history has more rounds than fit in memory, so the oldest
  * are evicted. A path to the end is still a proof, but a search that finds none may have missed one.
  */
-export class BestFirst {
+export class BestFirstSearch {
   readonly #search: FrontierSearch;
   /** Memory limit for the rounds and tables, in records. */
   readonly #memoryLimit: number;
-  readonly #nextReturn: () => Pending | null;
+  readonly #nextReturn: () => PendingOp | null;
   /** The retained rounds, and the index of the first of them. */
   #rounds: TrackedRound[] = [];
   #firstRoundIndex = 0;
@@ -54,7 +54,7 @@ export class BestFirst {
   #queue: number[][] = [];
 
   /** `nextReturn` yields the next operation to complete, or null after the last. */
-  constructor(search: FrontierSearch, memoryLimit: number, first: Pending, nextReturn: () => Pending | null) {
+  constructor(search: FrontierSearch, memoryLimit: number, first: PendingOp, nextReturn: () => PendingOp | null) {
     this.#search = search;
     this.#memoryLimit = memoryLimit;
     this.#nextReturn = nextReturn;
@@ -97,10 +97,10 @@ export class BestFirst {
     return defined(this.#rounds[roundIndex - this.#firstRoundIndex], 'a round was begun before it is searched');
   }
 
-  #startRound(target: Pending, entries: Configurations): void {
+  #startRound(target: PendingOp, initialConfigurations: Configurations): void {
     this.#rounds.push({
-      round: this.#search.startRound(target, entries),
-      enqueuedSeenCount: 0,
+      round: this.#search.startRound(target, initialConfigurations),
+      enqueuedVisitedCount: 0,
       enqueuedResultCount: 0,
     });
     this.#recordCount += RECORDS_PER_ROUND;
@@ -116,9 +116,9 @@ export class BestFirst {
   #enqueueNew(roundIndex: number): void {
     const tracked = this.#roundAt(roundIndex);
     const { visited, results } = tracked.round;
-    this.#recordCount += visited.count - tracked.enqueuedSeenCount + results.count - tracked.enqueuedResultCount;
-    for (; tracked.enqueuedSeenCount < visited.count; tracked.enqueuedSeenCount++)
-      this.#enqueue(roundIndex, visited, tracked.enqueuedSeenCount, tracked.enqueuedSeenCount);
+    this.#recordCount += visited.count - tracked.enqueuedVisitedCount + results.count - tracked.enqueuedResultCount;
+    for (; tracked.enqueuedVisitedCount < visited.count; tracked.enqueuedVisitedCount++)
+      this.#enqueue(roundIndex, visited, tracked.enqueuedVisitedCount, tracked.enqueuedVisitedCount);
     for (; tracked.enqueuedResultCount < results.count; tracked.enqueuedResultCount++)
       this.#enqueue(roundIndex, results, tracked.enqueuedResultCount, ~tracked.enqueuedResultCount);
   }
@@ -175,10 +175,10 @@ function countRecords({ round }: TrackedRound): number {
 }
 
 /** Returns how many operations are linearized but have not returned. */
-function countPlaced({ data, stride, words }: Configurations, index: number): number {
+function countPlaced({ data, stride, maskWords }: Configurations, index: number): number {
   const first = index * stride + PLACED;
   let placed = 0;
-  for (let word = first; word < first + words; word++) {
+  for (let word = first; word < first + maskWords; word++) {
     for (let bits = data[word] as number; bits !== 0; bits &= bits - 1) placed++;
   }
   return placed;

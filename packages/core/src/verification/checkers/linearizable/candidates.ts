@@ -1,5 +1,5 @@
+import type { IndeterminateKinds } from './indeterminate-kinds.ts';
 import type { Machine } from './machine.ts';
-import type { UnknownKinds } from './unknown-kinds.ts';
 
 /**
  * Placeholder action for an operation that must not be linearized yet, because its effect depends on a pending
@@ -30,37 +30,37 @@ export class Candidates {
   readonly #lastChosenRound: number[] = [];
   #round = 0;
 
-  choose(target: number, machine: Machine, actions: SlotActions, kinds: UnknownKinds): void {
+  choose(target: number, machine: Machine, actions: SlotActions, kinds: IndeterminateKinds): void {
     this.slots.length = 0;
     this.kinds.length = 0;
     this.#round++;
-    for (const kind of kinds.unclassified) this.kinds.push(kind);
+    for (const kind of kinds.kindsWithUnknownTopics) this.kinds.push(kind);
     for (let slot = 0; slot < actions.length; slot++) {
       const action = actions[slot] as number;
       if (action === UNAVAILABLE) continue;
       const mustBeTried = slot !== target && (machine.producedTopics(action) === null || !machine.canPostpone(action));
-      if (mustBeTried && !machine.isReadOnly(action)) this.#choose(slot);
-      if (mustBeTried || slot === target) this.#consume(machine.consumedTopics(action), kinds);
+      if (mustBeTried && !machine.isReadOnly(action)) this.#addSlot(slot);
+      if (mustBeTried || slot === target) this.#markConsumed(machine.consumedTopics(action), kinds);
     }
     let kindsFollowed = 0;
     for (let hasGrown = true; hasGrown; ) {
       hasGrown = false;
       for (; kindsFollowed < this.kinds.length; kindsFollowed++) {
-        this.#consume(machine.consumedTopics(kinds.getKind(this.kinds[kindsFollowed] as number).action), kinds);
+        this.#markConsumed(machine.consumedTopics(kinds.getKind(this.kinds[kindsFollowed] as number).action), kinds);
       }
       for (let slot = 0; slot < actions.length; slot++) {
         const action = actions[slot] as number;
         if (action === UNAVAILABLE || slot === target || this.#lastChosenRound[slot] === this.#round) continue;
         if (!this.#producesConsumedTopic(machine.producedTopics(action))) continue;
-        this.#choose(slot);
+        this.#addSlot(slot);
         const consumedTopics = machine.consumedTopics(action);
         if (consumedTopics.length > 0) hasGrown = true;
-        this.#consume(consumedTopics, kinds);
+        this.#markConsumed(consumedTopics, kinds);
       }
     }
   }
 
-  #choose(slot: number): void {
+  #addSlot(slot: number): void {
     while (this.#lastChosenRound.length <= slot) this.#lastChosenRound.push(0);
     this.#lastChosenRound[slot] = this.#round;
     this.slots.push(slot);
@@ -72,7 +72,7 @@ export class Candidates {
     return false;
   }
 
-  #consume(topics: readonly number[], kinds: UnknownKinds): void {
+  #markConsumed(topics: readonly number[], kinds: IndeterminateKinds): void {
     for (const topic of topics) {
       if (this.#lastConsumedRound[topic] === this.#round) continue;
       while (this.#lastConsumedRound.length <= topic) this.#lastConsumedRound.push(0);

@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { EventPairs, type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
+import { EventPairer, type HistoryEvent, malformedHistoryError, type Where } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
 
 export const OK = 0;
@@ -10,7 +10,7 @@ export const INFO = 2;
  * A history in columnar form, so that a million operations need little memory. Operations are numbered in invocation
  * order.
  */
-export interface Columns {
+export interface ColumnarHistory {
   readonly operationCount: number;
   /** Positions of the invocation and the completion. The latter is -1 if the operation never completed. */
   readonly invokedAt: Int32Array;
@@ -18,14 +18,14 @@ export interface Columns {
   readonly outcome: Uint8Array;
   readonly keys: readonly string[];
   /** For each key, its events in order. An event is the operation's number, or ~operation for the completion. */
-  readonly events: readonly Int32Array[];
+  readonly eventsByKey: readonly Int32Array[];
   /** Number of operations, by function and outcome. */
   readonly counts: ReadonlyMap<string, number[]>;
 }
 
 /** Converts a history to columns. Throws `MalformedHistory`. */
-export function toColumns(history: readonly HistoryEvent[], model: Model, describePosition: Where): Columns {
-  const pairs = new EventPairs(describePosition);
+export function toColumns(history: readonly HistoryEvent[], model: Model, describePosition: Where): ColumnarHistory {
+  const pairs = new EventPairer(describePosition);
   const eventByPosition = new Int32Array(history.length);
   const invokedAt = new Int32Array(history.length);
   const completedAt = new Int32Array(history.length).fill(-1);
@@ -67,8 +67,8 @@ export function toColumns(history: readonly HistoryEvent[], model: Model, descri
     const outcomeCode = outcome[operation] as number;
     count[outcomeCode] = (count[outcomeCode] as number) + 1;
   }
-  const events = groupByKey(eventByPosition, keyByOperation, eventCountByKey);
-  return { operationCount, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], events, counts };
+  const eventsByKey = groupByKey(eventByPosition, keyByOperation, eventCountByKey);
+  return { operationCount, invokedAt, completedAt, outcome, keys: [...keyIds.keys()], eventsByKey, counts };
 }
 
 function groupByKey(eventByPosition: Int32Array, keyByOperation: Int32Array, sizes: readonly number[]): Int32Array[] {

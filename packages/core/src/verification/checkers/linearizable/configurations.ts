@@ -3,7 +3,7 @@ import type { UsedSets } from './used-sets.ts';
 
 /** Field offsets of a record. The `placed` bitmask starts at `PLACED`, and the `covered` bitmask follows it. */
 export const STATE = 0;
-export const USED = 1;
+export const USED_SET = 1;
 export const TRACE = 2;
 export const PLACED = 3;
 
@@ -27,7 +27,7 @@ const EMPTY = new Int32Array(0);
  */
 export class Configurations {
   /** Number of 32-bit words in each bitmask. */
-  readonly words: number;
+  readonly maskWords: number;
   readonly stride: number;
   data: Int32Array;
   /** Number of records, including superseded ones. */
@@ -39,12 +39,12 @@ export class Configurations {
    * Hash buckets, keyed by the state and the placed slots that are never covered. `#heads` has each bucket's last
    * record, and `#next` each record's predecessor.
    */
-  #buckets = 0;
+  #bucketCount = 0;
   #heads: Int32Array = EMPTY;
   #next: Int32Array = EMPTY;
 
   constructor(words: number, capacity = 4) {
-    this.words = words;
+    this.maskWords = words;
     this.stride = PLACED + 2 * words;
     this.data = new Int32Array(capacity * this.stride);
   }
@@ -57,7 +57,7 @@ export class Configurations {
   clear(): void {
     this.count = 0;
     this.#supersededCount = 0;
-    this.#buckets = 0;
+    this.#bucketCount = 0;
     this.#neverCovered = EMPTY;
   }
 
@@ -67,7 +67,7 @@ export class Configurations {
    */
   setNeverCovered(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
-    if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
+    if (this.#bucketCount > 0) this.#rebuildIndex(this.#bucketCount);
   }
 
   #getBucket(data: Int32Array, offset: number): number {
@@ -77,12 +77,12 @@ export class Configurations {
       hash = Math.imul(hash ^ placed, 0x9e3779b1);
       hash ^= hash >>> 15;
     }
-    return hash & (this.#buckets - 1);
+    return hash & (this.#bucketCount - 1);
   }
 
   /** Returns a copy of the current records, for reading only. */
   copy(): Configurations {
-    const copy = new Configurations(this.words, 0);
+    const copy = new Configurations(this.maskWords, 0);
     copy.data = this.data.slice(0, this.count * this.stride);
     copy.count = this.count;
     copy.#supersededCount = this.#supersededCount;
@@ -90,19 +90,19 @@ export class Configurations {
   }
 
   /** Renumbers the states and the sets of used operations (see `UsedSets`). Both mappings must be injective. */
-  rewrite(mapState: (old: number) => number, mapUsedSet: (old: number) => number): void {
+  renumber(mapState: (old: number) => number, mapUsedSet: (old: number) => number): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
       if (this.data[offset] === SUPERSEDED) continue;
       this.data[offset + STATE] = mapState(this.data[offset + STATE] as number);
-      this.data[offset + USED] = mapUsedSet(this.data[offset + USED] as number);
+      this.data[offset + USED_SET] = mapUsedSet(this.data[offset + USED_SET] as number);
     }
-    if (this.#buckets > 0) this.#rebuildIndex(this.#buckets);
+    if (this.#bucketCount > 0) this.#rebuildIndex(this.#bucketCount);
   }
 
   /** Adds the id of each record's set of used operations to `target`. */
   collectUsedSets(target: Set<number>): void {
     for (let offset = 0; offset < this.count * this.stride; offset += this.stride) {
-      if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED] as number);
+      if (this.data[offset] !== SUPERSEDED) target.add(this.data[offset + USED_SET] as number);
     }
   }
 
@@ -112,12 +112,12 @@ export class Configurations {
     const { data } = this;
     if (data[offset] === SUPERSEDED) return false;
     record[STATE] = data[offset] as number;
-    record[USED] = data[offset + USED] as number;
+    record[USED_SET] = data[offset + USED_SET] as number;
     record[TRACE] = data[offset + TRACE] as number;
     for (let word = 0; word < words; word++) {
-      const hasWord = word < this.words;
+      const hasWord = word < this.maskWords;
       record[PLACED + word] = hasWord ? (data[offset + PLACED + word] as number) : 0;
-      record[PLACED + words + word] = hasWord ? (data[offset + PLACED + this.words + word] as number) : 0;
+      record[PLACED + words + word] = hasWord ? (data[offset + PLACED + this.maskWords + word] as number) : 0;
     }
     return true;
   }
@@ -125,9 +125,9 @@ export class Configurations {
   /** Adds a record. Returns false, without adding it, if an existing record dominates it. */
   add(record: Int32Array, used: UsedSets): boolean {
     assert(record.length === this.stride, 'the record length matches the stride');
-    if (this.#buckets === 0) {
+    if (this.#bucketCount === 0) {
       if (this.count <= MAX_LINEAR_SCAN) {
-        for (let i = 0; i < this.count; i++) if (!this.#checkDominance(i, record, used)) return false;
+        for (let i = 0; i < this.count; i++) if (!this.#survivesComparison(i, record, used)) return false;
         this.#append(record);
         return true;
       }
@@ -136,14 +136,14 @@ export class Configurations {
     const bucket = this.#getBucket(record, 0);
     let previous = -1;
     for (let i = this.#heads[bucket] as number; i >= 0; i = this.#next[i] as number) {
-      if (this.data[i * this.stride] !== SUPERSEDED && !this.#checkDominance(i, record, used)) return false;
+      if (this.data[i * this.stride] !== SUPERSEDED && !this.#survivesComparison(i, record, used)) return false;
       if (this.data[i * this.stride] !== SUPERSEDED) previous = i;
       else if (previous < 0) this.#heads[bucket] = this.#next[i] as number;
       else this.#next[previous] = this.#next[i] as number;
     }
     this.#append(record);
     this.#link(this.count - 1, bucket);
-    if (this.count > MAX_LOAD_FACTOR * this.#buckets) this.#rebuildIndex(this.#buckets * 4);
+    if (this.count > MAX_LOAD_FACTOR * this.#bucketCount) this.#rebuildIndex(this.#bucketCount * 4);
     return true;
   }
 
@@ -151,23 +151,23 @@ export class Configurations {
    * Returns false if record i dominates the new record. Marks record i as superseded if the new one dominates it. A
    * covered operation matches both a placed and an unplaced one.
    */
-  #checkDominance(i: number, record: Int32Array, used: UsedSets): boolean {
-    const { data, words } = this;
+  #survivesComparison(i: number, record: Int32Array, used: UsedSets): boolean {
+    const { data, maskWords } = this;
     const offset = i * this.stride;
     used.steps += this.stride;
     if (data[offset] !== record[STATE]) return true;
     let existingDominates = true;
     let incomingDominates = true;
-    for (let word = PLACED; word < PLACED + words; word++) {
+    for (let word = PLACED; word < PLACED + maskWords; word++) {
       const placedDifference = (data[offset + word] as number) ^ (record[word] as number);
-      const existing = data[offset + words + word] as number;
-      const incoming = record[words + word] as number;
+      const existing = data[offset + maskWords + word] as number;
+      const incoming = record[maskWords + word] as number;
       if (((placedDifference | incoming) & ~existing) !== 0) existingDominates = false;
       if (((placedDifference | existing) & ~incoming) !== 0) incomingDominates = false;
     }
     if (!existingDominates && !incomingDominates) return true;
-    const existing = data[offset + USED] as number;
-    const incoming = record[USED] as number;
+    const existing = data[offset + USED_SET] as number;
+    const incoming = record[USED_SET] as number;
     if (existingDominates && used.isSubset(existing, incoming)) return false;
     if (incomingDominates && used.isSubset(incoming, existing)) {
       data[offset] = SUPERSEDED;
@@ -187,10 +187,10 @@ export class Configurations {
     this.count++;
   }
 
-  #rebuildIndex(buckets: number): void {
-    this.#buckets = buckets;
-    if (this.#heads.length < buckets) this.#heads = new Int32Array(buckets);
-    this.#heads.fill(-1, 0, buckets);
+  #rebuildIndex(bucketCount: number): void {
+    this.#bucketCount = bucketCount;
+    if (this.#heads.length < bucketCount) this.#heads = new Int32Array(bucketCount);
+    this.#heads.fill(-1, 0, bucketCount);
     for (let i = 0; i < this.count; i++) {
       const offset = i * this.stride;
       if (this.data[offset] !== SUPERSEDED) this.#link(i, this.#getBucket(this.data, offset));

@@ -29,7 +29,7 @@ const ADVICE = 'use more keys or fewer concurrent clients';
  * Returns the reason for an `unknown` result, or null if the result is conclusive. `limit` describes the state limit,
  * or is null if memory ran out.
  */
-export function whyUnknown(
+export function explainUnknownResult(
   undecidedKeys: readonly string[],
   limit: string | null,
   okCount: number,
@@ -48,7 +48,7 @@ export function whyUnknown(
  * Explains why an earlier violation may exist, or returns null. `uncheckedKeys` lists the keys not checked up to the
  * violation.
  */
-export function whyMaybeEarlier(uncheckedKeys: readonly string[]): string | null {
+export function explainIncompleteSearch(uncheckedKeys: readonly string[]): string | null {
   if (uncheckedKeys.length === 0) return null;
   return `the search of ${formatKeys(uncheckedKeys)} was cut short, so there may be an earlier violation`;
 }

@@ -1,15 +1,15 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Call } from '../models/model.ts';
 import { Candidates, type SlotActions, UNAVAILABLE } from './candidates.ts';
-import { Configurations, PLACED, STATE, SUPERSEDED, TRACE, USED } from './configurations.ts';
+import { Configurations, PLACED, STATE, SUPERSEDED, TRACE, USED_SET } from './configurations.ts';
+import { IndeterminateKinds } from './indeterminate-kinds.ts';
+import { LegalReadMasks } from './legal-read-masks.ts';
 import type { Machine } from './machine.ts';
 import { NO_TRACE, type Placement, type Trace } from './trace.ts';
-import { UnchangedMasks } from './unchanged-masks.ts';
-import { UnknownKinds } from './unknown-kinds.ts';
 import { UsedSets } from './used-sets.ts';
 
 /** An operation in progress. */
-export interface Pending {
+export interface PendingOp {
   call: Call;
   action: number;
   readonly slot: number;
@@ -22,15 +22,15 @@ export interface Pending {
  * is a model state plus the set of operations that are already linearized ("placed") in it.
  */
 export interface Round {
-  target: Pending;
+  target: PendingOp;
   /** The operations in progress at this return, by slot. */
-  pending: readonly (Pending | null)[];
+  pending: readonly (PendingOp | null)[];
   actions: SlotActions;
   /**
    * The last operation of unknown outcome that was invoked before this return. Later operations cannot explain the
    * return.
    */
-  newestUnknown: number;
+  lastIndeterminate: number;
   /** The configurations after the previous return. */
   initialConfigurations: Configurations;
   /** Configurations in which the target is not linearized yet. */
@@ -77,13 +77,13 @@ export class FrontierSearch {
   readonly #trace: Trace | null;
   readonly #candidates = new Candidates();
   #machine: Machine;
-  #kinds = new UnknownKinds();
+  #kinds = new IndeterminateKinds();
   #usedSets = new UsedSets();
   /** Operations in progress, by slot. */
-  #pending: (Pending | null)[] = [];
+  #pending: (PendingOp | null)[] = [];
   #actions: number[] = [];
   #freeSlots: number[] = [];
-  #newestUnknown = 0;
+  #lastIndeterminate = 0;
   #words = 1;
   #frontier: Configurations;
   /** The round of the current return. `complete` reuses the same object. */
@@ -92,7 +92,7 @@ export class FrontierSearch {
   #current: Int32Array;
   #successor: Int32Array;
   #finished: Int32Array;
-  readonly #unchangedMasks = new UnchangedMasks();
+  readonly #legalReadMasks = new LegalReadMasks();
   /** Slots whose operations overwrite any state, as a mask. */
   #overwriteMask = new Int32Array(1);
   #gcThreshold = MIN_GC_THRESHOLD;
@@ -105,7 +105,7 @@ export class FrontierSearch {
     this.#current = new Int32Array(this.#frontier.stride);
     this.#successor = new Int32Array(this.#frontier.stride);
     this.#finished = new Int32Array(this.#frontier.stride);
-    this.#successor[STATE] = machine.initial;
+    this.#successor[STATE] = machine.initialState;
     this.#successor[TRACE] = NO_TRACE;
     this.#frontier.add(this.#successor, this.#usedSets);
   }
@@ -134,7 +134,7 @@ export class FrontierSearch {
   }
 
   /** The operations in progress, by slot. */
-  get pending(): readonly (Pending | null)[] {
+  get pending(): readonly (PendingOp | null)[] {
     return this.#pending;
   }
 
@@ -143,18 +143,18 @@ export class FrontierSearch {
   }
 
   /** Starts an operation. It keeps its slot until `release`. */
-  open(call: Call, operation = 0, awaitsResponse = false): Pending {
+  open(call: Call, operation = 0, awaitsResponse = false): PendingOp {
     const slot = this.#freeSlots.pop() ?? this.#pending.length;
     const action = awaitsResponse ? UNAVAILABLE : this.#machine.internAction(call);
     const pending = { call, action, slot, operation };
     this.#pending[slot] = pending;
     this.#actions[slot] = action;
-    if (slot >= this.#words * 32) this.#widen();
+    if (slot >= this.#words * 32) this.#widenMasks();
     return pending;
   }
 
   /** Supplies the response of an operation that was opened with `awaitsResponse`, that is, before its response was known. */
-  setResponse(pending: Pending, call: Call): void {
+  setResponse(pending: PendingOp, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.internAction(call);
     this.#actions[pending.slot] = pending.action;
@@ -163,7 +163,7 @@ export class FrontierSearch {
   /**
    * Whether the operation is a read that is possible in every configuration. Do not use this in a search with a trace.
    */
-  changesNothing({ action }: Pending): boolean {
+  isReadValidEverywhere({ action }: PendingOp): boolean {
     const { data, stride, count } = this.#frontier;
     if (!this.#machine.isReadOnly(action)) return false;
     for (let i = 0; i < count; i++) {
@@ -174,8 +174,8 @@ export class FrontierSearch {
   }
 
   /** Records that the operation definitely did not happen. */
-  markFailed({ slot }: Pending): void {
-    this.#transform((record) => {
+  markFailed({ slot }: PendingOp): void {
+    this.#rebuildFrontier((record) => {
       if (hasBit(record, PLACED, slot)) return false;
       clearBit(record, PLACED + this.#words, slot);
       return true;
@@ -183,11 +183,11 @@ export class FrontierSearch {
   }
 
   /** Records that the operation's outcome will stay unknown. */
-  leaveOpen({ call, action, slot, operation }: Pending): void {
+  markIndeterminate({ call, action, slot, operation }: PendingOp): void {
     const isRead = action === UNAVAILABLE || this.#machine.isReadOnly(action);
     const kind = isRead ? -1 : this.addIndeterminate(call, operation);
-    this.#transform((record) => {
-      if (hasBit(record, PLACED, slot)) record[USED] = this.#usedSets.withKind(record[USED] as number, kind);
+    this.#rebuildFrontier((record) => {
+      if (hasBit(record, PLACED, slot)) record[USED_SET] = this.#usedSets.withKind(record[USED_SET] as number, kind);
       clearBit(record, PLACED, slot);
       clearBit(record, PLACED + this.#words, slot);
       return true;
@@ -196,43 +196,43 @@ export class FrontierSearch {
 
   /** Registers an operation of unknown outcome. Returns its kind (see `IndeterminateKinds`). */
   addIndeterminate(call: Call, operation = 0): number {
-    this.#newestUnknown = operation;
+    this.#lastIndeterminate = operation;
     return this.#kinds.add(call, operation, this.#machine);
   }
 
   /** Undoes one `markIndeterminate` when a search backtracks. */
-  undoLeaveOpen({ action }: Pending): void {
+  undoMarkIndeterminate({ action }: PendingOp): void {
     if (action !== UNAVAILABLE && !this.#machine.isReadOnly(action)) this.#kinds.undoAdd(action);
   }
 
-  release({ slot }: Pending): void {
+  release({ slot }: PendingOp): void {
     this.#pending[slot] = null;
     this.#actions[slot] = UNAVAILABLE;
     this.#freeSlots.push(slot);
   }
 
   /** Moves the search to another point in the history, given that point's pending operations and frontier. */
-  seek(pending: readonly (Pending | null)[], frontier: Configurations | null): void {
+  seek(pending: readonly (PendingOp | null)[], frontier: Configurations | null): void {
     this.#pending = [...pending];
     this.#actions = pending.map((each) => each?.action ?? UNAVAILABLE);
-    if (frontier !== null) this.#transform(() => true, frontier);
+    if (frontier !== null) this.#rebuildFrontier(() => true, frontier);
   }
 
   /**
    * Handles the return of an operation. Returns false if that takes more than `budget` configurations, more than
    * `steps` steps, or too much memory.
    */
-  complete(target: Pending, budget: number, steps = budget * STEPS_PER_STATE): boolean {
+  complete(target: PendingOp, budget: number, steps = budget * STEPS_PER_STATE): boolean {
     const round = this.#round;
     const stateLimit = this.states + budget;
     const stepLimit = this.steps + steps;
     round.target = target;
     [round.pending, round.actions, round.candidates] = [this.#pending, this.#actions, null];
-    round.newestUnknown = this.#newestUnknown;
+    round.lastIndeterminate = this.#lastIndeterminate;
     round.initialConfigurations = this.#frontier;
     round.visited.clear();
     round.results.clear();
-    this.#unchangedMasks.reset(this.#words);
+    this.#legalReadMasks.reset(this.#words);
     for (let i = 0; i < round.initialConfigurations.count; i++) this.seed(round, i);
     for (let i = 0; i < round.visited.count; i++) {
       this.expand(round, i);
@@ -251,24 +251,24 @@ export class FrontierSearch {
 
   /** Reserves slots for this many concurrent operations. Existing rounds cannot be widened later. */
   reserve(slots: number): void {
-    while (this.#words * 32 < slots) this.#widen();
+    while (this.#words * 32 < slots) this.#widenMasks();
   }
 
   /** Begins the search for one return, which `seed` and `expand` continue. Several such searches can coexist. */
-  startRound(target: Pending, entries: Configurations): Round {
-    const round = this.#emptyRound(entries);
+  startRound(target: PendingOp, initial: Configurations): Round {
+    const round = this.#emptyRound(initial);
     return { ...round, target, pending: [...this.#pending], actions: [...this.#actions] };
   }
 
   #emptyRound(initialConfigurations: Configurations): Round {
     const [visited, results] = [new Configurations(this.#words), new Configurations(this.#words)];
     const target = { call: NO_CALL, action: UNAVAILABLE, slot: 0, operation: 0 };
-    const newestUnknown = this.#newestUnknown;
+    const lastIndeterminate = this.#lastIndeterminate;
     return {
       target,
       pending: [],
       actions: [],
-      newestUnknown,
+      lastIndeterminate,
       initialConfigurations,
       visited,
       results,
@@ -279,7 +279,7 @@ export class FrontierSearch {
   #switchRound(round: Round): void {
     if (this.#round === round) return;
     this.#round = round;
-    this.#unchangedMasks.reset(this.#words);
+    this.#legalReadMasks.reset(this.#words);
     if (round.candidates !== null) this.#updateOverwriteMask();
   }
 
@@ -339,16 +339,16 @@ export class FrontierSearch {
   #visit(): void {
     const successor = this.#successor;
     const target = this.#round.target.slot;
-    this.#cover();
-    if (hasBit(successor, PLACED, target)) return this.#finish(successor);
+    this.#coverReads();
+    if (hasBit(successor, PLACED, target)) return this.#addResult(successor);
     if (hasBit(successor, PLACED + this.#words, target)) {
-      this.#finish(successor);
+      this.#addResult(successor);
       if (this.#machine.isReadOnly(this.#round.actions[target] as number)) return;
     }
     this.#round.visited.add(successor, this.#usedSets);
   }
 
-  #finish(record: Int32Array): void {
+  #addResult(record: Int32Array): void {
     copy(record, this.#finished);
     const { slot } = this.#round.target;
     clearBit(this.#finished, PLACED, slot);
@@ -357,15 +357,15 @@ export class FrontierSearch {
   }
 
   /** Covers the reads that are possible in the state of `#successor`. */
-  #cover(): void {
+  #coverReads(): void {
     const successor = this.#successor;
     const words = this.#words;
-    const maskOffset = this.#unchangedMasks.getMaskOffset(
+    const maskOffset = this.#legalReadMasks.getMaskOffset(
       successor[STATE] as number,
       this.#machine,
       this.#round.actions,
     );
-    const masks = this.#unchangedMasks.masks;
+    const masks = this.#legalReadMasks.masks;
     for (let word = 0; word < words; word++) {
       const placedOrCovered = (successor[PLACED + word] as number) | (successor[PLACED + words + word] as number);
       const newlyCovered = (masks[maskOffset + word] as number) & ~placedOrCovered;
@@ -382,29 +382,29 @@ export class FrontierSearch {
     const state = current[STATE] as number;
     const stateAfterTarget = machine.step(state, actions[target.slot] as number);
     copy(current, successor);
-    if (stateAfterTarget >= 0 && this.#placePending(target.slot, stateAfterTarget)) this.#finish(successor);
+    if (stateAfterTarget >= 0 && this.#placePending(target.slot, stateAfterTarget)) this.#addResult(successor);
     for (const slot of candidates.slots) {
       if (slot === target.slot || hasBit(current, PLACED, slot)) continue;
       const next = machine.step(state, actions[slot] as number);
       copy(current, successor);
       if (next >= 0 && this.#placePending(slot, next)) this.#visit();
     }
-    for (const kind of candidates.kinds) this.#placeUnknown(kind, state);
+    for (const kind of candidates.kinds) this.#placeIndeterminate(kind, state);
   }
 
-  #placeUnknown(kind: number, state: number): void {
+  #placeIndeterminate(kind: number, state: number): void {
     const { action, operations } = this.#kinds.getKind(kind);
     const next = this.#machine.step(state, action);
     if (next < 0) return;
-    const used = this.#current[USED] as number;
-    const uses = this.#usedSets.count(used, kind);
-    if (uses >= operations.length || (operations[uses] as number) > this.#round.newestUnknown) return;
+    const used = this.#current[USED_SET] as number;
+    const uses = this.#usedSets.countUses(used, kind);
+    if (uses >= operations.length || (operations[uses] as number) > this.#round.lastIndeterminate) return;
     const successor = this.#successor;
     copy(this.#current, successor);
     successor[STATE] = next;
-    successor[USED] = this.#usedSets.withKind(used, kind);
+    successor[USED_SET] = this.#usedSets.withKind(used, kind);
     if (this.#trace !== null) {
-      const operation = this.#kinds.operation(kind, uses);
+      const operation = this.#kinds.nthOperation(kind, uses);
       successor[TRACE] = this.#trace.add(successor[TRACE] as number, operation, 'placed');
     }
     if (this.#coverOverwritten(action) || next !== state) this.#visit();
@@ -455,7 +455,7 @@ export class FrontierSearch {
   }
 
   /** Builds a new frontier, record by record. `change` returns whether to keep a record. */
-  #transform(change: (record: Int32Array) => boolean, source = this.#frontier): void {
+  #rebuildFrontier(change: (record: Int32Array) => boolean, source = this.#frontier): void {
     const { results } = this.#round;
     results.clear();
     for (let i = 0; i < source.count; i++) {
@@ -477,13 +477,13 @@ export class FrontierSearch {
   }
 
   /** Garbage-collects the tables. `alsoLive` and `alsoPending` are the caller's additional roots. */
-  collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<Pending | null> = []): void {
+  collectGarbage(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<PendingOp | null> = []): void {
     const live = new Set([this.#frontier, ...alsoLive]);
     const old = this.#machine;
     this.#machine = old.cloneEmpty();
     const { kinds, used, translate } = this.#kinds.compact(live, this.#usedSets, this.#machine);
     for (const set of live) {
-      set.rewrite((state) => old.translateState(state, this.#machine), translate);
+      set.renumber((state) => old.translateState(state, this.#machine), translate);
     }
     used.steps += this.steps;
     [this.#kinds, this.#usedSets] = [kinds, used];
@@ -502,7 +502,7 @@ export class FrontierSearch {
    */
   collectGarbageExcept(rounds: readonly Round[]): void {
     this.#frontier = defined(rounds[0], 'a search keeps its newest round').initialConfigurations;
-    const pending = new Set<Pending | null>();
+    const pending = new Set<PendingOp | null>();
     for (const round of rounds) for (const each of round.pending) pending.add(each);
     this.collectGarbage(
       rounds.flatMap(({ visited, results }) => [visited, results]),
@@ -512,10 +512,10 @@ export class FrontierSearch {
       round.actions = round.pending.map((each) => each?.action ?? UNAVAILABLE);
       round.candidates = null;
     }
-    this.#unchangedMasks.reset(this.#words);
+    this.#legalReadMasks.reset(this.#words);
   }
 
-  #widen(): void {
+  #widenMasks(): void {
     this.#words++;
     this.#round = this.#emptyRound(this.#frontier);
     const { stride } = this.#round.visited;
@@ -523,7 +523,7 @@ export class FrontierSearch {
     this.#successor = new Int32Array(stride);
     this.#finished = new Int32Array(stride);
     this.#overwriteMask = new Int32Array(this.#words);
-    this.#transform(() => true);
+    this.#rebuildFrontier(() => true);
     this.#round.results = new Configurations(this.#words);
   }
 }

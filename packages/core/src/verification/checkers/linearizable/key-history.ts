@@ -3,19 +3,25 @@ import { APPEND_LOG } from '../models/append-log.ts';
 import type { Model } from '../models/model.ts';
 import { CAS_REGISTER } from '../models/registers.ts';
 import { translateAppendsToCas } from './append-order.ts';
-import type { Columns } from './columns.ts';
+import type { ColumnarHistory } from './columns.ts';
 import { KeySearch, type KeySearchResult } from './key-search.ts';
 import { Trace } from './trace.ts';
 
 /** The operations of one key, with the linearizability searches that run on them. */
 export class KeyHistory {
   readonly #history: readonly HistoryEvent[];
-  readonly #columns: Columns;
+  readonly #columns: ColumnarHistory;
   readonly #events: Int32Array;
   readonly #model: Model;
   readonly maxStates: number;
 
-  constructor(history: readonly HistoryEvent[], columns: Columns, events: Int32Array, model: Model, maxStates: number) {
+  constructor(
+    history: readonly HistoryEvent[],
+    columns: ColumnarHistory,
+    events: Int32Array,
+    model: Model,
+    maxStates: number,
+  ) {
     this.#history = history;
     this.#columns = columns;
     this.#events = events;
@@ -26,9 +32,9 @@ export class KeyHistory {
   /** Creates a search that may use every response before the given position of the history. */
   createSearch(endPosition = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
-    const call = this.#translateToCas(endPosition);
-    if (call === null) return new KeySearch(history, columns, events, this.#model, { trace });
-    return new KeySearch(history, columns, events, CAS_REGISTER, { trace, call });
+    const getCall = this.#translateToCas(endPosition);
+    if (getCall === null) return new KeySearch(history, columns, events, this.#model, { trace });
+    return new KeySearch(history, columns, events, CAS_REGISTER, { trace, getCall });
   }
 
   #translateToCas(endPosition: number): ReturnType<typeof translateAppendsToCas> {
@@ -61,9 +67,9 @@ export class KeyHistory {
    * Returns a linearization of everything that returned before `endOperation` did, or an empty array if the search
    * takes too long.
    */
-  linearizeBefore(end: number): number[] {
+  linearizeBefore(endOperation: number): number[] {
     const trace = new Trace(this.maxStates);
-    const endPosition = this.#columns.completedAt[end] as number;
+    const endPosition = this.#columns.completedAt[endOperation] as number;
     const search = this.createSearch(endPosition, trace);
     return search.run(this.maxStates, endPosition)?.type === 'valid' ? search.longestOrder(trace) : [];
   }

@@ -1,9 +1,9 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
-import { BestFirst } from './best-first.ts';
-import { type Columns, FAIL, INFO, OK, toCall } from './columns.ts';
+import { BestFirstSearch } from './best-first.ts';
+import { type ColumnarHistory, FAIL, INFO, OK, toCall } from './columns.ts';
 import { TRACE } from './configurations.ts';
-import { FrontierSearch, MAX_RECORDS, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
+import { FrontierSearch, MAX_RECORDS, type PendingOp, STEPS_PER_STATE } from './frontier-search.ts';
 import { createMachine } from './machine.ts';
 import { Trace } from './trace.ts';
 
@@ -27,29 +27,29 @@ const BREADTH_GROWTH = 100;
 /** Options of a search. */
 export interface SearchOptions {
   /** Returns the call to use for an operation, or null to omit the operation. By default, the recorded call is used. */
-  readonly call?: (operation: number) => Call | null;
+  readonly getCall?: (operation: number) => Call | null;
   /** Needed for `longestOrder`. */
   readonly trace?: Trace | null;
   /** Number of configurations above which the search switches from breadth-first to best-first. */
   readonly maxBreadth?: number;
   /** Maximum number of records that the best-first search may keep. */
-  readonly memory?: number;
+  readonly maxRecords?: number;
 }
 
 /** A resumable search for a linearization of one key's operations. */
 export class KeySearch {
   readonly #history: readonly HistoryEvent[];
-  readonly #columns: Columns;
+  readonly #columns: ColumnarHistory;
   readonly #events: Int32Array;
   readonly #model: Model;
   readonly #trace: Trace | null;
   #search: FrontierSearch;
   #maxBreadth: number;
   readonly #maxRecords: number;
-  readonly #openOperations = new Map<number, Pending>();
+  readonly #openOperations = new Map<number, PendingOp>();
   readonly #consumedTopics: ReadonlySet<unknown> | null;
   readonly #getCall: (operation: number) => Call | null;
-  #bestFirst: BestFirst | null = null;
+  #bestFirst: BestFirstSearch | null = null;
   /** The number of events read so far. */
   #eventsRead = 0;
   /** The operation that returned most recently. */
@@ -59,18 +59,18 @@ export class KeySearch {
 
   constructor(
     history: readonly HistoryEvent[],
-    columns: Columns,
+    columns: ColumnarHistory,
     events: Int32Array,
     model: Model,
-    { call, trace = null, maxBreadth = MAX_BREADTH, memory = MAX_RECORDS }: SearchOptions = {},
+    { getCall, trace = null, maxBreadth = MAX_BREADTH, maxRecords = MAX_RECORDS }: SearchOptions = {},
   ) {
     this.#maxBreadth = maxBreadth;
-    this.#maxRecords = memory;
+    this.#maxRecords = maxRecords;
     this.#history = history;
     this.#columns = columns;
     this.#events = events;
     this.#model = model;
-    this.#getCall = call ?? ((operation) => this.#recordedCall(operation));
+    this.#getCall = getCall ?? ((operation) => this.#recordedCall(operation));
     this.#trace = trace;
     this.#search = new FrontierSearch(createMachine(model), trace);
     this.#consumedTopics = model.seenInAnswers === true ? this.#collectConsumedTopics() : null;
@@ -95,7 +95,7 @@ export class KeySearch {
       if (pending === null) return { type: 'valid' };
       if (!search.complete(pending, this.#maxBreadth, STEPS_PER_STATE * Math.min(this.#maxBreadth, maxEffort))) {
         search.reserve(this.#maxConcurrency());
-        this.#bestFirst = new BestFirst(search, this.#maxRecords, pending, () => this.#readNextReturn());
+        this.#bestFirst = new BestFirstSearch(search, this.#maxRecords, pending, () => this.#readNextReturn());
       } else if (search.isFrontierEmpty) {
         return { type: 'invalid', operation: this.#lastReturnedOperation };
       } else {
@@ -138,7 +138,7 @@ export class KeySearch {
   }
 
   /** Reads events up to the next successful return before `#endPosition`. Returns null if there is none. */
-  #readNextReturn(): Pending | null {
+  #readNextReturn(): PendingOp | null {
     const { outcome } = this.#columns;
     for (; this.#eventsRead < this.#events.length; this.#eventsRead++) {
       const event = this.#events[this.#eventsRead] as number;
@@ -149,7 +149,7 @@ export class KeySearch {
       if (this.#isPastEnd(operation)) return null;
       this.#eventsRead++;
       this.#lastReturnedOperation = operation;
-      const pending = this.#openOperations.get(operation) as Pending;
+      const pending = this.#openOperations.get(operation) as PendingOp;
       this.#openOperations.delete(operation);
       return pending;
     }
@@ -209,8 +209,8 @@ export class KeySearch {
     const record = new Int32Array(frontier.stride);
     let longest: number[] = [];
     for (let i = 0; i < frontier.count; i++) {
-      if (!frontier.read(i, record, frontier.words)) continue;
-      const order = trace.order(record[TRACE] as number);
+      if (!frontier.read(i, record, frontier.maskWords)) continue;
+      const order = trace.linearizationAt(record[TRACE] as number);
       if (order.length > longest.length) longest = order;
     }
     return longest;

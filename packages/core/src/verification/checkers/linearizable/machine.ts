@@ -10,7 +10,7 @@ import { ValueTable } from './value-table.ts';
  * interned as small integers.
  */
 export interface Machine {
-  readonly initial: number;
+  readonly initialState: number;
   /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
   readonly approximateSize: number;
   internAction(call: Call): number;
@@ -44,7 +44,7 @@ const STATE_SIZE_FACTOR = 4;
 
 /** Interns the states and calls of any model as they appear, and caches every step. */
 class InternedMachine implements Machine {
-  readonly initial: number;
+  readonly initialState: number;
   readonly #model: Model;
   readonly #states: unknown[] = [];
   readonly #stateIds = new Map<unknown, number>();
@@ -54,11 +54,11 @@ class InternedMachine implements Machine {
   readonly #producedTopics: (readonly number[] | null)[] = [];
   readonly #consumedTopics: (readonly number[])[] = [];
   readonly #stepCache = new Map<number, number>();
-  #stringLength = 0;
+  #totalStringLength = 0;
 
   constructor(model: Model) {
     this.#model = model;
-    this.initial = this.#stateId(model.initial());
+    this.initialState = this.#stateId(model.initial());
   }
 
   get approximateSize(): number {
@@ -66,7 +66,7 @@ class InternedMachine implements Machine {
       this.#states.length +
       this.#calls.length +
       this.#stepCache.size +
-      Math.floor(this.#stringLength / CHARS_PER_RECORD)
+      Math.floor(this.#totalStringLength / CHARS_PER_RECORD)
     );
   }
 
@@ -79,7 +79,7 @@ class InternedMachine implements Machine {
     assert(action < MAX_ACTIONS, 'a search has a bounded number of distinct calls');
     this.#actionIds.set(key, action);
     this.#calls.push(call);
-    this.#stringLength += key.length;
+    this.#totalStringLength += key.length;
     this.#producedTopics.push(this.#model.gives?.(call)?.map((topic) => this.#topics.intern(topic)) ?? null);
     this.#consumedTopics.push((this.#model.takes?.(call) ?? []).map((topic) => this.#topics.intern(topic)));
     return action;
@@ -89,18 +89,18 @@ class InternedMachine implements Machine {
     const key = state * MAX_ACTIONS + action;
     const cachedId = this.#stepCache.get(key);
     if (cachedId !== undefined) return cachedId;
-    const next = this.#model.step(this.#states[state], this.#call(action));
+    const next = this.#model.step(this.#states[state], this.#getCall(action));
     const id = next === IMPOSSIBLE ? -1 : this.#stateId(next);
     this.#stepCache.set(key, id);
     return id;
   }
 
   isReadOnly(action: number): boolean {
-    return this.#model.functions[this.#call(action).f]?.reads === true;
+    return this.#model.functions[this.#getCall(action).f]?.reads === true;
   }
 
   overwrites(action: number): boolean {
-    return this.#model.overwrites?.(this.#call(action)) === true;
+    return this.#model.overwrites?.(this.#getCall(action)) === true;
   }
 
   producedTopics(action: number): readonly number[] | null {
@@ -108,7 +108,7 @@ class InternedMachine implements Machine {
   }
 
   canPostpone(action: number): boolean {
-    return this.#model.canWait?.(this.#call(action)) === true;
+    return this.#model.canWait?.(this.#getCall(action)) === true;
   }
 
   consumedTopics(action: number): readonly number[] {
@@ -132,11 +132,11 @@ class InternedMachine implements Machine {
     this.#states.push(state);
     this.#stateIds.set(identity, id);
     if (typeof identity === 'string')
-      this.#stringLength += identity.length * (identity === state ? 1 : STATE_SIZE_FACTOR);
+      this.#totalStringLength += identity.length * (identity === state ? 1 : STATE_SIZE_FACTOR);
     return id;
   }
 
-  #call(action: number): Call {
+  #getCall(action: number): Call {
     return defined(this.#calls[action], 'the action has been interned');
   }
 }

@@ -1,6 +1,6 @@
 import type { Call } from '../models/model.ts';
 import type { Configurations } from './configurations.ts';
-import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
+import { type FrontierSearch, type PendingOp, STEPS_PER_STATE } from './frontier-search.ts';
 
 /**
  * An operation's completion: it succeeded (`complete`), failed (`refuse`) or has an unknown outcome (`leaveOpen`). It
@@ -8,13 +8,13 @@ import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-s
  */
 interface CompletionRecord {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
-  readonly pending: Pending;
+  readonly pending: PendingOp;
   /** The pending operations just before this completion. `frontierBefore` is the search frontier at that time. */
-  readonly inProgress: readonly (Pending | null)[];
+  readonly inProgress: readonly (PendingOp | null)[];
   frontierBefore: Configurations;
 }
 
-export type StreamState = 'possible' | 'impossible' | 'gaveUp';
+export type StreamStatus = 'possible' | 'impossible' | 'gaveUp';
 
 /**
  * Checks one object online. A response, such as the value read, constrains what its operation may have seen at any time
@@ -31,10 +31,10 @@ export class ObjectStream {
   /**
    * Operations that await a response, oldest first, each with the index of the first completion after its invocation.
    */
-  readonly #awaitingResponse = new Map<Pending, number>();
+  readonly #awaitingResponse = new Map<PendingOp, number>();
   /** Operations that were open for so long that their responses will be ignored. */
-  readonly #ignoredOperations = new Set<Pending>();
-  #sawEverything = true;
+  readonly #ignoredOperations = new Set<PendingOp>();
+  #checkedAllResponses = true;
   #gaveUp = false;
   /**
    * The step count at which the search gives up. It works like a token bucket: each operation adds some steps, up to
@@ -50,16 +50,16 @@ export class ObjectStream {
     this.#stepLimit = maxStates * STEPS_PER_STATE;
   }
 
-  get states(): number {
+  get exploredStates(): number {
     return this.#search.states;
   }
 
   /** Whether all responses were considered. If not, "possible" only means that no violation was found. */
-  get sawEverything(): boolean {
-    return this.#sawEverything;
+  get checkedAllResponses(): boolean {
+    return this.#checkedAllResponses;
   }
 
-  get state(): StreamState {
+  get status(): StreamStatus {
     if (this.#gaveUp) return 'gaveUp';
     return this.#search.isFrontierEmpty ? 'impossible' : 'possible';
   }
@@ -73,7 +73,7 @@ export class ObjectStream {
   }
 
   /** Starts an operation. `hasResult` means that its response reveals what it did. */
-  invoke(call: Call, hasResult: boolean, isReadOnly: boolean): Pending {
+  invoke(call: Call, hasResult: boolean, isReadOnly: boolean): PendingOp {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
     this.#stepLimit = Math.min(
       this.#stepLimit + this.#maxStates,
@@ -85,13 +85,13 @@ export class ObjectStream {
   }
 
   /** Handles the return of an operation. `completedCall` is its call including the result. */
-  complete(pending: Pending, completedCall: Call): void {
+  complete(pending: PendingOp, completedCall: Call): void {
     if (this.#ignoredOperations.delete(pending)) return;
     const startIndex = this.#awaitingResponse.get(pending);
     this.#awaitingResponse.delete(pending);
     if (startIndex !== undefined && !this.#gaveUp) {
       this.#search.setResponse(pending, completedCall);
-      const canSkipReplay = !this.#isAwaitingLater(startIndex) && this.#search.changesNothing(pending);
+      const canSkipReplay = !this.#hasLaterPendingResponse(startIndex) && this.#search.isReadValidEverywhere(pending);
       if (!canSkipReplay && !this.#replay(startIndex - this.#firstIndex)) {
         this.#gaveUp = true;
         return;
@@ -100,31 +100,31 @@ export class ObjectStream {
     this.#handleCompletion('complete', pending);
   }
 
-  markFailed(pending: Pending): void {
+  markFailed(pending: PendingOp): void {
     if (this.#ignoredOperations.delete(pending)) return;
     this.#awaitingResponse.delete(pending);
     this.#handleCompletion('refuse', pending);
   }
 
-  leaveOpen(pending: Pending): void {
+  markIndeterminate(pending: PendingOp): void {
     if (this.#ignoredOperations.delete(pending)) return;
     this.#awaitingResponse.delete(pending);
     this.#handleCompletion('leaveOpen', pending);
   }
 
-  #handleCompletion(type: CompletionRecord['type'], pending: Pending): void {
-    if (this.state !== 'possible') return;
+  #handleCompletion(type: CompletionRecord['type'], pending: PendingOp): void {
+    if (this.status !== 'possible') return;
     if (this.#awaitingResponse.size > 0) {
       const { frontier, pending: inProgress } = this.#search;
       this.#completions.push({ type, pending, inProgress: [...inProgress], frontierBefore: frontier.copy() });
     }
     if (!this.#apply(type, pending)) this.#gaveUp = true;
-    if (this.state !== 'possible') return;
+    if (this.status !== 'possible') return;
     this.#search.release(pending);
     this.#collectGarbage();
   }
 
-  #apply(type: CompletionRecord['type'], pending: Pending): boolean {
+  #apply(type: CompletionRecord['type'], pending: PendingOp): boolean {
     if (this.#search.steps > this.#stepLimit) return false;
     switch (type) {
       case 'complete':
@@ -133,7 +133,7 @@ export class ObjectStream {
         this.#search.markFailed(pending);
         return true;
       case 'leaveOpen':
-        this.#search.leaveOpen(pending);
+        this.#search.markIndeterminate(pending);
         return true;
     }
   }
@@ -142,7 +142,7 @@ export class ObjectStream {
    * Whether an operation invoked later awaits its response. That response will rewind to a point at which the search
    * must know what the earlier operation may have seen.
    */
-  #isAwaitingLater(startIndex: number): boolean {
+  #hasLaterPendingResponse(startIndex: number): boolean {
     for (const invokedAt of this.#awaitingResponse.values()) if (invokedAt > startIndex) return true;
     return false;
   }
@@ -152,7 +152,7 @@ export class ObjectStream {
     const { pending } = this.#search;
     const toReplay = this.#completions.slice(from);
     for (const completion of toReplay)
-      if (completion.type === 'leaveOpen') this.#search.undoLeaveOpen(completion.pending);
+      if (completion.type === 'leaveOpen') this.#search.undoMarkIndeterminate(completion.pending);
     for (const [i, completion] of toReplay.entries()) {
       this.#search.seek(completion.inProgress, i === 0 ? completion.frontierBefore : null);
       if (i > 0) completion.frontierBefore = this.#search.frontier.copy();
@@ -173,17 +173,17 @@ export class ObjectStream {
     }
     if (this.#search.needsCollection) {
       const sets = this.#completions.map((completion) => completion.frontierBefore);
-      this.#search.collectGarbage(sets, this.#livePending());
+      this.#search.collectGarbage(sets, this.#retainedOperations());
     }
     const [expiredOperation] =
       this.#firstIndex + this.#completions.length - oldest > this.#maxCompletions ? this.#awaitingResponse.keys() : [];
     if (expiredOperation === undefined) return;
-    this.leaveOpen(expiredOperation);
+    this.markIndeterminate(expiredOperation);
     this.#ignoredOperations.add(expiredOperation);
-    this.#sawEverything = false;
+    this.#checkedAllResponses = false;
   }
 
-  *#livePending(): Iterable<Pending> {
+  *#retainedOperations(): Iterable<PendingOp> {
     for (const { pending, inProgress } of this.#completions) {
       yield pending;
       for (const each of inProgress) if (each !== null) yield each;

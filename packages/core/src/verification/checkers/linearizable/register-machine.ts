@@ -11,7 +11,7 @@ const MAX_VALUES = 2 ** 26;
  * id of a value.
  */
 export class RegisterMachine implements Machine {
-  readonly initial: number;
+  readonly initialState: number;
   readonly #initialValue: unknown;
   readonly #table = new ValueTable();
   readonly #values: unknown[] = [];
@@ -24,7 +24,7 @@ export class RegisterMachine implements Machine {
 
   constructor(initialValue: unknown) {
     this.#initialValue = initialValue;
-    this.initial = this.#valueId(initialValue);
+    this.initialState = this.#valueId(initialValue);
   }
 
   get approximateSize(): number {

@@ -19,14 +19,14 @@ export const NO_TRACE = -1;
  */
 export class Trace {
   readonly #nodes: TraceNode[] = [];
-  readonly #limit: number;
+  readonly #maxNodes: number;
 
   constructor(limit: number) {
-    this.#limit = limit;
+    this.#maxNodes = limit;
   }
 
   get isFull(): boolean {
-    return this.#nodes.length > this.#limit;
+    return this.#nodes.length > this.#maxNodes;
   }
 
   add(parent: number, operation: number, placement: Placement): number {
@@ -35,9 +35,9 @@ export class Trace {
   }
 
   /** Returns the operations on the way to a node, in a legal order. */
-  order(last: number): number[] {
+  linearizationAt(lastNode: number): number[] {
     const path: TraceNode[] = [];
-    for (let node = this.#nodes[last]; node !== undefined; node = this.#nodes[node.parent]) path.push(node);
+    for (let node = this.#nodes[lastNode]; node !== undefined; node = this.#nodes[node.parent]) path.push(node);
     path.reverse();
     const placed = new Set(path.filter((node) => node.placement === 'placed').map((node) => node.operation));
     const order: number[] = [];

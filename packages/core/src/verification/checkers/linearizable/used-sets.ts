@@ -48,7 +48,7 @@ export class UsedSets {
     return this.#sets.length - 1;
   }
 
-  count(set: number, kind: number): number {
+  countUses(set: number, kind: number): number {
     if (set === 0) return 0;
     let uses = 0;
     const kinds = this.kinds(set);

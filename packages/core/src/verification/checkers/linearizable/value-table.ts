@@ -1,4 +1,4 @@
-import { stringifyCanonical, toStoredValue } from '../history.ts';
+import { stringifyCanonical, toJsonValue } from '../history.ts';
 
 /** Interns JSON values: equal values get the same id, starting from 0. */
 export class ValueTable {
@@ -11,7 +11,7 @@ export class ValueTable {
   }
 
   intern(input: unknown): number {
-    const value = toStoredValue(input);
+    const value = toJsonValue(input);
     if (typeof value === 'object' && value !== null) return this.#intern(this.#objectIds, stringifyCanonical(value));
     return this.#intern(this.#primitiveIds, value);
   }

@@ -1,10 +1,10 @@
 import type { HistoryEvent } from '../history.ts';
-import { type Columns, FAIL, OK } from './columns.ts';
+import { type ColumnarHistory, FAIL, OK } from './columns.ts';
 import { ValueTable } from './value-table.ts';
 
 const NEVER = 0x7fffffff;
 /** Marks a read that has no response. */
-const NONE = -1;
+const NO_CLUSTER = -1;
 
 /**
  * Checks a register whose values are each written once, in time linear in the number of operations (Gibbons and Korach,
@@ -18,7 +18,7 @@ const NONE = -1;
  * that never returns.
  */
 export class Zones {
-  readonly #columns: Columns;
+  readonly #columns: ColumnarHistory;
   readonly #events: Int32Array;
   /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
   readonly #clusterOf: Int32Array;
@@ -29,14 +29,14 @@ export class Zones {
   /** Cluster indexes, ordered by their first return. */
   readonly #byFirstReturn: Int32Array;
 
-  private constructor(columns: Columns, events: Int32Array, clusterOf: Int32Array, clusters: number) {
+  private constructor(columns: ColumnarHistory, events: Int32Array, clusterOf: Int32Array, clusterCount: number) {
     this.#columns = columns;
     this.#events = events;
     this.#clusterOf = clusterOf;
-    this.#isWritten = new Uint8Array(clusters);
-    this.#firstReturn = new Int32Array(clusters);
-    this.#lastInvocation = new Int32Array(clusters);
-    this.#byFirstReturn = new Int32Array(clusters);
+    this.#isWritten = new Uint8Array(clusterCount);
+    this.#firstReturn = new Int32Array(clusterCount);
+    this.#lastInvocation = new Int32Array(clusterCount);
+    this.#byFirstReturn = new Int32Array(clusterCount);
   }
 
   /**
@@ -45,7 +45,7 @@ export class Zones {
    */
   static tryCreate(
     history: readonly HistoryEvent[],
-    columns: Columns,
+    columns: ColumnarHistory,
     events: Int32Array,
     clusterOf: Int32Array,
     initialValue: unknown,
@@ -69,7 +69,7 @@ export class Zones {
         const ok = history[completedAt[operation] as number] as HistoryEvent;
         clusterOf[operation] = 2 * values.intern(ok.value);
       } else {
-        clusterOf[operation] = NONE;
+        clusterOf[operation] = NO_CLUSTER;
       }
     }
     return new Zones(columns, events, clusterOf, values.size);
@@ -98,13 +98,13 @@ export class Zones {
     lastInvocation.fill(-1);
     [isWritten[0], firstReturn[0]] = [1, -1];
     let returnedCount = 1;
-    const end = length === this.#events.length ? NEVER : this.#position(length);
+    const end = length === this.#events.length ? NEVER : this.#historyPosition(length);
     for (let i = 0; i < length; i++) {
       const event = this.#events[i] as number;
       const operation = event < 0 ? ~event : event;
       const outcomeCode = outcome[operation] as number;
       const clusterEntry = this.#clusterOf[operation] as number;
-      if (outcomeCode === FAIL || clusterEntry === NONE) continue;
+      if (outcomeCode === FAIL || clusterEntry === NO_CLUSTER) continue;
       const cluster = clusterEntry >>> 1;
       if (event < 0) {
         if (outcomeCode !== OK) continue;
@@ -122,16 +122,16 @@ export class Zones {
     return this.#areZonesDisjoint(returnedCount);
   }
 
-  #position(i: number): number {
+  #historyPosition(i: number): number {
     const event = this.#events[i] as number;
     return (event < 0 ? this.#columns.completedAt[~event] : this.#columns.invokedAt[event]) as number;
   }
 
   /** Checks the zones of the first `clusterCount` clusters in `#byFirstReturn`. */
-  #areZonesDisjoint(clusters: number): boolean {
+  #areZonesDisjoint(clusterCount: number): boolean {
     let forwardStart = NEVER;
     let forwardEnd = -1;
-    for (let i = 0; i < clusters; i++) {
+    for (let i = 0; i < clusterCount; i++) {
       const cluster = this.#byFirstReturn[i] as number;
       const first = this.#firstReturn[cluster] as number;
       const last = this.#lastInvocation[cluster] as number;

@@ -26,7 +26,7 @@ class LogNode {
 }
 
 /** The topic for the end of the log (see `Model.gives`). It cannot collide with the JSON of any value. */
-const END = 'end';
+const END_TOPIC = 'end';
 
 /** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */
 export const APPEND_LOG: Model<LogNode> = {
@@ -51,8 +51,8 @@ export const APPEND_LOG: Model<LogNode> = {
     return 'reads something other than a list: write the whole log as a list, or choose the model text';
   },
   // An append can be postponed past reads but not past other appends, because the log records their order.
-  gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), END] : []),
-  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [END]),
+  gives: (call) => (call.f === 'append' ? [canonicalJson(call.argument), END_TOPIC] : []),
+  takes: (call) => (call.f === 'read' ? toElements(call.result).map(canonicalJson) : [END_TOPIC]),
   canWait: (call) => call.f === 'append',
   seenInAnswers: true,
 };

@@ -1,7 +1,7 @@
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-const SUM_TOKEN = 'sum';
+const SUM_TOPIC = 'sum';
 
 /**
  * A sum that starts at 0: `add n` for any integer n, `increment` and `decrement` by one, and `read`, which returns the
@@ -27,8 +27,8 @@ export const COUNTER: Model<number> = {
     return f === 'add' ? validateEcho(f, argument, result) : null;
   },
   // Search hints: the topics that an operation produces and consumes (see `Model.gives`).
-  gives: (call) => (call.f === 'read' ? [] : [SUM_TOKEN]),
-  takes: (call) => (call.f === 'read' ? [SUM_TOKEN] : []),
+  gives: (call) => (call.f === 'read' ? [] : [SUM_TOPIC]),
+  takes: (call) => (call.f === 'read' ? [SUM_TOPIC] : []),
   canWait: (call) => call.f !== 'read',
 };
 

@@ -14,7 +14,7 @@ export interface FirstValues {
 }
 
 /** Returns a function that maps each key to a model with that key's initial value. Throws `InvalidFirstValue`. */
-export function modelByKey(model: Model, { firstValue, firstValues }: FirstValues): (key: string) => Model {
+export function createModelLookup(model: Model, { firstValue, firstValues }: FirstValues): (key: string) => Model {
   const defaultModel = firstValue === undefined ? model : withInitialValue(model, firstValue);
   const modelsByKey = new Map([...(firstValues ?? [])].map(([key, value]) => [key, withInitialValue(model, value)]));
   return (key) => modelsByKey.get(key) ?? defaultModel;

@@ -1,10 +1,10 @@
 import { canonicalJson } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
-import { type SharedSet, SharedSets } from './shared-sets.ts';
+import { SetInterner, type SharedSet } from './shared-sets.ts';
 
 interface State {
-  readonly sets: SharedSets;
+  readonly interner: SetInterner;
   readonly set: SharedSet;
   /** Cache from read results to their shared sets. */
   readonly setsByReadResult: WeakMap<readonly unknown[], SharedSet>;
@@ -16,17 +16,17 @@ export const SET: Model<State> = {
   functions: { read: READS, add: MUTATES },
   partitioned: true,
   initial(): State {
-    const sets = new SharedSets();
-    return { sets, set: sets.empty, setsByReadResult: new WeakMap() };
+    const interner = new SetInterner();
+    return { interner, set: interner.empty, setsByReadResult: new WeakMap() };
   },
   holding(value: unknown): State | Impossible {
     if (value !== null && !Array.isArray(value)) return IMPOSSIBLE;
-    const sets = new SharedSets();
-    return { sets, set: sets.fromElements(toElements(value)), setsByReadResult: new WeakMap() };
+    const interner = new SetInterner();
+    return { interner, set: interner.fromElements(toElements(value)), setsByReadResult: new WeakMap() };
   },
   identity: (state) => state.set,
   step(state: State, call: Call): State | Impossible {
-    if (call.f === 'add') return { ...state, set: state.sets.with(state.set, canonicalJson(call.argument)) };
+    if (call.f === 'add') return { ...state, set: state.interner.withElement(state.set, canonicalJson(call.argument)) };
     if (call.result === undefined) return state;
     return toSharedSet(state, call.result) === state.set ? state : IMPOSSIBLE;
   },
@@ -46,11 +46,11 @@ function toElements(result: unknown): readonly string[] {
   return Array.isArray(result) ? result.map(canonicalJson) : [];
 }
 
-function toSharedSet({ sets, setsByReadResult }: State, result: unknown): SharedSet {
-  if (!Array.isArray(result)) return sets.empty;
+function toSharedSet({ interner, setsByReadResult }: State, result: unknown): SharedSet {
+  if (!Array.isArray(result)) return interner.empty;
   const cachedSet = setsByReadResult.get(result);
   if (cachedSet !== undefined) return cachedSet;
-  const set = sets.fromElements(toElements(result));
+  const set = interner.fromElements(toElements(result));
   setsByReadResult.set(result, set);
   return set;
 }

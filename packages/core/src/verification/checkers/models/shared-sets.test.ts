@@ -1,21 +1,21 @@
 import { expect, test } from 'vitest';
 import { createRandomInt } from '../clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent } from '../index.ts';
-import { type SharedSet, SharedSets } from './shared-sets.ts';
+import { SetInterner, type SharedSet } from './shared-sets.ts';
 
 test('equal sets are the same object, regardless of insertion order and duplicates', () => {
-  const sets = new SharedSets();
+  const sets = new SetInterner();
   const setsByName = new Map<string, SharedSet>();
   const namesBySet = new Map<SharedSet, string>();
   for (let seed = 0; seed < 300; seed++) {
-    const pick = createRandomInt(seed);
-    const pool = Array.from({ length: 3 }, () => pick(300));
+    const randomInt = createRandomInt(seed);
+    const pool = Array.from({ length: 3 }, () => randomInt(300));
     const elements = new Set<number>();
     let set = sets.empty;
     for (let i = 0; i < 12; i++) {
-      const element = pool[pick(3)] as number;
+      const element = pool[randomInt(3)] as number;
       elements.add(element);
-      set = sets.with(set, `${element}`);
+      set = sets.withElement(set, `${element}`);
       const name = [...elements].sort((a, b) => a - b).join();
       expect(setsByName.get(name) ?? set, `seed ${seed}`).toBe(set);
       expect(namesBySet.get(set) ?? name, `seed ${seed}`).toBe(name);

@@ -17,18 +17,18 @@ export interface SharedSet {
 /**
  * Hash-consed persistent sets. Equal sets are the same object, so comparison is O(1). Adding an element is O(log n).
  */
-export class SharedSets {
+export class SetInterner {
   readonly empty: SharedSet;
   readonly #elementIds = new Map<string, number>();
   readonly #leaves = new Map<number, SharedSet>();
-  readonly #pairs = new Map<number, SharedSet>();
+  readonly #innerNodes = new Map<number, SharedSet>();
   #nodeCount = 0;
 
   constructor() {
     this.empty = this.#internLeaf(0);
   }
 
-  with(set: SharedSet, element: string): SharedSet {
+  withElement(set: SharedSet, element: string): SharedSet {
     let elementId = this.#elementIds.get(element);
     if (elementId === undefined) {
       elementId = this.#elementIds.size;
@@ -41,7 +41,7 @@ export class SharedSets {
 
   fromElements(elements: Iterable<string>): SharedSet {
     let set = this.empty;
-    for (const element of elements) set = this.with(set, element);
+    for (const element of elements) set = this.withElement(set, element);
     return set;
   }
 
@@ -71,10 +71,10 @@ export class SharedSets {
     // A pair of two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
     const key = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
-    let pair = this.#pairs.get(key);
+    let pair = this.#innerNodes.get(key);
     if (pair === undefined) {
       pair = { id: this.#nextId(), height, mask: 0, lower, upper };
-      this.#pairs.set(key, pair);
+      this.#innerNodes.set(key, pair);
     }
     return pair;
   }

@@ -4,7 +4,7 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
 import { createRandomInt, type RandomInt } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvHistoryRequest, type KvHistoryResponse } from '../index.ts';
-import { KvState, matches } from './kv-state.ts';
+import { KvState, responseMatches } from './kv-state.ts';
 
 /** Polder's own store, adapted to the checker's request and response format. */
 class Store {
@@ -125,7 +125,7 @@ type Outcome = 'ok' | 'info';
  * or never.
  */
 function generateHistory(
-  pick: RandomInt,
+  randomInt: RandomInt,
   requests: readonly KvHistoryRequest[],
   concurrency: number,
   infoPercent: number,
@@ -139,19 +139,19 @@ function generateHistory(
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let started = 0; started < requests.length || running.length > 0; ) {
-    const lateOperation = timedOut[pick(10)];
+    const lateOperation = timedOut[randomInt(10)];
     if (lateOperation !== undefined && lateOperation.response === null)
       lateOperation.response = store.execute(lateOperation.kvRequest);
-    if (started < requests.length && running.length < concurrency && pick(2) === 0) {
+    if (started < requests.length && running.length < concurrency && randomInt(2) === 0) {
       const kvRequest = requests[started] as KvHistoryRequest;
       emit(started, 'invoke', kvRequest.f, kvRequest);
       running.push({ process: started++, kvRequest, response: null });
       continue;
     }
-    const index = pick(concurrency);
+    const index = randomInt(concurrency);
     const operation = running[index];
     if (operation === undefined) continue;
-    const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : operation.response === null ? null : 'ok';
+    const outcome: Outcome | null = randomInt(100) < infoPercent ? 'info' : operation.response === null ? null : 'ok';
     if (outcome === null) {
       operation.response = store.execute(operation.kvRequest);
       continue;
@@ -188,7 +188,7 @@ function isLinearizable(events: readonly HistoryEvent[], length = events.length)
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
       const { state: after, answer } = state.apply(span.kvRequest);
-      if (span.response !== null && !matches(span.response, answer)) return false;
+      if (span.response !== null && !responseMatches(span.response, answer)) return false;
       return canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], after);
     });
   };
@@ -204,7 +204,7 @@ test('KvState predicts the response of the real store to any request (V1)', () =
         const expected = state.apply(kvRequest);
         const response = store.execute(kvRequest);
         expect(
-          matches(response, expected.answer),
+          responseMatches(response, expected.answer),
           JSON.stringify({ asked: kvRequest, answered: response, right: expected.answer }),
         ).toBe(true);
         expect(response.revision).toBe(expected.answer.revision);
@@ -235,9 +235,9 @@ describe('the verdict matches brute force (V2)', () => {
     fc.assert(
       fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], victimChoice, mutationChoice) => {
         const events = generateHistory(createRandomInt(seed), requests, 3, 12);
-        const answers = events.filter((event) => event.type === 'ok');
-        const victim = answers[victimChoice % answers.length];
-        const other = answers[mutationChoice % answers.length];
+        const completions = events.filter((event) => event.type === 'ok');
+        const victim = completions[victimChoice % completions.length];
+        const other = completions[mutationChoice % completions.length];
         if (victim === undefined || other === undefined) return;
         const changed = {
           ...(victim.value as object),
@@ -338,14 +338,14 @@ describe('checkKv on example histories (V3)', () => {
       success: [{ f: 'put', key: 'a', value: 'z' }],
       failure: [{ f: 'range', key: 'a' }],
     };
-    const swap = (succeeded: boolean, revision: number, responses: unknown[]): HistoryEvent[] =>
+    const historyWithTxn = (succeeded: boolean, revision: number, responses: unknown[]): HistoryEvent[] =>
       history(
         ...putA(1, 'x', 2),
         [2, 'invoke', 'txn', txnRequest],
         [2, 'ok', 'txn', { revision, succeeded, responses }],
       );
-    expect(checkKv(swap(true, 3, [{}])).result).toBe('valid');
-    expect(checkKv(swap(false, 2, [{ kvs: [{ key: 'a', value: 'x' }] }])).result).toBe('invalid');
+    expect(checkKv(historyWithTxn(true, 3, [{}])).result).toBe('valid');
+    expect(checkKv(historyWithTxn(false, 2, [{ kvs: [{ key: 'a', value: 'x' }] }])).result).toBe('invalid');
   });
 
   test('an empty history gets the verdict unknown (D5)', () => {

@@ -2,9 +2,9 @@ import { COUNT, checkArgument, FUNCTION, fields } from '../../../base/argument-c
 import { assert } from '../../../base/assert.ts';
 import { checkEvents, POSITIVE } from '../arguments.ts';
 import {
-  byPosition,
   canonicalJson,
   clientOf,
+  describeByPosition,
   type HistoryEvent,
   malformedHistoryError,
   type Operation,
@@ -77,12 +77,12 @@ const DEFAULT_MAX_STATES = 1_000_000;
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
   checkEvents(history, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
-  const { where = byPosition, minimumOk = 1, maxStates = DEFAULT_MAX_STATES } = options;
+  const { where = describeByPosition, minimumOk = 1, maxStates = DEFAULT_MAX_STATES } = options;
   const firstRevision = options.firstRevision ?? 1;
   const operations = pairOperations(history, where);
   checkValues(history, operations, where);
   const calls = toCalls(history, operations);
-  const replayPrefix = (end: number): ReplayResult => new Replay(calls, end, firstRevision, maxStates).run();
+  const replayPrefix = (length: number): ReplayResult => new Replay(calls, length, firstRevision, maxStates).run();
   const result = replayPrefix(history.length);
   const summary = {
     operations: countOperations(operations),
@@ -94,7 +94,7 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
     return { result: 'invalid', reason, ...summary, violation };
   }
   const okCount = operations.filter((operation) => operation.outcome === 'ok').length;
-  const reason = whyUnknown(result, maxStates, okCount, minimumOk);
+  const reason = getUnknownReason(result, maxStates, okCount, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
@@ -165,7 +165,7 @@ function countOperations(operations: readonly Operation[]): Record<string, Recor
   return counts;
 }
 
-function whyUnknown(result: ReplayResult, maxStates: number, okCount: number, minimumOk: number): string | null {
+function getUnknownReason(result: ReplayResult, maxStates: number, okCount: number, minimumOk: number): string | null {
   if (result.type === 'unknown') {
     return `too many ways to fill revision ${result.revision} with writes of unknown outcome (${maxStates} states): raise maxStates, or read more often`;
   }

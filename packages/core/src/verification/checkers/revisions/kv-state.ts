@@ -181,11 +181,14 @@ function compareKeys(a: string, b: string): number {
 }
 
 /** Whether a response matches the expected one. Missing fields are not compared. */
-export function matches(actual: KvHistoryResponse, expected: KvHistoryResponse): boolean {
+export function responseMatches(actual: KvHistoryResponse, expected: KvHistoryResponse): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
     if (actual[name] !== undefined && expected[name] !== undefined && actual[name] !== expected[name]) return false;
   }
-  return listsMatch(actual.kvs, expected.kvs, keyMatches) && listsMatch(actual.responses, expected.responses, matches);
+  return (
+    listsMatch(actual.kvs, expected.kvs, keyMatches) &&
+    listsMatch(actual.responses, expected.responses, responseMatches)
+  );
 }
 
 export function keyMatches(actual: ObservedKeyValue, expected: ObservedKeyValue): boolean {

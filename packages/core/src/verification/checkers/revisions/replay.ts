@@ -2,7 +2,7 @@ import { addTo } from '../add-to.ts';
 import { canonicalJson, clientOf } from '../history.ts';
 import type { Call } from './calls.ts';
 import type { KvHistoryResponse, ObservedKeyValue } from './kv-operation.ts';
-import { KvState, keyMatches, matches } from './kv-state.ts';
+import { KvState, keyMatches, responseMatches } from './kv-state.ts';
 
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }
@@ -15,7 +15,7 @@ export type ReplayResult =
  */
 interface CandidateState {
   readonly state: KvState;
-  readonly used: readonly string[];
+  readonly usedWrites: readonly string[];
 }
 
 /**
@@ -27,22 +27,22 @@ export class Replay {
   readonly #calls: readonly Call[];
   readonly #firstRevision: number;
   readonly #maxStates: number;
-  readonly #end: number;
+  readonly #prefixLength: number;
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
   /**
    * Writes of unknown outcome, grouped by request. `minSortKeys` lists the lowest possible sort key of each write, in
    * invocation order.
    */
-  readonly #indeterminateWrites = new Map<string, { readonly call: Call; readonly notBefore: number[] }>();
+  readonly #indeterminateWrites = new Map<string, { readonly call: Call; readonly minSortKeys: number[] }>();
   /** For each revision, the keys that some response reports as modified at that revision. */
   readonly #observedChanges = new Map<number, ObservedKeyValue[]>();
   #lastRevision: number;
-  #states = 0;
+  #stateCount = 0;
 
-  constructor(calls: readonly Call[], end: number, firstRevision: number, maxStates: number) {
+  constructor(calls: readonly Call[], prefixLength: number, firstRevision: number, maxStates: number) {
     this.#calls = calls;
-    this.#end = end;
+    this.#prefixLength = prefixLength;
     this.#firstRevision = firstRevision;
     this.#maxStates = maxStates;
     this.#lastRevision = firstRevision;
@@ -51,11 +51,11 @@ export class Replay {
   run(): ReplayResult {
     const reason = this.#indexCalls();
     if (reason !== null) return { type: 'invalid', states: 0, reason };
-    let candidates: CandidateState[] = [{ state: new KvState(this.#firstRevision), used: [] }];
+    let candidates: CandidateState[] = [{ state: new KvState(this.#firstRevision), usedWrites: [] }];
     for (let revision = this.#firstRevision; revision <= this.#lastRevision; revision++) {
       if (revision > this.#firstRevision) {
         const next = this.#advance(candidates, revision);
-        if (this.#states > this.#maxStates) return { type: 'unknown', states: this.#states, revision };
+        if (this.#stateCount > this.#maxStates) return { type: 'unknown', states: this.#stateCount, revision };
         if (next.length === 0) return this.#invalid(this.#explainMissingWrite(candidates, revision));
         candidates = next;
       }
@@ -63,32 +63,32 @@ export class Replay {
       if (matchingCandidates.length === 0) return this.#invalid(this.#explainReadMismatch(candidates, revision));
       candidates = matchingCandidates;
     }
-    return { type: 'valid', states: this.#states };
+    return { type: 'valid', states: this.#stateCount };
   }
 
   #invalid(reason: string): ReplayResult {
-    return { type: 'invalid', states: this.#states, reason };
+    return { type: 'invalid', states: this.#stateCount, reason };
   }
 
   /** Gives each call its sort key. Returns a violation that follows from the sort keys alone, or null. */
   #indexCalls(): string | null {
-    const returns = this.#calls
+    const returnedCalls = this.#calls
       .filter((call) => this.#hasReturned(call))
       .sort((a, b) => a.operation.completedAt - b.operation.completedAt);
     let [nextReturnIndex, maxSortKey] = [0, 0];
     let latestCall: Call | undefined;
     for (const call of this.#calls) {
       const { invokedAt } = call.operation;
-      if (invokedAt >= this.#end) break;
+      if (invokedAt >= this.#prefixLength) break;
       for (
-        let returnedCall = returns[nextReturnIndex];
+        let returnedCall = returnedCalls[nextReturnIndex];
         returnedCall !== undefined && returnedCall.operation.completedAt < invokedAt;
-        returnedCall = returns[++nextReturnIndex]
+        returnedCall = returnedCalls[++nextReturnIndex]
       ) {
         if (getSortKey(returnedCall) > maxSortKey) [maxSortKey, latestCall] = [getSortKey(returnedCall), returnedCall];
       }
       if (!this.#hasReturned(call)) {
-        if (call.mayWrite) this.#addUnknown(call, maxSortKey);
+        if (call.mayWrite) this.#addIndeterminateWrite(call, maxSortKey);
         continue;
       }
       const reason =
@@ -99,13 +99,13 @@ export class Replay {
   }
 
   #hasReturned(call: Call): boolean {
-    return call.response !== null && call.operation.completedAt < this.#end;
+    return call.response !== null && call.operation.completedAt < this.#prefixLength;
   }
 
-  #addUnknown(call: Call, notBefore: number): void {
+  #addIndeterminateWrite(call: Call, minSortKey: number): void {
     const group = this.#indeterminateWrites.get(call.requestKey);
-    if (group === undefined) this.#indeterminateWrites.set(call.requestKey, { call, notBefore: [notBefore] });
-    else group.notBefore.push(notBefore);
+    if (group === undefined) this.#indeterminateWrites.set(call.requestKey, { call, minSortKeys: [minSortKey] });
+    else group.minSortKeys.push(minSortKey);
   }
 
   #indexCall(call: Call): string | null {
@@ -134,12 +134,12 @@ export class Replay {
   /** Returns the possible states at a revision, given those at the previous one. */
   #advance(candidates: readonly CandidateState[], revision: number): CandidateState[] {
     const writer = this.#writers.get(revision);
-    if (writer === undefined) return this.#tryUnknownWrites(candidates, revision);
+    if (writer === undefined) return this.#tryIndeterminateWrites(candidates, revision);
     const next: CandidateState[] = [];
-    for (const { state, used } of candidates) {
-      this.#states++;
+    for (const { state, usedWrites } of candidates) {
+      this.#stateCount++;
       const { state: after, answer, changed } = state.apply(writer.request);
-      if (changed && matches(writer.response ?? {}, answer)) next.push({ state: after, used });
+      if (changed && responseMatches(writer.response ?? {}, answer)) next.push({ state: after, usedWrites });
     }
     return next;
   }
@@ -148,18 +148,18 @@ export class Replay {
    * Finds which write of unknown outcome may have created a revision that no other write claims. Writes with the same
    * request are interchangeable.
    */
-  #tryUnknownWrites(candidates: readonly CandidateState[], revision: number): CandidateState[] {
+  #tryIndeterminateWrites(candidates: readonly CandidateState[], revision: number): CandidateState[] {
     const next = new Map<string, CandidateState>();
-    for (const { state, used } of candidates) {
-      for (const [requestKey, { call, notBefore }] of this.#indeterminateWrites) {
-        const uses = used.filter((other) => other === requestKey).length;
-        const earliest = notBefore[uses];
+    for (const { state, usedWrites } of candidates) {
+      for (const [requestKey, { call, minSortKeys }] of this.#indeterminateWrites) {
+        const uses = usedWrites.filter((other) => other === requestKey).length;
+        const earliest = minSortKeys[uses];
         if (earliest === undefined || earliest > 2 * revision) continue;
-        if (++this.#states > this.#maxStates) return [...next.values()];
+        if (++this.#stateCount > this.#maxStates) return [...next.values()];
         const { state: after, changed } = state.apply(call.request);
         if (!changed || !this.#matchesObservedChanges(after, revision)) continue;
-        const nextUsed = [...used, requestKey].sort();
-        next.set(`${nextUsed.join('\n')}\n${after.identity}`, { state: after, used: nextUsed });
+        const nextUsed = [...usedWrites, requestKey].sort();
+        next.set(`${nextUsed.join('\n')}\n${after.identity}`, { state: after, usedWrites: nextUsed });
       }
     }
     return [...next.values()];
@@ -167,8 +167,8 @@ export class Replay {
 
   #matchesObservedChanges(state: KvState, revision: number): boolean {
     return (this.#observedChanges.get(revision) ?? []).every((observedPair) => {
-      const key = state.getVersion(observedPair.key);
-      return key?.modRevision === revision && keyMatches(observedPair, key);
+      const version = state.getVersion(observedPair.key);
+      return version?.modRevision === revision && keyMatches(observedPair, version);
     });
   }
 
@@ -176,7 +176,7 @@ export class Replay {
   #findMismatch(state: KvState): { call: Call; expected: KvHistoryResponse } | null {
     for (const call of this.#readers.get(state.revision) ?? []) {
       const { answer, changed } = state.apply(call.request);
-      if (changed || !matches(call.response ?? {}, answer)) return { call, expected: answer };
+      if (changed || !responseMatches(call.response ?? {}, answer)) return { call, expected: answer };
     }
     return null;
   }

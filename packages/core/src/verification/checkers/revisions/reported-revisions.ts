@@ -105,9 +105,9 @@ const FIRST_REVISION = 1;
 export class ToldRevisions {
   readonly #onViolation: (rule: RevisionGuarantee, sentence: string) => void;
   /** The first report of each revision, and its source. */
-  readonly #revisions = new Map<number, RevisionReport>();
+  readonly #firstReports = new Map<number, RevisionReport>();
   /** Changes of each key, in the order of their revisions. */
-  readonly #changes = new Map<string, ReportedChange[]>();
+  readonly #changesByKey = new Map<string, ReportedChange[]>();
   #knownThrough = FIRST_REVISION;
   readonly #watches = new Map<string, { readonly member: string; through: number }>();
   readonly #newestRevisions = new Map<string, number>();
@@ -131,7 +131,7 @@ export class ToldRevisions {
 
   get state(): RevisionCheckerState {
     return {
-      revisions: [...this.#revisions].map(([revision, { member, changes }]) => [revision, member, changes]),
+      revisions: [...this.#firstReports].map(([revision, { member, changes }]) => [revision, member, changes]),
       watches: [...this.#watches].map(([watch, { member, through }]) => [watch, member, through]),
       newest: [...this.#newestRevisions],
       alone: [...this.#staleMembers],
@@ -146,7 +146,7 @@ export class ToldRevisions {
 
   /** Returns a key that changed at this revision, or null if no watch has reported it. */
   keyChangedAt(revision: number): string | null {
-    return this.#revisions.get(revision)?.changes[0]?.key ?? null;
+    return this.#firstReports.get(revision)?.changes[0]?.key ?? null;
   }
 
   /** Returns the newest revision that the member has reported, or 0. */
@@ -216,7 +216,7 @@ export class ToldRevisions {
   }
 
   #checkRevision(member: string, revision: number, changes: readonly ReportedChange[]): void {
-    const firstReport = this.#revisions.get(revision);
+    const firstReport = this.#firstReports.get(revision);
     if (firstReport !== undefined) {
       if (haveSamePairs(changes, firstReport.changes)) return;
       // The order of a revision's changes does not matter.
@@ -236,14 +236,14 @@ export class ToldRevisions {
   }
 
   #recordRevision(revision: number, member: string, changes: readonly ReportedChange[]): void {
-    this.#revisions.set(revision, { member, changes });
-    while (this.#revisions.has(this.#knownThrough + 1)) this.#knownThrough++;
+    this.#firstReports.set(revision, { member, changes });
+    while (this.#firstReports.has(this.#knownThrough + 1)) this.#knownThrough++;
     for (const change of changes) {
-      const keyChanges = this.#changes.get(change.key) ?? [];
+      const keyChanges = this.#changesByKey.get(change.key) ?? [];
       // Insert in revision order, because a new watch may report a revision before an older watch has reported the
       // earlier ones.
       keyChanges.splice(keyChanges.findLastIndex((earlier) => earlier.revision < revision) + 1, 0, change);
-      this.#changes.set(change.key, keyChanges);
+      this.#changesByKey.set(change.key, keyChanges);
     }
   }
 
@@ -306,10 +306,10 @@ export class ToldRevisions {
   /** Returns what a range contained at a revision, in the order of its keys. */
   #getRangeAt({ key, end }: ReportedRead['asked'], revision: number): ObservedKeyValue[] {
     const isInRange = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
-    const keys = end === undefined ? [key] : [...this.#changes.keys()].filter(isInRange).sort();
+    const keys = end === undefined ? [key] : [...this.#changesByKey.keys()].filter(isInRange).sort();
     const pairs: ObservedKeyValue[] = [];
     for (const each of keys) {
-      const last = this.#changes.get(each)?.findLast((change) => change.revision <= revision);
+      const last = this.#changesByKey.get(each)?.findLast((change) => change.revision <= revision);
       if (last !== undefined && last.value !== null)
         pairs.push({ key: each, value: last.value, modRevision: last.revision });
     }

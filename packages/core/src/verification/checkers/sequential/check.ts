@@ -69,24 +69,28 @@ export function checkSequential(
   }
   const search = new SequentialSearch(program, maxStates);
   const result = search.run();
-  const { states } = search;
+  const { stateCount } = search;
   switch (result.type) {
     case 'valid':
-      return { ...buildVerdict<SequentialViolation>([], null), states, order: result.order };
+      return { ...buildVerdict<SequentialViolation>([], null), states: stateCount, order: result.order };
     case 'unknown': {
       const limitReason = `no answer within ${maxStates} states: raise maxStates, or use fewer processes or a shorter history`;
-      return { ...buildVerdict<SequentialViolation>([], limitReason), states, order: null };
+      return { ...buildVerdict<SequentialViolation>([], limitReason), states: stateCount, order: null };
     }
     case 'invalid': {
       const obstacles = result.stuck.map(({ step, currentValue }) => {
         const obstacle = step.observedPair === null ? 'may not be overwritten yet' : 'is the current value';
-        return `${describeOperation(step.operation)}, where ${formatValue(program.values[currentValue])} ${obstacle}`;
+        return `${describeOperation(step.operation)}, where ${formatValue(program.valuesByPair[currentValue])} ${obstacle}`;
       });
       const placedCount = result.order.length;
-      const start = `No order that preserves each process's program order explains every response: the longest found places ${placedCount} operations`;
-      const sentence = `${start}, and then none of these fits: ${obstacles.join('; ')}.`;
+      const summary = `No order that preserves each process's program order explains every response: the longest found places ${placedCount} operations`;
+      const sentence = `${summary}, and then none of these fits: ${obstacles.join('; ')}.`;
       const stuck = result.stuck.map(({ step }) => step.operation);
-      return { ...buildVerdict([{ longestOrder: result.order, stuck, sentence }], null), states, order: null };
+      return {
+        ...buildVerdict([{ longestOrder: result.order, stuck, sentence }], null),
+        states: stateCount,
+        order: null,
+      };
     }
   }
 }

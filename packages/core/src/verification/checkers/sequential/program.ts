@@ -21,7 +21,7 @@ export interface OptionalStep {
 
 /** A history split into each process's program order, as input for the sequential search. */
 export class Program {
-  readonly processes: Step[][] = [];
+  readonly stepsByProcess: Step[][] = [];
   readonly optionalSteps: OptionalStep[] = [];
   /** For each key, the id of the pair that holds its initial value (null). */
   readonly initialPairs: number[] = [];
@@ -30,18 +30,18 @@ export class Program {
    */
   readonly observerCounts: number[] = [];
   readonly writerCounts: number[] = [];
-  readonly values: unknown[] = [];
+  readonly valuesByPair: unknown[] = [];
   /** Reads and cas operations that saw a value that no operation wrote. */
   readonly thinAirSteps: Step[];
-  readonly #keys = new Map<string, number>();
+  readonly #keyIds = new Map<string, number>();
   readonly #valueIds: Map<unknown, number>[] = [];
-  readonly #processes = new Map<number, number>();
+  readonly #processIds = new Map<number, number>();
 
   constructor(operations: readonly RecordedOperation[]) {
     for (const operation of operations) this.#add(operation);
     this.#dropUnobservable();
     for (const { step } of this.optionalSteps) this.#increment(this.writerCounts, step.writtenPair);
-    const steps = this.processes.flat();
+    const steps = this.stepsByProcess.flat();
     for (const step of steps) {
       this.#increment(this.writerCounts, step.writtenPair);
       this.#increment(this.observerCounts, step.observedPair);
@@ -62,7 +62,7 @@ export class Program {
     const observedPair = f === 'write' ? null : this.#internValue(key, old);
     const writtenPair = f === 'read' ? null : this.#internValue(key, next);
     const index = this.#internProcess(process);
-    const steps = defined(this.processes[index], 'the process is known');
+    const steps = defined(this.stepsByProcess[index], 'the process is known');
     const step = { operation, key, observedPair, writtenPair };
     if (outcome === 'ok') steps.push(step);
     else this.optionalSteps.push({ step, process: index, predecessorCount: steps.length });
@@ -73,7 +73,7 @@ export class Program {
     for (let previousCount = -1; previousCount !== this.optionalSteps.length; ) {
       previousCount = this.optionalSteps.length;
       const observedValues = new Set(
-        [...this.processes.flat(), ...this.optionalSteps.map(({ step }) => step)].map(
+        [...this.stepsByProcess.flat(), ...this.optionalSteps.map(({ step }) => step)].map(
           ({ observedPair }) => observedPair,
         ),
       );
@@ -83,10 +83,10 @@ export class Program {
   }
 
   #internKey(name: string): number {
-    const existingId = this.#keys.get(name);
+    const existingId = this.#keyIds.get(name);
     if (existingId !== undefined) return existingId;
     const key = this.initialPairs.length;
-    this.#keys.set(name, key);
+    this.#keyIds.set(name, key);
     this.#valueIds.push(new Map());
     this.initialPairs.push(this.#internValue(key, null));
     return key;
@@ -97,19 +97,19 @@ export class Program {
     const identity = toMapKey(value);
     const existingId = valueIds.get(identity);
     if (existingId !== undefined) return existingId;
-    valueIds.set(identity, this.values.length);
-    this.values.push(value);
+    valueIds.set(identity, this.valuesByPair.length);
+    this.valuesByPair.push(value);
     this.observerCounts.push(0);
     this.writerCounts.push(0);
-    return this.values.length - 1;
+    return this.valuesByPair.length - 1;
   }
 
   #internProcess(process: number): number {
-    const existingId = this.#processes.get(process);
+    const existingId = this.#processIds.get(process);
     if (existingId !== undefined) return existingId;
-    this.#processes.set(process, this.processes.length);
-    this.processes.push([]);
-    return this.processes.length - 1;
+    this.#processIds.set(process, this.stepsByProcess.length);
+    this.stepsByProcess.push([]);
+    return this.stepsByProcess.length - 1;
   }
 
   #increment(counts: number[], value: number | null): void {

@@ -26,7 +26,7 @@ interface Frame {
   /** Number of moves before the frame was opened. */
   readonly moveCountBefore: number;
   readonly choices: readonly number[];
-  next: number;
+  nextChoiceIndex: number;
 }
 
 /**
@@ -44,30 +44,30 @@ export class SequentialSearch {
   readonly #maxStates: number;
   readonly #positions: number[];
   readonly #isOptionalUsed: boolean[];
-  readonly #values: number[];
-  readonly #observers: number[];
-  readonly #writers: number[];
+  readonly #currentPairs: number[];
+  readonly #remainingObservers: number[];
+  readonly #remainingWriters: number[];
   readonly #moves: Move[] = [];
   readonly #visitedStates = new Set<string>();
   readonly #stepCount: number;
-  #remaining: number;
-  #best: Extract<SequentialResult, { type: 'invalid' }> = { type: 'invalid', order: [], stuck: [] };
-  #bestRemaining: number;
+  #remainingSteps: number;
+  #longestAttempt: Extract<SequentialResult, { type: 'invalid' }> = { type: 'invalid', order: [], stuck: [] };
+  #minRemainingSteps: number;
 
   constructor(program: Program, maxStates: number) {
     this.#program = program;
     this.#maxStates = maxStates;
-    this.#positions = program.processes.map(() => 0);
+    this.#positions = program.stepsByProcess.map(() => 0);
     this.#isOptionalUsed = program.optionalSteps.map(() => false);
-    this.#values = [...program.initialPairs];
-    this.#observers = [...program.observerCounts];
-    this.#writers = [...program.writerCounts];
-    this.#stepCount = program.processes.reduce((sum, steps) => sum + steps.length, 0);
-    this.#remaining = this.#stepCount;
-    this.#bestRemaining = this.#stepCount + 1;
+    this.#currentPairs = [...program.initialPairs];
+    this.#remainingObservers = [...program.observerCounts];
+    this.#remainingWriters = [...program.writerCounts];
+    this.#stepCount = program.stepsByProcess.reduce((sum, steps) => sum + steps.length, 0);
+    this.#remainingSteps = this.#stepCount;
+    this.#minRemainingSteps = this.#stepCount + 1;
   }
 
-  get states(): number {
+  get stateCount(): number {
     return this.#visitedStates.size;
   }
 
@@ -78,16 +78,16 @@ export class SequentialSearch {
       const stateKey = this.#stateKey();
       const isVisited = this.#visitedStates.has(stateKey);
       if (!isVisited) this.#visitedStates.add(stateKey);
-      stack.push({ moveCountBefore, choices: isVisited ? [] : this.#enabledMoves(), next: 0 });
+      stack.push({ moveCountBefore, choices: isVisited ? [] : this.#enabledMoves(), nextChoiceIndex: 0 });
     };
     pushFrame(0);
     for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
-      if (this.#remaining === 0) return { type: 'valid', order: this.#order() };
+      if (this.#remainingSteps === 0) return { type: 'valid', order: this.#getOrder() };
       if (this.#visitedStates.size > this.#maxStates) return { type: 'unknown' };
-      const choice = frame.choices[frame.next++];
+      const choice = frame.choices[frame.nextChoiceIndex++];
       if (choice === undefined) {
         stack.pop();
-        this.#saveBest();
+        this.#saveLongestAttempt();
         this.#undo(frame.moveCountBefore);
         continue;
       }
@@ -95,11 +95,11 @@ export class SequentialSearch {
       this.#place(choice);
       pushFrame(moveCount);
     }
-    return this.#best;
+    return this.#longestAttempt;
   }
 
   #nextStep(process: number): Step | undefined {
-    return this.#program.processes[process]?.[this.#positions[process] ?? 0];
+    return this.#program.stepsByProcess[process]?.[this.#positions[process] ?? 0];
   }
 
   /** Returns the enabled moves. Reads are not included, because the possible ones have already been placed. */
@@ -118,7 +118,9 @@ export class SequentialSearch {
     }
     for (const [index, { step }] of this.#program.optionalSteps.entries()) {
       const isUseful =
-        step.writtenPair !== null && awaitedValues.has(step.writtenPair) && step.writtenPair !== this.#values[step.key];
+        step.writtenPair !== null &&
+        awaitedValues.has(step.writtenPair) &&
+        step.writtenPair !== this.#currentPairs[step.key];
       if (isUseful && this.#isAvailable(index) && this.#canPlace(step)) {
         heads.push({ choice: this.#positions.length + index, invokedAt: step.operation.invokedAt });
       }
@@ -132,11 +134,11 @@ export class SequentialSearch {
   }
 
   #canPlace({ key, observedPair, writtenPair }: Step): boolean {
-    const current = this.#values[key] ?? 0;
+    const current = this.#currentPairs[key] ?? 0;
     if (observedPair !== null && observedPair !== current) return false;
     if (writtenPair === null || writtenPair === current) return true;
-    const observers = (this.#observers[current] ?? 0) - (observedPair === current ? 1 : 0);
-    return observers <= 0 || (this.#writers[current] ?? 0) > 0;
+    const observers = (this.#remainingObservers[current] ?? 0) - (observedPair === current ? 1 : 0);
+    return observers <= 0 || (this.#remainingWriters[current] ?? 0) > 0;
   }
 
   #placeReads(): void {
@@ -144,7 +146,7 @@ export class SequentialSearch {
       hasMoved = false;
       for (let process = 0; process < this.#positions.length; process++) {
         for (let step = this.#nextStep(process); step !== undefined; step = this.#nextStep(process)) {
-          if (step.writtenPair !== null || step.observedPair !== this.#values[step.key]) break;
+          if (step.writtenPair !== null || step.observedPair !== this.#currentPairs[step.key]) break;
           this.#place(process);
           hasMoved = true;
         }
@@ -156,9 +158,9 @@ export class SequentialSearch {
     const optional = this.#program.optionalSteps[choice - this.#positions.length];
     const step = optional?.step ?? this.#nextStep(choice);
     if (step === undefined) return;
-    this.#moves.push({ choice, step, previousValue: this.#values[step.key] ?? 0 });
+    this.#moves.push({ choice, step, previousValue: this.#currentPairs[step.key] ?? 0 });
     this.#updateCounters(choice, step, 1);
-    if (step.writtenPair !== null) this.#values[step.key] = step.writtenPair;
+    if (step.writtenPair !== null) this.#currentPairs[step.key] = step.writtenPair;
   }
 
   #undo(moveCount: number): void {
@@ -166,39 +168,40 @@ export class SequentialSearch {
       const move = this.#moves.pop();
       if (move === undefined) return;
       this.#updateCounters(move.choice, move.step, -1);
-      this.#values[move.step.key] = move.previousValue;
+      this.#currentPairs[move.step.key] = move.previousValue;
     }
   }
 
   #updateCounters(choice: number, { observedPair, writtenPair }: Step, delta: 1 | -1): void {
     const optionalIndex = choice - this.#positions.length;
-    if (writtenPair !== null) this.#writers[writtenPair] = (this.#writers[writtenPair] ?? 0) - delta;
+    if (writtenPair !== null) this.#remainingWriters[writtenPair] = (this.#remainingWriters[writtenPair] ?? 0) - delta;
     if (optionalIndex >= 0) {
       this.#isOptionalUsed[optionalIndex] = delta === 1;
       return;
     }
-    if (observedPair !== null) this.#observers[observedPair] = (this.#observers[observedPair] ?? 0) - delta;
+    if (observedPair !== null)
+      this.#remainingObservers[observedPair] = (this.#remainingObservers[observedPair] ?? 0) - delta;
     this.#positions[choice] = (this.#positions[choice] ?? 0) + delta;
-    this.#remaining -= delta;
+    this.#remainingSteps -= delta;
   }
 
   /**
    * Saves the longest order so far. Called only before backtracking, so a search that never backtracks copies nothing.
    */
-  #saveBest(): void {
-    if (this.#remaining >= this.#bestRemaining) return;
-    this.#bestRemaining = this.#remaining;
+  #saveLongestAttempt(): void {
+    if (this.#remainingSteps >= this.#minRemainingSteps) return;
+    this.#minRemainingSteps = this.#remainingSteps;
     const heads = this.#positions.map((_, process) => this.#nextStep(process)).filter((step) => step !== undefined);
-    const stuck = heads.map((step) => ({ step, currentValue: this.#values[step.key] ?? 0 }));
-    this.#best = { type: 'invalid', order: this.#order(), stuck };
+    const stuck = heads.map((step) => ({ step, currentValue: this.#currentPairs[step.key] ?? 0 }));
+    this.#longestAttempt = { type: 'invalid', order: this.#getOrder(), stuck };
   }
 
-  #order(): RecordedOperation[] {
+  #getOrder(): RecordedOperation[] {
     return this.#moves.map(({ step }) => step.operation);
   }
 
   #stateKey(): string {
     const used = this.#isOptionalUsed.map((each) => (each ? 1 : 0));
-    return `${this.#positions.join()} ${used.join('')} ${this.#values.join()}`;
+    return `${this.#positions.join()} ${used.join('')} ${this.#currentPairs.join()}`;
   }
 }

@@ -149,8 +149,14 @@ describe('sequential consistency', () => {
     expect(checkSequential(sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 1])).result).toBe(
       'valid',
     );
-    const orders = sequentialHistory(...writes, [2, 'read', 1], [2, 'read', 2], [3, 'read', 2], [3, 'read', 1]);
-    expect(checkSequential(orders).result).toBe('invalid');
+    const conflictingOrders = sequentialHistory(
+      ...writes,
+      [2, 'read', 1],
+      [2, 'read', 2],
+      [3, 'read', 2],
+      [3, 'read', 1],
+    );
+    expect(checkSequential(conflictingOrders).result).toBe('invalid');
   });
 
   test('an indeterminate write may take effect after a later read by the same process (D6)', () => {

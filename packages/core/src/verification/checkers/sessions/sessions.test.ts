@@ -51,7 +51,7 @@ function satisfies(
 }
 
 /** Whether some order of the written values, with the initial value first, satisfies the guarantees. */
-function someOrderHolds(history: readonly RecordedOperation[], guarantees: readonly SessionGuarantee[]): boolean {
+function hasSatisfyingOrder(history: readonly RecordedOperation[], guarantees: readonly SessionGuarantee[]): boolean {
   const written = history
     .filter(({ f, outcome }) => f !== 'read' && outcome !== 'fail')
     .map(({ f, value }) => (f === 'cas' ? (value as unknown[])[1] : value));
@@ -69,9 +69,9 @@ function someOrderHolds(history: readonly RecordedOperation[], guarantees: reado
 const steps = fc.record({ process: fc.nat(2), f: fc.nat(7), pick: fc.nat(4), outcomeChoice: fc.nat(9) });
 
 const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((inputs) => {
-  const writes = inputs.map(({ f }) => f >= 4);
+  const isWrite = inputs.map(({ f }) => f >= 4);
   const written = inputs.flatMap(({ outcomeChoice }, index) =>
-    writes[index] === true && outcomeChoice !== 0 ? [index + 1] : [],
+    isWrite[index] === true && outcomeChoice !== 0 ? [index + 1] : [],
   );
   return sequentialHistory(
     ...inputs.map(({ process, f, pick, outcomeChoice }, index): OperationTuple => {
@@ -117,10 +117,10 @@ describe('session guarantees against their definitions', () => {
           const { result, violations } = checkSessions(history, { guarantees });
           resultCounts[result]++;
           if (result === 'unknown') return;
-          expect(result, violations[0]?.sentence).toBe(someOrderHolds(history, guarantees) ? 'valid' : 'invalid');
+          expect(result, violations[0]?.sentence).toBe(hasSatisfyingOrder(history, guarantees) ? 'valid' : 'invalid');
           for (const violation of violations) {
             for (const each of violation.guarantees) expect(guarantees).toContain(each);
-            expect(someOrderHolds(history, violation.guarantees), violation.sentence).toBe(false);
+            expect(hasSatisfyingOrder(history, violation.guarantees), violation.sentence).toBe(false);
           }
         }),
         propertyOptions(4_000),
@@ -137,9 +137,9 @@ describe('session guarantees against their definitions', () => {
         fc.property(versionHistories, (history) => {
           const { result, violations } = checkSessions(history);
           const rank = ({ version }: VersionedOperation): number => version ?? -1;
-          const keys = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
+          const historiesByKey = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
           // A key without any version is checked by its values.
-          const versionedHistories = keys.filter((keyOperations) =>
+          const versionedHistories = historiesByKey.filter((keyOperations) =>
             keyOperations.some(({ version }) => version !== undefined),
           );
           for (const guarantee of GUARANTEES) {

@@ -46,7 +46,7 @@ export class ValueOrder {
   readonly #operations: readonly VersionedOperation[];
   readonly #guarantees: ReadonlySet<SessionGuarantee>;
   readonly #builder: DigraphBuilder;
-  readonly #values = new Map<unknown, number>();
+  readonly #valueIds = new Map<unknown, number>();
   readonly #valuesById: unknown[] = [null];
   readonly #violations: SessionViolation[] = [];
 
@@ -54,10 +54,10 @@ export class ValueOrder {
     this.#key = key;
     this.#operations = operations;
     this.#guarantees = guarantees;
-    this.#values.set(null, INITIAL);
+    this.#valueIds.set(null, INITIAL);
     for (const operation of operations) {
       if (operation.outcome === 'fail' || operation.f === 'read') continue;
-      this.#values.set(toMapKey(getWrittenValue(operation)), this.#valuesById.length);
+      this.#valueIds.set(toMapKey(getWrittenValue(operation)), this.#valuesById.length);
       this.#valuesById.push(getWrittenValue(operation));
     }
     this.#builder = new DigraphBuilder(this.#valuesById.length);
@@ -78,24 +78,24 @@ export class ValueOrder {
       const session = sessions.get(process) ?? { lastRead: null, writes: [], readsJunction: -1 };
       sessions.set(process, session);
       if (f === 'read') {
-        this.#read(session, this.#valueId(value), position, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
+        this.#addRead(session, this.#valueId(value), position, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
         continue;
       }
       const written = this.#valueId(getWrittenValue(operation));
       this.#builder.addEdge(INITIAL, written, LABELS.given, -1, position);
       if (f === 'cas') {
         const old = this.#valueId((value as unknown[])[0]);
-        if (outcome === 'ok') this.#read(session, old, position, ownWrites.get(process)?.get(old) ?? -1);
+        if (outcome === 'ok') this.#addRead(session, old, position, ownWrites.get(process)?.get(old) ?? -1);
         this.#builder.addEdge(old, written, LABELS.given, position, position);
       }
-      this.#write(session, written, position, outcome === 'ok');
+      this.#addWrite(session, written, position, outcome === 'ok');
     }
     this.#findCycles(this.#builder.build());
     return this.#violations;
   }
 
   #valueId(value: unknown): number {
-    const id = this.#values.get(toMapKey(value));
+    const id = this.#valueIds.get(toMapKey(value));
     return id ?? INITIAL;
   }
 
@@ -105,13 +105,13 @@ export class ValueOrder {
       const { f, outcome, value } = operation;
       if (outcome !== 'ok' || f === 'write') return false;
       const observed = toMapKey(f === 'cas' ? (value as unknown[])[0] : value);
-      return !this.#values.has(observed) || (f === 'cas' && observed === toMapKey(getWrittenValue(operation)));
+      return !this.#valueIds.has(observed) || (f === 'cas' && observed === toMapKey(getWrittenValue(operation)));
     });
     return found ?? null;
   }
 
   /** `ownWritePosition` is the position at which the session itself writes the value, or -1. */
-  #read(session: Session, value: number, position: number, ownWrite: number): void {
+  #addRead(session: Session, value: number, position: number, ownWritePosition: number): void {
     const { lastRead, writes } = session;
     if (lastRead !== null) this.#addOrderEdge('monotonic-reads', lastRead.value, value, lastRead.operation, position);
     session.lastRead = { value, operation: position };
@@ -120,11 +120,11 @@ export class ValueOrder {
       this.#addOrderEdge('read-your-writes', write.value, value, write.operation, position);
     }
     this.#addOrderEdge('read-your-writes', writes.at(ownWriteIndex)?.earlierWritesJunction ?? -1, value, -1, position);
-    if (ownWrite >= position) this.#addFutureRead(position, ownWrite);
+    if (ownWritePosition >= position) this.#reportFutureRead(position, ownWritePosition);
     else session.readsJunction = this.#extendJunction('writes-follow-reads', session.readsJunction, value, position);
   }
 
-  #write(session: Session, value: number, position: number, succeeded: boolean): void {
+  #addWrite(session: Session, value: number, position: number, succeeded: boolean): void {
     const last = session.writes.at(-1);
     if (last !== undefined) this.#addOrderEdge('monotonic-writes', last.value, value, last.operation, position);
     this.#addOrderEdge('writes-follow-reads', session.readsJunction, value, -1, position);
@@ -136,9 +136,15 @@ export class ValueOrder {
     session.writes.push({ value, operation: position, earlierWritesJunction });
   }
 
-  #addOrderEdge(guarantee: SessionGuarantee, before: number, after: number, first: number, second: number): void {
+  #addOrderEdge(
+    guarantee: SessionGuarantee,
+    before: number,
+    after: number,
+    firstPosition: number,
+    secondPosition: number,
+  ): void {
     if (before < 0 || !this.#guarantees.has(guarantee)) return;
-    this.#builder.addEdge(before, after, LABELS[guarantee], first, second);
+    this.#builder.addEdge(before, after, LABELS[guarantee], firstPosition, secondPosition);
   }
 
   /** Returns a new junction that follows both the given junction and one more value. */
@@ -150,8 +156,8 @@ export class ValueOrder {
     return next;
   }
 
-  #addFutureRead(position: number, ownWrite: number): void {
-    const [first, second] = [this.#operations[position], this.#operations[ownWrite]];
+  #reportFutureRead(position: number, ownWritePosition: number): void {
+    const [first, second] = [this.#operations[position], this.#operations[ownWritePosition]];
     if (first === undefined || second === undefined || !this.#guarantees.has('writes-follow-reads')) return;
     const sentence = `writes-follow-reads is broken at ${quoteKey(this.#key)}: ${describeOperation(first)} came before that process wrote it.`;
     const pair = { guarantee: 'writes-follow-reads', first, second } as const;
@@ -164,11 +170,16 @@ export class ValueOrder {
     if (allComponents.cyclicComponents.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
-    const searchCycles = (start: number, rest: number, isSecondary: boolean): void => {
-      const { componentOf, cyclicComponents } = findComponents(graph, start | rest, allComponents.componentOf);
+    const searchCycles = (requiredLabels: number, rest: number, isSecondary: boolean): void => {
+      const { componentOf, cyclicComponents } = findComponents(graph, requiredLabels | rest, allComponents.componentOf);
       for (const members of cyclicComponents) {
         if (isSecondary && members.some((value) => reported.has(value))) continue;
-        const cycle = search.findShortest(members, componentOf, { start, rest: start | rest }, null);
+        const cycle = search.findShortest(
+          members,
+          componentOf,
+          { requiredLabels, otherLabels: requiredLabels | rest },
+          null,
+        );
         if (cycle === null) continue;
         for (const { from } of cycle) reported.add(from);
         this.#violations.push(this.#explain(cycle));
@@ -194,8 +205,8 @@ export class ValueOrder {
     });
     const summary =
       guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
-    const start = guarantees.length === 0 ? 'the cas operations contradict each other' : summary;
-    const sentence = `${start} at ${quoteKey(this.#key)}: ${reasons.join('; and ')}.`;
+    const headline = guarantees.length === 0 ? 'the cas operations contradict each other' : summary;
+    const sentence = `${headline} at ${quoteKey(this.#key)}: ${reasons.join('; and ')}.`;
     return { guarantees, key: this.#key, pairs, sentence };
   }
 }

@@ -22,19 +22,19 @@ export function checkVersions(
     if (operation.outcome !== 'ok' || version === null) continue;
     const session = sessions.get(operation.process) ?? { read: null, written: null };
     sessions.set(operation.process, session);
-    const compare = (guarantee: SessionGuarantee, before: VersionRecord | null, strict: boolean): void => {
+    const checkGuarantee = (guarantee: SessionGuarantee, before: VersionRecord | null, mustBeNewer: boolean): void => {
       if (before === null || !guarantees.has(guarantee)) return;
-      if (version > before.version || (version === before.version && !strict)) return;
+      if (version > before.version || (version === before.version && !mustBeNewer)) return;
       violations.push(buildViolation(guarantee, key, before, { version, operation }));
     };
     const current = { version, operation };
     if (operation.f === 'read') {
-      compare('monotonic-reads', session.read, false);
-      compare('read-your-writes', session.written, false);
+      checkGuarantee('monotonic-reads', session.read, false);
+      checkGuarantee('read-your-writes', session.written, false);
       if (session.read === null || version > session.read.version) session.read = current;
     } else {
-      compare('monotonic-writes', session.written, true);
-      compare('writes-follow-reads', session.read, true);
+      checkGuarantee('monotonic-writes', session.written, true);
+      checkGuarantee('writes-follow-reads', session.read, true);
       if (session.written === null || version > session.written.version) session.written = current;
     }
   }

@@ -33,9 +33,9 @@ const listHistories = fc
   })
   .map(({ shapes, shuffleChoices }): RecordedOperation[] => {
     const appended: number[][] = [[], []];
-    let next = 1;
+    let nextValue = 1;
     const planned = shapes.map((shape) => {
-      const steps = shape.steps.map((step) => ({ ...step, value: step.append ? next++ : 0 }));
+      const steps = shape.steps.map((step) => ({ ...step, value: step.append ? nextValue++ : 0 }));
       const mayCommit = shape.outcome !== 'fail';
       for (const { key, append, value } of steps) if (append && mayCommit) appended[key]?.push(value);
       return { ...shape, steps };
@@ -102,10 +102,12 @@ describe('transactions against brute force', () => {
 });
 
 /** Returns every permutation of every subset of the items. */
-function selections(items: readonly number[]): number[][] {
+function partialPermutations(items: readonly number[]): number[][] {
   return [
     [],
-    ...items.flatMap((item) => selections(items.filter((other) => other !== item)).map((rest) => [item, ...rest])),
+    ...items.flatMap((item) =>
+      partialPermutations(items.filter((other) => other !== item)).map((rest) => [item, ...rest]),
+    ),
   ];
 }
 
@@ -124,7 +126,7 @@ function* allHistories(): Generator<RecordedOperation[]> {
       let stepLists: unknown[][] = [[]];
       for (const { at, key, append } of steps) {
         const appends = steps.filter((step) => step.append && step.key === key).map((step) => step.at);
-        const lists = append || (outcome === 'info' && at > 1) ? [null] : selections(appends);
+        const lists = append || (outcome === 'info' && at > 1) ? [null] : partialPermutations(appends);
         stepLists = stepLists.flatMap((start) =>
           lists.map((list) => [...start, append ? ['append', KEYS[key], at] : ['r', KEYS[key], list]]),
         );
@@ -168,9 +170,9 @@ const registerHistories = fc
   )
   .map((shapes): RecordedOperation[] => {
     const written: number[][] = [[], []];
-    let next = 1;
+    let nextValue = 1;
     const planned = shapes.map((shape) => {
-      const steps = shape.steps.map((step) => ({ ...step, value: step.write ? next++ : 0 }));
+      const steps = shape.steps.map((step) => ({ ...step, value: step.write ? nextValue++ : 0 }));
       for (const { key, write, value } of steps) if (write && shape.outcome !== 'fail') written[key]?.push(value);
       return { ...shape, steps };
     });

@@ -7,7 +7,7 @@ import { describeTransaction, formatKey } from './describe.ts';
 import { Findings } from './findings.ts';
 import { ListAnalysis } from './list-append.ts';
 import { findLostUpdates } from './lost-updates.ts';
-import { FORBIDDEN, TIME_ORDER, type TransactionModel, type TransactionVerdict } from './model.ts';
+import { FORBIDDEN_ANOMALIES, TIME_ORDER, type TransactionModel, type TransactionVerdict } from './model.ts';
 import { INITIAL, parseTransactions, type TransactionHistory } from './parse.ts';
 import { RegisterAnalysis } from './register.ts';
 import { addProcessOrder, addRealtimeOrder } from './time-order.ts';
@@ -31,7 +31,7 @@ export interface TransactionOptions {
 
 const USAGE = "checkTransactions(operations, { model: 'serializable' })";
 const OPTIONS = /* @__PURE__ */ fields<TransactionOptions>({
-  model: oneOf(...Object.keys(FORBIDDEN)),
+  model: oneOf(...Object.keys(FORBIDDEN_ANOMALIES)),
   maxVisits: POSITIVE,
   maxOfEach: POSITIVE,
 });
@@ -54,7 +54,7 @@ export function checkTransactions(
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;
-  const ambiguityReason = whyDuplicateWrite(history) ?? whyNullWrite(history);
+  const ambiguityReason = explainDuplicateWrite(history) ?? explainNullWrite(history);
   if (ambiguityReason !== null) {
     return {
       result: 'unknown',
@@ -69,16 +69,16 @@ export function checkTransactions(
   const findings = new Findings(maxOfEach);
   const dependencies = new Dependencies(history.transactions, history.interned);
   const Analysis = history.type === 'list-append' ? ListAnalysis : RegisterAnalysis;
-  const allowsDirtyReads = !FORBIDDEN[model].has('G1a');
+  const allowsDirtyReads = !FORBIDDEN_ANOMALIES[model].has('G1a');
   findLostUpdates(new Analysis(history, dependencies, findings).run(allowsDirtyReads), history.interned, findings);
   const timeOrder = TIME_ORDER[model];
   if (history.type === 'register') addVersionOrder(history, dependencies, timeOrder);
   if (timeOrder === 'realtime') addRealtimeOrder(dependencies.builder, history.transactions);
   if (timeOrder === 'process') addProcessOrder(dependencies.builder, history.transactions);
   const isExhaustive = findCycles(dependencies.builder.build(), history, timeOrder, findings, maxVisits);
-  const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN[model].has(anomaly));
-  const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN[model].has(anomaly));
-  const reason = whyUnknown(history, tolerated.length > 0 && !isExhaustive, maxVisits);
+  const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN_ANOMALIES[model].has(anomaly));
+  const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN_ANOMALIES[model].has(anomaly));
+  const reason = getUnknownReason(history, tolerated.length > 0 && !isExhaustive, maxVisits);
   const verdict = { ...buildVerdict(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
   const caveat = verdict.result === 'valid' ? blindWriteCaveat(history) : null;
   return caveat === null ? verdict : { ...verdict, caveat };
@@ -97,7 +97,7 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
     const accessedKeys = new Set<number>();
     for (const step of steps) {
       if (step.type === 'write' && !accessedKeys.has(step.key)) blindKeys.add(step.key);
-      if (step.type === 'write' && interned.isFinal[step.element])
+      if (step.type === 'write' && interned.isFinalWrite[step.element])
         (writtenKeys.has(step.key) ? rewrittenKeys : writtenKeys).add(step.key);
       accessedKeys.add(step.key);
     }
@@ -108,7 +108,7 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
   return `${problem}, so an anomaly may have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
-function whyDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
+function explainDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
   const element = interned.duplicateElement;
   if (element === INITIAL) return null;
   const key = interned.keyOf[element] ?? INITIAL;
@@ -124,7 +124,7 @@ function whyDuplicateWrite({ transactions, interned }: TransactionHistory): stri
  * Explains why a write of null makes the history ambiguous, or returns null. A read of null could have seen either the
  * initial value or that write.
  */
-function whyNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
+function explainNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const steps = transactions.flatMap((transaction) => transaction.steps.map((step) => ({ transaction, step })));
   const keysReadAsNull = new Set(
@@ -145,7 +145,11 @@ function isNull({ valueOf }: TransactionHistory['interned'], element: number): b
   return (valueOf[element] ?? null) === null;
 }
 
-function whyUnknown({ transactions }: TransactionHistory, wasCutShort: boolean, maxVisits: number): string | null {
+function getUnknownReason(
+  { transactions }: TransactionHistory,
+  wasCutShort: boolean,
+  maxVisits: number,
+): string | null {
   if (!transactions.some(({ outcome }) => outcome === 'ok')) return 'no transaction succeeded: run for longer';
   const hasReads = transactions.some(({ steps }) => steps.some(({ type }) => type === 'list' || type === 'read'));
   if (!hasReads) return 'no transaction that succeeded read anything, so nothing shows what the writes did: add reads';

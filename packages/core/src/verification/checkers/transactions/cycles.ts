@@ -14,11 +14,11 @@ const { ww, wr, rw } = LABELS;
  * pattern is skipped among transactions that are already part of a more serious cycle.
  */
 const SHAPES: readonly (CycleShape & { readonly isSecondary: boolean })[] = [
-  { start: ww, rest: ww, isSecondary: false },
-  { start: wr, rest: ww | wr, isSecondary: false },
-  { start: rw, rest: ww | wr, isSecondary: false },
-  { start: rw, rest: ww | wr | rw, nonAdjacentLabels: rw, isSecondary: true },
-  { start: rw, rest: ww | wr | rw, isSecondary: true },
+  { requiredLabels: ww, otherLabels: ww, isSecondary: false },
+  { requiredLabels: wr, otherLabels: ww | wr, isSecondary: false },
+  { requiredLabels: rw, otherLabels: ww | wr, isSecondary: false },
+  { requiredLabels: rw, otherLabels: ww | wr | rw, nonAdjacentLabels: rw, isSecondary: true },
+  { requiredLabels: rw, otherLabels: ww | wr | rw, isSecondary: true },
 ];
 
 /**
@@ -44,10 +44,10 @@ export function findCycles(
   const searchShape = (shape: CycleShape, isSecondary: boolean): void => {
     const { componentOf, cyclicComponents } = findComponents(
       graph,
-      shape.start | shape.rest,
+      shape.requiredLabels | shape.otherLabels,
       allComponents.componentOf,
     );
-    const levels = cyclicComponents.length === 0 ? null : search.levels(shape);
+    const levels = cyclicComponents.length === 0 ? null : search.pruningLevels(shape);
     for (const members of cyclicComponents) {
       if (isSecondary && members.some((node) => isReported[node] === 1)) continue;
       const cycle = search.findShortest(members, componentOf, shape, levels);
@@ -61,7 +61,13 @@ export function findCycles(
   if (timeLabel !== 0) {
     for (const shape of SHAPES) {
       if (shape.nonAdjacentLabels === undefined)
-        searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | timeLabel }, true);
+        searchShape(
+          {
+            requiredLabels: withTimeEdges(shape.requiredLabels),
+            otherLabels: withTimeEdges(shape.otherLabels) | timeLabel,
+          },
+          true,
+        );
     }
   }
   return search.isExhaustive;
@@ -76,8 +82,8 @@ function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   const hasAdjacentAntiDependencies = cycle.some(
     (edge, index) => edge.label === rw && cycle[(index + 1) % cycle.length]?.label === rw,
   );
-  const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
-  const suffix = needsTime && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
+  const hasTemporalEdge = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);
+  const suffix = hasTemporalEdge && timeOrder !== 'none' ? (`-${timeOrder}` as const) : '';
   const antiDependencies = count(rw) + count(TEMPORAL_RW);
   if (antiDependencies > 1) return suffix === '' && !hasAdjacentAntiDependencies ? 'G-nonadjacent' : `G2-item${suffix}`;
   if (antiDependencies === 1) return `G-single${suffix}`;

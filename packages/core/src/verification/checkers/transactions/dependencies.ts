@@ -58,52 +58,53 @@ export class Dependencies {
   }
 
   #markObserved(element: number): void {
-    const writer = this.writer(element);
+    const writer = this.getWriter(element);
     if (writer !== NO_WRITER && this.#transactions[writer]?.outcome === 'info') this.#isCommitted[writer] = 1;
   }
 
   /** Whether the element's writer may have committed. */
   mayBeCommitted(element: number): boolean {
-    const writer = this.writer(element);
+    const writer = this.getWriter(element);
     return writer !== NO_WRITER && this.#transactions[writer]?.outcome !== 'fail';
   }
 
-  writer(element: number): number {
+  getWriter(element: number): number {
     return this.#interned.writerOf[element] ?? NO_WRITER;
   }
 
   addWriteWrite(before: number, after: number, label = LABELS.ww): void {
-    this.builder.addEdge(this.writer(before), this.writer(after), label, before, after);
+    this.builder.addEdge(this.getWriter(before), this.getWriter(after), label, before, after);
   }
 
   addWriteRead(element: number, reader: Transaction): void {
-    this.builder.addEdge(this.writer(element), reader.id, LABELS.wr, element, INITIAL);
+    this.builder.addEdge(this.getWriter(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
   /** Adds edges from each of `readers`, which read `version`, to the writer of `nextVersion`, which overwrote it. */
-  addReplacement(readers: readonly Transaction[], version: number, later: number, label: number): void {
-    for (const reader of readers) this.builder.addEdge(reader.id, this.writer(later), label, version, later);
+  addOverwriteEdges(readers: readonly Transaction[], version: number, nextVersion: number, label: number): void {
+    for (const reader of readers)
+      this.builder.addEdge(reader.id, this.getWriter(nextVersion), label, version, nextVersion);
   }
 
   /** Adds rw edges from each of `readers`, which read `version`, to the writers of all `laterElements`. */
-  addReadWrite(readers: readonly Transaction[], version: number, later: readonly number[]): void {
-    if (readers.length === 0 || later.length === 0) return;
-    const writers = new Set(later.map((element) => this.writer(element)));
+  addReadWrite(readers: readonly Transaction[], version: number, laterElements: readonly number[]): void {
+    if (readers.length === 0 || laterElements.length === 0) return;
+    const writers = new Set(laterElements.map((element) => this.getWriter(element)));
     const nonWritingReaders: Transaction[] = [];
     let updaterCount = 0;
     for (const reader of readers) {
-      if (later.length > 1 && !writers.has(reader.id)) nonWritingReaders.push(reader);
-      else if (later.length === 1 || updaterCount++ < MAX_CONFLICTING_UPDATERS) {
-        for (const element of later) {
-          this.builder.addEdge(reader.id, this.writer(element), LABELS.rw, version, element);
+      if (laterElements.length > 1 && !writers.has(reader.id)) nonWritingReaders.push(reader);
+      else if (laterElements.length === 1 || updaterCount++ < MAX_CONFLICTING_UPDATERS) {
+        for (const element of laterElements) {
+          this.builder.addEdge(reader.id, this.getWriter(element), LABELS.rw, version, element);
         }
       }
     }
     if (nonWritingReaders.length === 0) return;
     const junction = this.builder.addJunction();
     for (const reader of nonWritingReaders) this.builder.addEdge(reader.id, junction, LABELS.rw, version, INITIAL);
-    for (const element of later) {
-      this.builder.addEdge(junction, this.writer(element), LABELS.rw, version, element);
+    for (const element of laterElements) {
+      this.builder.addEdge(junction, this.getWriter(element), LABELS.rw, version, element);
     }
   }
 }

@@ -8,7 +8,7 @@ import { INITIAL, type InternTable, type TransactionHistory } from './parse.ts';
 
 const DEPENDENCY_TYPES: readonly DependencyType[] = ['ww', 'wr', 'rw', 'process', 'realtime'];
 
-const MEANING: Readonly<Partial<Record<Anomaly, string>>> = {
+const ANOMALY_DESCRIPTIONS: Readonly<Partial<Record<Anomaly, string>>> = {
   G0: 'dirty write: writes of transactions are interleaved',
   G1c: 'circular information flow: each transaction builds on the other',
   'G-single': 'read skew: one transaction saw part of what another did',
@@ -39,7 +39,7 @@ export function explainCycle(
   const legend = members.map(({ operation }, index) => {
     return `T${index + 1} is process ${clientOf(operation)}'s ${canonicalJson(operation.value)} (event ${operation.invokedAt})`;
   });
-  const meaning = MEANING[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
+  const meaning = ANOMALY_DESCRIPTIONS[anomaly.replace(/-(process|realtime)$/, '') as Anomaly] ?? '';
   const reasons = dependencies.map(
     ({ from, to, sentence }) => `T${from + 1} comes before T${to + 1}, because ${sentence}`,
   );
@@ -47,7 +47,7 @@ export function explainCycle(
   return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
 }
 
-type EdgeFormatter = (before: string, after: string, first: Transaction, second: Transaction) => string;
+type EdgeFormatter = (firstLabel: string, secondLabel: string, first: Transaction, second: Transaction) => string;
 
 function createEdgeFormatter(
   type: DependencyType,

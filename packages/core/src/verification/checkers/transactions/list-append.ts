@@ -18,7 +18,7 @@ interface ListRead {
   readonly elements: readonly number[];
 }
 
-interface ListKey {
+interface KeyHistory {
   readonly key: number;
   readonly reads: ListRead[];
   readonly appends: { readonly transaction: Transaction; readonly element: number }[];
@@ -34,21 +34,21 @@ export class ListAnalysis {
   readonly #interned: InternTable;
   readonly #dependencies: Dependencies;
   readonly #findings: Findings;
-  readonly #keys: ListKey[];
+  readonly #keyHistories: KeyHistory[];
 
   constructor({ transactions, interned }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
     this.#transactions = transactions;
     this.#interned = interned;
     this.#dependencies = dependencies;
     this.#findings = findings;
-    this.#keys = interned.keyNames.map((_, key) => ({ key, reads: [], appends: [] }));
+    this.#keyHistories = interned.keyNames.map((_, key) => ({ key, reads: [], appends: [] }));
   }
 
   /** Adds the dependencies, and reports the anomalies that are not cycles. Returns the read-then-write updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
-    for (const list of this.#keys) {
+    for (const list of this.#keyHistories) {
       this.#checkWriters(list);
       for (const { transaction, elements } of list.reads) {
         const lastVisibleElement = elements.findLast((element) => this.#dependencies.mayBeCommitted(element));
@@ -65,18 +65,18 @@ export class ListAnalysis {
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
   #indexSteps(transaction: Transaction, updates: Update[]): void {
     // For each key: the list that the transaction read last, and its appends since then.
-    const localStates = new Map<number, { base: readonly number[] | null; own: number[] }>();
+    const localStates = new Map<number, { lastRead: readonly number[] | null; newAppends: number[] }>();
     const ownAppends = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
-      const list = this.#keys[key];
+      const list = this.#keyHistories[key];
       const state = localStates.get(key);
       if (step.type === 'append') {
         list?.appends.push({ transaction, element: step.element });
-        if (state === undefined) localStates.set(key, { base: null, own: [step.element] });
-        else state.own.push(step.element);
-        if (state?.base?.every((element) => !ownAppends.has(element)) && state.own.length === 1) {
-          updates.push({ transaction, key, version: state.base.at(-1) ?? INITIAL });
+        if (state === undefined) localStates.set(key, { lastRead: null, newAppends: [step.element] });
+        else state.newAppends.push(step.element);
+        if (state?.lastRead?.every((element) => !ownAppends.has(element)) && state.newAppends.length === 1) {
+          updates.push({ transaction, key, version: state.lastRead.at(-1) ?? INITIAL });
         }
         ownAppends.add(step.element);
       } else if (step.type === 'list') {
@@ -85,18 +85,18 @@ export class ListAnalysis {
         if (elements.some((element) => this.#interned.writerOf[element] === transaction.id)) {
           this.#checkOwnAppends(transaction, key, elements, ownAppends);
         }
-        if (state !== undefined && !matchesOwnSteps(elements, state.base, state.own)) {
+        if (state !== undefined && !matchesOwnSteps(elements, state.lastRead, state.newAppends)) {
           this.#findings.add('internal', () => {
             const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
-            const expected = formatList(this.#interned, [...(state.base ?? []), ...state.own]);
-            const expectedText = state.base === null ? `a list that ends with ${expected}` : expected;
+            const expected = formatList(this.#interned, [...(state.lastRead ?? []), ...state.newAppends]);
+            const expectedText = state.lastRead === null ? `a list that ends with ${expected}` : expected;
             return acyclicAnomaly(
               [transaction],
               `${readText}, but after its own steps it should have read ${expectedText}.`,
             );
           });
         }
-        localStates.set(key, { base: elements, own: [] });
+        localStates.set(key, { lastRead: elements, newAppends: [] });
       }
     }
   }
@@ -113,7 +113,7 @@ export class ListAnalysis {
     elements: readonly number[],
     ownAppends: ReadonlySet<number>,
   ): void {
-    if (new Set(elements).size < elements.length) this.#addDuplicate(transaction, key, elements);
+    if (new Set(elements).size < elements.length) this.#reportDuplicate(transaction, key, elements);
     for (const element of elements) {
       if (this.#interned.writerOf[element] !== transaction.id || ownAppends.has(element)) continue;
       this.#findings.add('future-read', () => {
@@ -125,7 +125,7 @@ export class ListAnalysis {
   }
 
   /** Finds reads of elements whose writer failed, does not exist or had not finished. */
-  #checkWriters({ key, reads }: ListKey): void {
+  #checkWriters({ key, reads }: KeyHistory): void {
     const interned = this.#interned;
     for (const { transaction, elements } of reads) {
       for (const element of elements) {
@@ -143,7 +143,8 @@ export class ListAnalysis {
       }
       const last = elements.at(-1) ?? INITIAL;
       const writer = this.#findWriter(last);
-      if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinal[last]) continue;
+      if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinalWrite[last])
+        continue;
       this.#findings.add('G1b', () => {
         const readText = describeRead(interned, transaction, key, formatList(interned, elements));
         return acyclicAnomaly(
@@ -155,7 +156,7 @@ export class ListAnalysis {
   }
 
   /** Returns the order of the key's versions, or null if its reads contradict each other. */
-  #inferOrder({ key, reads }: ListKey): readonly number[] | null {
+  #inferOrder({ key, reads }: KeyHistory): readonly number[] | null {
     const interned = this.#interned;
     const longest = findLongest(reads);
     if (longest === null) return [];
@@ -165,7 +166,7 @@ export class ListAnalysis {
       if (isPrefix && read !== longest) continue;
       if (new Set(read.elements).size < read.elements.length) {
         isConsistent = false;
-        this.#addDuplicate(read.transaction, key, read.elements);
+        this.#reportDuplicate(read.transaction, key, read.elements);
       } else if (!isPrefix) {
         isConsistent = false;
         this.#findings.add('incompatible-order', () => {
@@ -182,17 +183,17 @@ export class ListAnalysis {
     return isConsistent ? longest.elements : null;
   }
 
-  #addDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
+  #reportDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
     this.#findings.add('duplicate-elements', () => {
       const readText = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
       return acyclicAnomaly([transaction], `${readText}: one append took effect twice.`);
     });
   }
 
-  #addOrder({ reads, appends }: ListKey, order: readonly number[]): void {
+  #addOrder({ reads, appends }: KeyHistory, order: readonly number[]): void {
     const dependencies = this.#dependencies;
     this.#checkDirtyUpdate(order);
-    this.#checkOwnOrder(order);
+    this.#checkProgramOrder(order);
     const observed = new Set(order);
     const nonAbortedElements = this.#addWriteOrder(order);
     // Committed appends that no read observed. They come after all observed elements.
@@ -200,13 +201,14 @@ export class ListAnalysis {
     for (const { transaction, element } of appends) {
       if (dependencies.hasCommitted(transaction.id) && !observed.has(element)) unobservedElements.push(element);
     }
-    const end = nonAbortedElements.at(-1);
-    if (end !== undefined) for (const element of unobservedElements) dependencies.addWriteWrite(end, element);
-    const readersOf: Transaction[][] = Array.from({ length: order.length + 1 }, () => []);
-    for (const { transaction, elements } of reads) readersOf[elements.length]?.push(transaction);
+    const lastElement = nonAbortedElements.at(-1);
+    if (lastElement !== undefined)
+      for (const element of unobservedElements) dependencies.addWriteWrite(lastElement, element);
+    const readersByLength: Transaction[][] = Array.from({ length: order.length + 1 }, () => []);
+    for (const { transaction, elements } of reads) readersByLength[elements.length]?.push(transaction);
     let next: readonly number[] = unobservedElements;
     for (let length = order.length; length >= 0; length--) {
-      dependencies.addReadWrite(readersOf[length] ?? [], order[length - 1] ?? INITIAL, next);
+      dependencies.addReadWrite(readersByLength[length] ?? [], order[length - 1] ?? INITIAL, next);
       const element = order[length - 1] ?? INITIAL;
       if (dependencies.mayBeCommitted(element)) next = [element];
     }
@@ -221,7 +223,7 @@ export class ListAnalysis {
   }
 
   /** Checks that each transaction's appends to a key appear in program order and without gaps. */
-  #checkOwnOrder(order: readonly number[]): void {
+  #checkProgramOrder(order: readonly number[]): void {
     const appendCounts = new Map<number, number>();
     for (const element of order) {
       const writer = this.#findWriter(element);
@@ -270,9 +272,16 @@ function findLongest(reads: readonly ListRead[]): ListRead | null {
  * Whether a read agrees with the transaction's own earlier steps: it must return the result of the previous read, if
  * any, followed by the later appends.
  */
-function matchesOwnSteps(elements: readonly number[], base: readonly number[] | null, own: readonly number[]): boolean {
-  const prefixLength = elements.length - own.length;
-  if (base !== null && (prefixLength !== base.length || !base.every((element, at) => element === elements[at])))
+function matchesOwnSteps(
+  elements: readonly number[],
+  lastRead: readonly number[] | null,
+  newAppends: readonly number[],
+): boolean {
+  const prefixLength = elements.length - newAppends.length;
+  if (
+    lastRead !== null &&
+    (prefixLength !== lastRead.length || !lastRead.every((element, at) => element === elements[at]))
+  )
     return false;
-  return prefixLength >= 0 && own.every((element, at) => element === elements[prefixLength + at]);
+  return prefixLength >= 0 && newAppends.every((element, at) => element === elements[prefixLength + at]);
 }

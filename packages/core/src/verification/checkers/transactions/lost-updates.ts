@@ -9,9 +9,9 @@ export function findLostUpdates(updates: readonly Update[], interned: InternTabl
   const updatesByVersion = new Map<string, { update: Update; transactions: Transaction[] }>();
   for (const update of updates) {
     const { transaction, key, version } = update;
-    const name = version === INITIAL ? `key ${key}` : `element ${version}`;
-    const group = updatesByVersion.get(name);
-    if (group === undefined) updatesByVersion.set(name, { update, transactions: [transaction] });
+    const versionKey = version === INITIAL ? `key ${key}` : `element ${version}`;
+    const group = updatesByVersion.get(versionKey);
+    if (group === undefined) updatesByVersion.set(versionKey, { update, transactions: [transaction] });
     else group.transactions.push(transaction);
   }
   for (const { update, transactions } of updatesByVersion.values()) {

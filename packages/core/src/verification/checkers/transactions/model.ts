@@ -60,7 +60,7 @@ const SNAPSHOT: readonly Anomaly[] = [...READ_COMMITTED, 'internal', 'lost-updat
 const SERIALIZABLE: readonly Anomaly[] = [...SNAPSHOT, 'G2-item'];
 
 /** The anomalies that each model forbids. */
-export const FORBIDDEN: Readonly<Record<TransactionModel, ReadonlySet<Anomaly>>> = {
+export const FORBIDDEN_ANOMALIES: Readonly<Record<TransactionModel, ReadonlySet<Anomaly>>> = {
   'read-uncommitted': new Set(READ_UNCOMMITTED),
   'read-committed': new Set(READ_COMMITTED),
   'snapshot-isolation': new Set(SNAPSHOT),

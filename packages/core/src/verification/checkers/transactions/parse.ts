@@ -18,28 +18,28 @@ export class InternTable {
   readonly valueOf: unknown[] = [];
   readonly writerOf: number[] = [];
   readonly ordinalOf: number[] = [];
-  readonly isFinal: boolean[] = [];
+  readonly isFinalWrite: boolean[] = [];
   /**
    * The first element that was written twice, or INITIAL if there is none. A duplicate makes dependency inference
    * impossible.
    */
   duplicateElement: number = INITIAL;
-  readonly #keys = new Map<unknown, number>();
-  readonly #elements: Map<unknown, number>[] = [];
+  readonly #keyIds = new Map<unknown, number>();
+  readonly #elementIds: Map<unknown, number>[] = [];
 
   internKey(name: unknown): number {
     const identity = toMapKey(name);
-    const existingId = this.#keys.get(identity);
+    const existingId = this.#keyIds.get(identity);
     if (existingId !== undefined) return existingId;
     const key = this.keyNames.length;
-    this.#keys.set(identity, key);
+    this.#keyIds.set(identity, key);
     this.keyNames.push(canonicalJson(name));
-    this.#elements.push(new Map());
+    this.#elementIds.push(new Map());
     return key;
   }
 
   internElement(key: number, value: unknown): number {
-    const elements = this.#elements[key];
+    const elements = this.#elementIds[key];
     const identity = toMapKey(value);
     const existingId = elements?.get(identity);
     if (existingId !== undefined) return existingId;
@@ -49,7 +49,7 @@ export class InternTable {
     this.valueOf.push(value);
     this.writerOf.push(NO_WRITER);
     this.ordinalOf.push(0);
-    this.isFinal.push(false);
+    this.isFinalWrite.push(false);
     return element;
   }
 
@@ -79,7 +79,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
   const steps = txnOperations.map((operation, id) => {
     const parsed: Step[] = [];
     const lastElementByKey = new Map<number, number>();
-    for (const [f, name, value] of microOperations(operation)) {
+    for (const [f, name, value] of parseMicroOperations(operation)) {
       const key = interned.internKey(name);
       if (f === 'r') {
         if (operation.outcome === 'ok') parsed.push(parseRead(operation, type, key, value, interned));
@@ -91,7 +91,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
       lastElementByKey.set(key, element);
       parsed.push({ type: writeType, key, element });
     }
-    for (const element of lastElementByKey.values()) interned.isFinal[element] = true;
+    for (const element of lastElementByKey.values()) interned.isFinalWrite[element] = true;
     return parsed;
   });
   const transactions = txnOperations.map((operation, id): Transaction => {
@@ -125,7 +125,7 @@ function parseStep(value: unknown): MicroOperation | null {
   return f === undefined ? null : [f, key, argument];
 }
 
-function microOperations(operation: RecordedOperation): readonly MicroOperation[] {
+function parseMicroOperations(operation: RecordedOperation): readonly MicroOperation[] {
   const { value } = operation;
   if (!Array.isArray(value)) {
     throw malformedOperation(operation, 'is a txn without a list: write [["append", key, value], ["r", key, null]]');
@@ -143,7 +143,7 @@ function inferType(operations: readonly RecordedOperation[]): TransactionHistory
   let type: TransactionHistory['type'] | null = null;
   let readsLists = false;
   for (const operation of operations) {
-    for (const [f, , value] of microOperations(operation)) {
+    for (const [f, , value] of parseMicroOperations(operation)) {
       if (f === 'r') {
         readsLists ||= Array.isArray(value);
         continue;

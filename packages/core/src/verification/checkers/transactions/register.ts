@@ -12,15 +12,15 @@ import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type InternTable, NO_WRITER, type TransactionHistory } from './parse.ts';
 
-interface RegisterKey {
+interface KeyHistory {
   readonly key: number;
   /** The transactions that read each version. */
-  readonly readers: Map<number, Transaction[]>;
+  readonly readersByVersion: Map<number, Transaction[]>;
   /**
    * Each transaction's final write to the key, grouped by the version that the transaction had read. Writes without a
    * preceding read are in `blindWrites`.
    */
-  readonly replacements: Map<number, number[]>;
+  readonly writesByReadVersion: Map<number, number[]>;
   readonly blindWrites: number[];
 }
 
@@ -36,17 +36,17 @@ export class RegisterAnalysis {
   readonly #interned: InternTable;
   readonly #dependencies: Dependencies;
   readonly #findings: Findings;
-  readonly #keys: RegisterKey[];
+  readonly #keyHistories: KeyHistory[];
 
   constructor({ transactions, interned }: TransactionHistory, dependencies: Dependencies, findings: Findings) {
     this.#transactions = transactions;
     this.#interned = interned;
     this.#dependencies = dependencies;
     this.#findings = findings;
-    this.#keys = interned.keyNames.map((_, key) => ({
+    this.#keyHistories = interned.keyNames.map((_, key) => ({
       key,
-      readers: new Map(),
-      replacements: new Map(),
+      readersByVersion: new Map(),
+      writesByReadVersion: new Map(),
       blindWrites: [],
     }));
   }
@@ -55,7 +55,7 @@ export class RegisterAnalysis {
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
     for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
-    for (const register of this.#keys) this.#addOrder(register, allowsDirtyReads);
+    for (const register of this.#keyHistories) this.#addOrder(register, allowsDirtyReads);
     return updates;
   }
 
@@ -65,14 +65,14 @@ export class RegisterAnalysis {
     const ownWrites = new Set<number>();
     for (const step of transaction.steps) {
       const { key } = step;
-      const register = this.#keys[key];
+      const register = this.#keyHistories[key];
       if (register === undefined) continue;
       const state = localStates.get(key);
       if (step.type === 'write') {
         ownWrites.add(step.element);
         const replaced = state === undefined ? null : state.hasWritten ? state.replaced : state.expected;
         if (state?.hasWritten === false) updates.push({ transaction, key, version: state.expected });
-        if (this.#interned.isFinal[step.element]) addWrite(register, step.element, replaced);
+        if (this.#interned.isFinalWrite[step.element]) addWrite(register, step.element, replaced);
         localStates.set(key, { expected: step.element, replaced, hasWritten: true });
       } else if (step.type === 'read') {
         const { element } = step;
@@ -89,7 +89,7 @@ export class RegisterAnalysis {
           });
         }
         if (state?.expected === element) continue;
-        addTo(register.readers, element, transaction);
+        addTo(register.readersByVersion, element, transaction);
         this.#checkWriter(transaction, key, element);
         localStates.set(key, {
           expected: element,
@@ -122,18 +122,18 @@ export class RegisterAnalysis {
           `${describe()}, which ${describeTransaction(writer)} wrote before it failed.`,
         ),
       );
-    } else if (!interned.isFinal[element]) {
+    } else if (!interned.isFinalWrite[element]) {
       const sentence = `which ${describeTransaction(writer)} wrote and then overwrote before committing`;
       this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${describe()}, ${sentence}.`));
     }
   }
 
-  #addOrder({ key, readers, replacements, blindWrites }: RegisterKey, allowsDirtyReads: boolean): void {
+  #addOrder({ key, readersByVersion, writesByReadVersion, blindWrites }: KeyHistory, allowsDirtyReads: boolean): void {
     const dependencies = this.#dependencies;
     const firstVersions: number[] = [];
-    const isCommitted = (element: number): boolean => dependencies.hasCommitted(dependencies.writer(element));
+    const isCommitted = (element: number): boolean => dependencies.hasCommitted(dependencies.getWriter(element));
     for (const element of blindWrites) if (isCommitted(element)) firstVersions.push(element);
-    for (const [version, elements] of replacements) {
+    for (const [version, elements] of writesByReadVersion) {
       if (!dependencies.mayBeCommitted(version)) {
         for (const element of elements) if (isCommitted(element)) firstVersions.push(element);
         this.#checkDirtyUpdate(key, version, elements);
@@ -142,10 +142,10 @@ export class RegisterAnalysis {
       // Below read committed, a transaction may read a version that is installed after its own.
       for (const element of elements)
         if (isCommitted(element) && !allowsDirtyReads) dependencies.addWriteWrite(version, element);
-      dependencies.addReadWrite(readers.get(version) ?? [], version, elements.filter(isCommitted));
+      dependencies.addReadWrite(readersByVersion.get(version) ?? [], version, elements.filter(isCommitted));
     }
-    dependencies.addReadWrite(readers.get(INITIAL) ?? [], INITIAL, firstVersions);
-    for (const [version, transactions] of readers) {
+    dependencies.addReadWrite(readersByVersion.get(INITIAL) ?? [], INITIAL, firstVersions);
+    for (const [version, transactions] of readersByVersion) {
       if (!dependencies.mayBeCommitted(version)) continue;
       for (const transaction of transactions) dependencies.addWriteRead(version, transaction);
     }
@@ -171,7 +171,11 @@ export class RegisterAnalysis {
   }
 }
 
-function addWrite({ blindWrites, replacements }: RegisterKey, element: number, replaced: number | null): void {
-  if (replaced === null) blindWrites.push(element);
-  else addTo(replacements, replaced, element);
+function addWrite(
+  { blindWrites, writesByReadVersion }: KeyHistory,
+  element: number,
+  replacedVersion: number | null,
+): void {
+  if (replacedVersion === null) blindWrites.push(element);
+  else addTo(writesByReadVersion, replacedVersion, element);
 }

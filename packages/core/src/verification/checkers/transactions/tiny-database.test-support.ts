@@ -24,25 +24,25 @@ interface Client {
   lastCommit: number;
 }
 
-export interface Run {
+export interface RunOptions {
   readonly isolation: Isolation;
   readonly type: 'list-append' | 'register';
   readonly clients: number;
   readonly transactions: number;
   readonly keys: number;
-  readonly fail: number;
-  readonly info: number;
+  readonly failPercent: number;
+  readonly noResponsePercent: number;
 }
 
 /** `randomInt(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
-export function runTinyDatabase(run: Run, randomInt: (bound: number) => number): RecordedOperation[] {
+export function runTinyDatabase(run: RunOptions, randomInt: (bound: number) => number): RecordedOperation[] {
   const history: RecordedOperation[] = [];
   const versions: State[] = [new Map()];
   const clients = Array.from({ length: run.clients }, (_, process) => idleClient(process));
   let startedCount = 0;
   let time = 0;
   let nextValue = 1;
-  const current = (): State => versions.at(-1) as State;
+  const currentState = (): State => versions.at(-1) as State;
 
   const begin = (client: Client): void => {
     startedCount++;
@@ -63,7 +63,7 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
 
   const readBaseValue = (client: Client, key: string): List => {
     const readsLatest = run.isolation === 'read-committed' || run.isolation === 'dirty-writes';
-    return (readsLatest ? current() : client.snapshot).get(key) ?? [];
+    return (readsLatest ? currentState() : client.snapshot).get(key) ?? [];
   };
 
   const step = (client: Client): void => {
@@ -71,7 +71,8 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
     const ownWrites = client.pendingWrites.get(key) ?? [];
     if (f !== 'r') {
       client.pendingWrites.set(key, [...ownWrites, value as number]);
-      if (run.isolation === 'dirty-writes') versions.push(withAppended(current(), new Map([[key, [value as number]]])));
+      if (run.isolation === 'dirty-writes')
+        versions.push(withAppended(currentState(), new Map([[key, [value as number]]])));
       client.executedSteps.push([f, key, value]);
       return;
     }
@@ -81,18 +82,18 @@ export function runTinyDatabase(run: Run, randomInt: (bound: number) => number):
   };
 
   const end = (client: Client): void => {
-    const conflict =
+    const hasConflict =
       run.isolation === 'snapshot-isolation' &&
       [...client.pendingWrites.keys()].some(
-        (key) => (current().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length,
+        (key) => (currentState().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length,
       );
     const roll = randomInt(100);
-    const commits = !conflict && roll >= run.fail;
-    const isIndeterminate = randomInt(100) < run.info;
-    if (commits && run.isolation !== 'dirty-writes' && client.pendingWrites.size > 0) {
-      versions.push(withAppended(current(), client.pendingWrites));
+    const shouldCommit = !hasConflict && roll >= run.failPercent;
+    const isIndeterminate = randomInt(100) < run.noResponsePercent;
+    if (shouldCommit && run.isolation !== 'dirty-writes' && client.pendingWrites.size > 0) {
+      versions.push(withAppended(currentState(), client.pendingWrites));
     }
-    const outcome = isIndeterminate ? 'info' : commits ? 'ok' : 'fail';
+    const outcome = isIndeterminate ? 'info' : shouldCommit ? 'ok' : 'fail';
     if (outcome === 'ok')
       client.lastCommit = client.pendingWrites.size > 0 ? versions.length - 1 : client.snapshotVersion;
     history.push({

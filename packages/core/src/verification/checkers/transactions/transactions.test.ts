@@ -9,7 +9,7 @@ function txns(...values: unknown[][]): RecordedOperation[] {
   return sequentialHistory(...values.map((value, process) => [process, 'txn', value, ''] as const));
 }
 
-function concurrent(...values: unknown[][]): RecordedOperation[] {
+function concurrentTxns(...values: unknown[][]): RecordedOperation[] {
   return txns(...values).map((operation) => ({ ...operation, invokedAt: operation.process, completedAt: 100 }));
 }
 
@@ -17,7 +17,7 @@ function findAnomalies(history: readonly RecordedOperation[], model?: Transactio
   return Object.keys(checkTransactions(history, model === undefined ? {} : { model }).anomalies).sort();
 }
 
-const RUN = { clients: 4, transactions: 24, keys: 3, fail: 10, info: 10 };
+const RUN = { clients: 4, transactions: 24, keys: 3, failPercent: 10, noResponsePercent: 10 };
 
 /** Runs a tiny database with this isolation many times, and collects the verdicts and anomalies under `model`. */
 function collectVerdicts(
@@ -141,7 +141,7 @@ describe('examples from the literature', () => {
   });
 
   test('Adya, H_1c: two transactions that read each other’s writes form a G1c cycle', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [
         ['w', 'x', 1],
         ['r', 'y', 2],
@@ -195,7 +195,7 @@ describe('examples from the literature', () => {
   });
 
   test('Berenson et al., H4: two withdrawals from one balance are a lost update', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [['w', 'x', 100]],
       [
         ['r', 'x', 100],
@@ -210,7 +210,7 @@ describe('examples from the literature', () => {
   });
 
   test('Berenson et al., H5: withdrawals from two accounts are write skew, which snapshot isolation allows', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [
         ['w', 'x', 50],
         ['w', 'y', 50],
@@ -235,7 +235,7 @@ describe('examples from the literature', () => {
   });
 
   test('Elle, section 6.1 (TiDB): missing an append ordered before the reader’s own is read skew', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [
         ['append', 34, 2],
         ['append', 34, 1],
@@ -257,7 +257,7 @@ describe('examples from the literature', () => {
   });
 
   test('Cerone and Gotsman: a long fork violates snapshot isolation, though no two transactions conflict', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
       [
@@ -330,7 +330,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a transaction that reads what was appended after its own append is G1c', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [
         ['append', 'x', 1],
         ['r', 'x', [1, 2]],
@@ -383,7 +383,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a long fork is also found in a history that contains write skew', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
       [
@@ -470,7 +470,7 @@ describe('other anomalies and edge cases', () => {
   });
 
   test('a search that hits its limit never reports a history with cycles as valid', () => {
-    const skew = concurrent(
+    const skew = concurrentTxns(
       [
         ['r', 'x', []],
         ['append', 'y', 1],
@@ -528,11 +528,11 @@ describe('other anomalies and edge cases', () => {
       [['r', ['a', 1], elements.map((at) => ({ at }))]],
     );
     expect(checkTransactions(history).result).toBe('valid');
-    const torn = txns(
+    const partialReadHistory = txns(
       elements.map((at) => ['append', 7, at]),
       [['r', 7, elements.slice(0, 30)]],
     );
-    expect(checkTransactions(torn).violations[0]?.sentence).toContain('[(18 more), 18, 19');
+    expect(checkTransactions(partialReadHistory).violations[0]?.sentence).toContain('[(18 more), 18, 19');
   });
 });
 
@@ -551,9 +551,9 @@ describe('registers with blind writes', () => {
   });
 
   test('after concurrent writes complete, either may win, but all later reads must agree', () => {
-    const written = concurrent([['w', 'x', 1]], [['w', 'x', 2]]);
+    const concurrentWrites = concurrentTxns([['w', 'x', 1]], [['w', 'x', 2]]);
     const withReads = (...values: number[]): RecordedOperation[] => [
-      ...written,
+      ...concurrentWrites,
       ...txns(...values.map((value) => [['r', 'x', value]])).map((operation) => {
         return { ...operation, invokedAt: operation.invokedAt + 200, completedAt: operation.completedAt + 200 };
       }),
@@ -564,7 +564,7 @@ describe('registers with blind writes', () => {
   });
 
   test('two transactions that each overwrite what the other read are write skew', () => {
-    const history = concurrent(
+    const history = concurrentTxns(
       [
         ['w', 'x', 1],
         ['w', 'y', 1],

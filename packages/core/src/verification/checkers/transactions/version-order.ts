@@ -29,13 +29,13 @@ export function addVersionOrder(
   for (const writer of transactions) {
     if (!dependencies.hasCommitted(writer.id)) continue;
     for (const step of writer.steps) {
-      if (step.type !== 'write' || interned.isFinal[step.element] !== true) continue;
+      if (step.type !== 'write' || interned.isFinalWrite[step.element] !== true) continue;
       const version = { element: step.element, writer, readers: [] };
       versions.set(step.element, version);
       byKey[step.key]?.push(version);
     }
   }
-  const sources = transactions.map((reader) => {
+  const writersReadFrom = transactions.map((reader) => {
     const writers = new Set<Transaction>();
     for (const step of reader.steps) {
       const version = step.type === 'read' && step.element !== INITIAL ? versions.get(step.element) : undefined;
@@ -46,10 +46,10 @@ export function addVersionOrder(
     return writers;
   });
   const addOrder = ({ readers, element }: Version, later: Version): void => {
-    dependencies.addReplacement(readers, element, later.element, LABELS.rw);
+    dependencies.addOverwriteEdges(readers, element, later.element, LABELS.rw);
   };
   const addTimeOrder = ({ readers, element }: Version, later: Version): void => {
-    dependencies.addReplacement(readers, element, later.element, TEMPORAL_RW);
+    dependencies.addOverwriteEdges(readers, element, later.element, TEMPORAL_RW);
   };
   const addReadOrder = (version: Version, later: Version): void => {
     addTimeOrder(version, later);
@@ -62,9 +62,9 @@ export function addVersionOrder(
   };
   for (const keyVersions of byKey) {
     if (keyVersions.length < 2) continue;
-    addCausalOrder(keyVersions, sources, addOrder);
-    if (timeOrder === 'process') addByProcess(keyVersions, addTimeOrder);
-    if (timeOrder === 'realtime') addByTime(keyVersions, addTimeOrder, addReadOrder);
+    addCausalOrder(keyVersions, writersReadFrom, addOrder);
+    if (timeOrder === 'process') addOrderByProcess(keyVersions, addTimeOrder);
+    if (timeOrder === 'realtime') addOrderByRealTime(keyVersions, addTimeOrder, addReadOrder);
   }
 }
 
@@ -73,7 +73,7 @@ type AddOrder = (version: Version, later: Version) => void;
 /** For each writer of the key, finds the nearest other writers of the key among its ancestors along wr edges. */
 function addCausalOrder(
   keyVersions: readonly Version[],
-  sources: readonly ReadonlySet<Transaction>[],
+  writersReadFrom: readonly ReadonlySet<Transaction>[],
   addOrder: AddOrder,
 ): void {
   const versionByWriter = new Map(keyVersions.map((version) => [version.writer, version]));
@@ -85,12 +85,13 @@ function addCausalOrder(
         addOrder(version, later);
         continue;
       }
-      for (const source of sources[transaction.id] ?? []) if (ancestors.size < MAX_ANCESTORS) ancestors.add(source);
+      for (const source of writersReadFrom[transaction.id] ?? [])
+        if (ancestors.size < MAX_ANCESTORS) ancestors.add(source);
     }
   }
 }
 
-function addByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void {
+function addOrderByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void {
   const lastVersionByProcess = new Map<number, Version>();
   for (const version of keyVersions) {
     const { process } = version.writer.operation;
@@ -104,7 +105,7 @@ function addByProcess(keyVersions: readonly Version[], addOrder: AddOrder): void
  * `keyVersions` is in invocation order. Only the nearest later versions get an edge; the rest follow through real-time
  * edges.
  */
-function addByTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
+function addOrderByRealTime(keyVersions: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
   const completedVersions = keyVersions.filter(({ writer }) => writer.outcome === 'ok');
   completedVersions.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
   let next = 0;

@@ -7,7 +7,7 @@ import { LOCAL_LATENCY, NORMAL_NETWORK } from '../../simulation/world/network.ts
 import { sortedQuantile } from '../plan/quantile.ts';
 import type { Contestant } from './contestant.ts';
 import { Meter, type Traffic } from './meter.ts';
-import { type Write, Writers } from './writers.ts';
+import { type CompletedWrite, Writers } from './writers.ts';
 
 /** The cost of one write, excluding background traffic such as heartbeats. */
 export interface CommitCost extends Traffic {
@@ -24,9 +24,9 @@ export interface Latencies {
 export const OUTAGE_FAULTS = ['the leader stops', 'one member is slow', 'a link is cut in one direction'] as const;
 export type OutageFault = (typeof OUTAGE_FAULTS)[number];
 
-const WRITES = 100;
+const WRITE_COUNT = 100;
 const SETTLE_US = 15_000_000;
-const DELAY_US = 1_000;
+const MESSAGE_DELAY_US = 1_000;
 /** How long clients keep writing after a fault is injected. */
 export const OBSERVED_US = 10_000_000;
 const SLOW_LINK_DELAY_US = 200_000;
@@ -37,14 +37,14 @@ const REGIONS: readonly Region[] = ['virginia', 'ireland', 'frankfurt', 'oregon'
 
 export function measureCommit(contestant: Contestant, members: number): CommitCost {
   const meter = new Meter();
-  const latency: Latency = { type: 'uniform', minUs: DELAY_US, maxUs: DELAY_US };
-  const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskUs: 1 });
+  const latency: Latency = { type: 'uniform', minUs: MESSAGE_DELAY_US, maxUs: MESSAGE_DELAY_US };
+  const { simulation, writers, leader } = startCluster(contestant, members, { latency, meter, diskLatencyUs: 1 });
   const initialTraffic = meter.traffic;
-  const sinceUs = simulation.nowUs;
+  const startUs = simulation.nowUs;
   writers.start([leader]);
-  simulation.runUntil(() => writers.completedWrites.length >= WRITES, OBSERVED_US);
+  simulation.runUntil(() => writers.completedWrites.length >= WRITE_COUNT, OBSERVED_US);
   writers.stop();
-  const busyUs = simulation.nowUs - sinceUs;
+  const busyUs = simulation.nowUs - startUs;
   const count = writers.completedWrites.length;
   const trafficAfterWrites = meter.traffic;
   simulation.run(busyUs);
@@ -52,7 +52,7 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   const perWrite = (metric: keyof Traffic): number =>
     (trafficAfterWrites[metric] - initialTraffic[metric] - (trafficAfterIdle[metric] - trafficAfterWrites[metric])) /
     count;
-  const delays = quantile(writers.completedWrites.map(latencyUs), 0.5) / DELAY_US;
+  const delays = quantile(writers.completedWrites.map(latencyUs), 0.5) / MESSAGE_DELAY_US;
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
 
@@ -61,10 +61,10 @@ export function measureLatency(contestant: Contestant, members: number, topology
   const latency: Latency = topology === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency,
-    requireLeaderOne: topology === 'regions',
+    firstMemberMustLead: topology === 'regions',
   });
   writers.start([leader]);
-  simulation.runUntil(() => writers.completedWrites.length >= 10 * WRITES, 100 * OBSERVED_US);
+  simulation.runUntil(() => writers.completedWrites.length >= 10 * WRITE_COUNT, 100 * OBSERVED_US);
   const latenciesUs = writers.completedWrites.map(latencyUs);
   return { p50Us: quantile(latenciesUs, 0.5), p99Us: quantile(latenciesUs, 0.99) };
 }
@@ -73,19 +73,19 @@ export function measureLatency(contestant: Contestant, members: number, topology
 export function measureOutage(contestant: Contestant, members: number, fault: OutageFault): number {
   const { simulation, writers, leader } = startCluster(contestant, members, {
     latency: LOCAL_LATENCY,
-    paceUs: PROBE_INTERVAL_US,
+    thinkTimeUs: PROBE_INTERVAL_US,
   });
   const others = simulation.ids.filter((id) => id !== leader);
   const [victim = leader] = others;
   writers.start(simulation.ids);
   simulation.run(1_000_000);
-  const sinceUs = simulation.nowUs;
+  const faultAtUs = simulation.nowUs;
   if (fault === 'the leader stops') simulation.crash(leader);
   else if (fault === 'one member is slow') slowDown(simulation, victim);
   else simulation.blockOneWay(leader, victim);
   simulation.run(OBSERVED_US);
-  const times = [sinceUs, ...writers.completedWrites.map(({ answeredUs }) => answeredUs), simulation.nowUs];
-  const timesAfterFault = times.filter((atUs) => atUs >= sinceUs).toSorted((a, b) => a - b);
+  const times = [faultAtUs, ...writers.completedWrites.map(({ completedAtUs }) => completedAtUs), simulation.nowUs];
+  const timesAfterFault = times.filter((atUs) => atUs >= faultAtUs).toSorted((a, b) => a - b);
   return timesAfterFault.reduce((longest, atUs, i) => Math.max(longest, atUs - (timesAfterFault[i - 1] ?? atUs)), 0);
 }
 
@@ -100,36 +100,37 @@ function slowDown(simulation: Simulation<ProtocolTypes>, victim: number): void {
   simulation.setWeather({ ...NORMAL_NETWORK, latency: { type: 'links', placeOf: zoneOf, between } });
 }
 
-function latencyUs({ requestedUs, answeredUs }: Write): number {
-  return answeredUs - requestedUs;
+function latencyUs({ requestedAtUs, completedAtUs }: CompletedWrite): number {
+  return completedAtUs - requestedAtUs;
 }
 
 interface ClusterOptions {
   readonly latency: Latency;
-  readonly paceUs?: number;
+  readonly thinkTimeUs?: number;
   readonly meter?: Meter;
   /** The latency of disk operations. Default: the simulator's. */
-  readonly diskUs?: number;
+  readonly diskLatencyUs?: number;
   /** Whether member 1 must lead, so that all protocols write in the same region. */
-  readonly requireLeaderOne?: boolean;
+  readonly firstMemberMustLead?: boolean;
 }
 
 /** Starts a cluster and waits until it serves clients. For leaderless protocols, the client uses member 1. */
 function startCluster(contestant: Contestant, members: number, options: ClusterOptions) {
-  const { latency, paceUs = 0, meter = new Meter(), diskUs, requireLeaderOne = false } = options;
-  const diskSpeed = diskUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskUs, maxLatencyUs: diskUs } };
+  const { latency, thinkTimeUs = 0, meter = new Meter(), diskLatencyUs, firstMemberMustLead = false } = options;
+  const diskSpeed =
+    diskLatencyUs === undefined ? {} : { diskSpeed: { minLatencyUs: diskLatencyUs, maxLatencyUs: diskLatencyUs } };
   for (let seed = 1; seed <= MAX_SEEDS; seed++) {
     const protocol = meter.wrap(contestant.protocol(members));
     const simulation = new Simulation<ProtocolTypes>({ protocol, seed, latency, mayStop: true, ...diskSpeed });
-    meter.watch(simulation);
+    meter.observeNetwork(simulation);
     const warmUp = new Writers(simulation, contestant);
     warmUp.start(simulation.ids);
     simulation.runUntil(() => warmUp.completedWrites.length > 0, SETTLE_US);
     warmUp.stop();
     simulation.run(1_000_000);
     const leader = simulation.status().find((status) => status?.leads === true)?.id ?? 1;
-    if (warmUp.completedWrites.length === 0 || (requireLeaderOne && leader !== 1)) continue;
-    return { simulation, writers: new Writers(simulation, contestant, paceUs), leader };
+    if (warmUp.completedWrites.length === 0 || (firstMemberMustLead && leader !== 1)) continue;
+    return { simulation, writers: new Writers(simulation, contestant, thinkTimeUs), leader };
   }
   throw new Error(`${contestant.name} with ${members} members served no client in ${MAX_SEEDS} seeds`);
 }

@@ -32,7 +32,7 @@ export class Meter {
     };
   }
 
-  watch(simulation: Simulation<ProtocolTypes>): void {
+  observeNetwork(simulation: Simulation<ProtocolTypes>): void {
     simulation.network.observer = {
       onSent: (_from, _to, frame) => {
         this.#messages++;

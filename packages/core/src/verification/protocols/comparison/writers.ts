@@ -7,19 +7,19 @@ import type { Contestant } from './contestant.ts';
 const RETRY_TIMEOUT_US = 1_000_000;
 const RETRY_DELAY_US = 10_000;
 
-export interface Write {
-  readonly requestedUs: number;
-  readonly answeredUs: number;
+export interface CompletedWrite {
+  readonly requestedAtUs: number;
+  readonly completedAtUs: number;
 }
 
 export class Writers {
   /** The successful writes, in the order of their responses. */
-  readonly completedWrites: Write[] = [];
+  readonly completedWrites: CompletedWrite[] = [];
   readonly #simulation: Simulation<ProtocolTypes>;
   readonly #contestant: Contestant;
   readonly #thinkTimeUs: number;
   readonly #participantId: number;
-  readonly #pending = new Map<number, { readonly member: number; readonly atUs: number }>();
+  readonly #pendingWrites = new Map<number, { readonly member: number; readonly sentAtUs: number }>();
   #writeCount = 0;
   #isStopped = false;
 
@@ -48,23 +48,23 @@ export class Writers {
   #write(member: number): void {
     if (this.#isStopped) return;
     const { nowUs } = this.#simulation;
-    for (const [id, request] of this.#pending) {
+    for (const [id, request] of this.#pendingWrites) {
       if (request.member !== member) continue;
-      if (nowUs < request.atUs + RETRY_TIMEOUT_US) return;
-      this.#pending.delete(id);
+      if (nowUs < request.sentAtUs + RETRY_TIMEOUT_US) return;
+      this.#pendingWrites.delete(id);
     }
     const id = this.#simulation.ask(member, this.#contestant.write(++this.#writeCount));
-    if (id !== 0) this.#pending.set(id, { member, atUs: nowUs });
+    if (id !== 0) this.#pendingWrites.set(id, { member, sentAtUs: nowUs });
     this.#simulation.timer(this.#participantId, nowUs + RETRY_TIMEOUT_US, member);
   }
 
   #onOutcome(id: number, outcome: unknown): void {
-    const request = this.#pending.get(id);
+    const request = this.#pendingWrites.get(id);
     if (request === undefined) return;
-    this.#pending.delete(id);
+    this.#pendingWrites.delete(id);
     const { nowUs, protocol } = this.#simulation;
     const hasSucceeded = protocol.answerOf(outcome).completion === 'ok';
-    if (hasSucceeded) this.completedWrites.push({ requestedUs: request.atUs, answeredUs: nowUs });
+    if (hasSucceeded) this.completedWrites.push({ requestedAtUs: request.sentAtUs, completedAtUs: nowUs });
     this.#simulation.timer(
       this.#participantId,
       nowUs + (hasSucceeded ? this.#thinkTimeUs : RETRY_DELAY_US),

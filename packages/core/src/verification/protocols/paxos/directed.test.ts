@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
-import { SMALL } from '../store/types.ts';
+import { SMALL_LOG_OPTIONS } from '../store/types.ts';
 import { PaxosCluster, type PaxosClusterOptions } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
@@ -100,7 +100,7 @@ describe('when the leader dies', () => {
 
   it('a lagging member catches up from a member with a compacted log (M1)', () => {
     for (const seed of SEEDS) {
-      const cluster = startCluster({ seed, members: 3, ...SMALL });
+      const cluster = startCluster({ seed, members: 3, ...SMALL_LOG_OPTIONS });
       const leader = cluster.leader();
       const [laggingMember = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
       cluster.partition([laggingMember], [leader, other]);

@@ -16,7 +16,7 @@ import { hashEntry, StoreInvariants } from '../store/invariants.ts';
 const BALLOT_LIMIT = 2 ** 30;
 
 /** A message or write that takes effect once the write sequence number `after` is durable. */
-type Pending = { readonly after: number } & (
+type PendingEffect = { readonly after: number } & (
   | { readonly type: 'accepted'; readonly index: number; readonly ballot: number }
   | { readonly type: 'promise'; readonly ballot: number }
 );
@@ -24,7 +24,7 @@ type Pending = { readonly after: number } & (
 /** The observed state of one member. */
 interface ObservedMember {
   /** Promises and acceptances that are not durable yet. This field and the next four are reset at each crash. */
-  pending: Pending[];
+  pending: PendingEffect[];
   commitIndex: number;
   appliedIndex: number;
   appliedTerm: number;
@@ -69,11 +69,11 @@ interface ChosenConfiguration {
 }
 
 export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
-  #observed: ObservedMember[];
+  #observedMembers: ObservedMember[];
   /** Proposals, by index * BALLOT_LIMIT + ballot. */
   #proposals = new Map<number, Proposal>();
   /** For each index, the proposal that a majority has accepted in one ballot. */
-  #chosen = new Map<number, ChosenValue>();
+  #chosenByIndex = new Map<number, ChosenValue>();
   /**
    * Number of indexes whose chosen entry was applied as a no-op, because it came from an older leader than the entries
    * before it.
@@ -89,10 +89,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   #deferredProposals = new Set<number>();
 
   /** The first `founderCount` members bootstrap the cluster. The others may be added later. */
-  constructor(members: number, violated: RunContext['violated'], founders: number) {
+  constructor(memberCount: number, violated: RunContext['violated'], founderCount: number) {
     super(violated);
-    this.#observed = Array.from({ length: members + 1 }, newObservedMember);
-    const voters = Array.from({ length: founders }, (_, i) => i + 1);
+    this.#observedMembers = Array.from({ length: memberCount + 1 }, newObservedMember);
+    const voters = Array.from({ length: founderCount }, (_, i) => i + 1);
     this.#configurations = [{ index: 0, ballot: 0, voters, joint: false }];
     this.noteVoters(voters);
   }
@@ -120,9 +120,9 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       if ((ballots.get(index) ?? 0) >= ballot) continue;
       this.violated('Memory', `member ${member} accepted ballot ${ballot} at ${index}, and has forgotten it`);
     }
-    const last = accepted.at(-1)?.entry.index ?? snapshotIndex;
-    if (last < observed.everApplied) {
-      this.violated('Memory', `member ${member} applied ${observed.everApplied}, and starts again with ${last}`);
+    const lastIndex = accepted.at(-1)?.entry.index ?? snapshotIndex;
+    if (lastIndex < observed.everApplied) {
+      this.violated('Memory', `member ${member} applied ${observed.everApplied}, and starts again with ${lastIndex}`);
     }
     observed.promised = term;
     // Some of these records may have become durable after the process died, so count all of them again.
@@ -132,12 +132,12 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   onCrash(member: number): void {
     const { saidBallot, everApplied, accepted } = this.#getMember(member);
-    this.#observed[member] = { ...newObservedMember(), saidBallot, everApplied, accepted };
+    this.#observedMembers[member] = { ...newObservedMember(), saidBallot, everApplied, accepted };
   }
 
   /** The member has a new disk. It has forgotten everything and must not act as if it remembered (zoo rule M6). */
   onWiped(member: number): void {
-    this.#observed[member] = newObservedMember();
+    this.#observedMembers[member] = newObservedMember();
   }
 
   onInstalled(member: number, _: number, term: number): void {
@@ -168,7 +168,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    */
   #onConfiguration({ index, command }: Entry): void {
     const configuration = decodeConfiguration(command);
-    const { ballot } = defined(this.#chosen.get(index), 'a learned entry was chosen');
+    const { ballot } = defined(this.#chosenByIndex.get(index), 'a learned entry was chosen');
     const previous = defined(this.#configurations.at(-1), 'the initial configuration exists');
     const voters = getVoters(configuration);
     const { joint } = configuration;
@@ -218,7 +218,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       this.violated('Promise', sentence);
     }
     const fingerprint = hashEntry(entry);
-    const chosen = this.#chosen.get(index);
+    const chosen = this.#chosenByIndex.get(index);
     if (chosen !== undefined && ballot > chosen.ballot && fingerprint !== chosen.fingerprint) {
       const sentence = `ballot ${ballot} proposes a different entry for index ${index} than ballot ${chosen.ballot} chose`;
       this.violated('One value chosen', sentence, { term: ballot, index });
@@ -232,15 +232,15 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     }
   }
 
-  onPersisted(member: number, mark: number): void {
+  onPersisted(member: number, durableWriteSeq: number): void {
     const observed = this.#getMember(member);
     if (observed.pending.length === 0) return;
     for (const each of observed.pending) {
-      if (each.after > mark) continue;
+      if (each.after > durableWriteSeq) continue;
       observed.saidBallot = Math.max(observed.saidBallot, each.ballot);
       if (each.type === 'accepted') this.#onDurable(member, each.index, each.ballot);
     }
-    observed.pending = observed.pending.filter(({ after }) => after > mark);
+    observed.pending = observed.pending.filter(({ after }) => after > durableWriteSeq);
   }
 
   #onDurable(member: number, index: number, ballot: number): void {
@@ -270,8 +270,8 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'the proposal has been recorded');
     const acceptingVoters = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
     if (acceptingVoters.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
-    const chosen = this.#chosen.get(index);
-    if (chosen === undefined) this.#chosen.set(index, { fingerprint, ballot, fills });
+    const chosen = this.#chosenByIndex.get(index);
+    if (chosen === undefined) this.#chosenByIndex.set(index, { fingerprint, ballot, fills });
     else if (chosen.fingerprint !== fingerprint) {
       const ballots = `in ballot ${ballot}, and another one in ballot ${chosen.ballot}`;
       this.violated('One value chosen', `a majority accepted a proposal for index ${index} ${ballots}`, {
@@ -299,7 +299,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   protected override onFirstApplied(entry: Entry, fingerprint: number): void {
-    const chosen = this.#chosen.get(entry.index);
+    const chosen = this.#chosenByIndex.get(entry.index);
     if (chosen === undefined) this.violated('Chosen', `index ${entry.index} was applied before anything was chosen`);
     else if (chosen.fingerprint !== fingerprint) {
       // The chosen entry may be replaced only by a no-op, which happens if it came from an older leader than the
@@ -335,7 +335,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   sweep(): void {
     for (const [key, { fingerprint }] of this.#proposals) {
       const index = Math.floor(key / BALLOT_LIMIT);
-      const chosen = this.#chosen.get(index);
+      const chosen = this.#chosenByIndex.get(index);
       if (chosen === undefined || key % BALLOT_LIMIT <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
       this.violated(
         'One value chosen',
@@ -349,9 +349,9 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   override archive(field: Archive): void {
     super.archive(field);
-    this.#observed = field(json(), this.#observed);
+    this.#observedMembers = field(json(), this.#observedMembers);
     this.#proposals = field(jsonMap(), this.#proposals);
-    this.#chosen = field(jsonMap(), this.#chosen);
+    this.#chosenByIndex = field(jsonMap(), this.#chosenByIndex);
     this.late = field(varint, this.late);
     this.#configurations = field(json(), this.#configurations);
     this.#undecidedConfigs = field(jsonSet(), this.#undecidedConfigs);
@@ -359,7 +359,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   #getMember(member: number): ObservedMember {
-    return defined(this.#observed[member], 'a member has an id from 1 to n');
+    return defined(this.#observedMembers[member], 'a member has an id from 1 to n');
   }
 }
 

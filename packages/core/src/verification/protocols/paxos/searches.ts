@@ -13,22 +13,22 @@ import { consistent } from '../../simulation/search/check.ts';
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
-  badDisks,
+  badDisksScenario,
   generalSearch,
   leadershipTransfer,
   membershipStorm,
   membershipWalkScenario,
   type ProtocolFactory,
-  restarts,
+  restartsScenario,
 } from '../store/searches.ts';
-import { SMALL, type StoreTypes } from '../store/types.ts';
+import { SMALL_LOG_OPTIONS, type StoreTypes } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
 const protocolFactory =
   (options: PaxosSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    paxos(members, { ...SMALL, ...randomOptions, ...options });
+    paxos(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
 
 /** Returns the default Paxos scenario, with a random mix of all fault types. */
 export function generalPaxos(
@@ -62,7 +62,7 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
   return scenario<StoreTypes>({
     name: 'paxos-storm',
     replicas: (seed, members = seed % 3 === 0 ? 3 : 5) =>
-      paxos(members, { ...SMALL, durable: seed % 2 === 0, ...options }),
+      paxos(members, { ...SMALL_LOG_OPTIONS, durable: seed % 2 === 0, ...options }),
     clients: 4,
   })
     .workload(kv.registers({ keys: 2 }))
@@ -84,12 +84,12 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
 
 /** Returns a scenario in which all members restart at the same moment, and others join. */
 export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return restarts('paxos-restarts', protocolFactory(options));
+  return restartsScenario('paxos-restarts', protocolFactory(options));
 }
 
 /** Returns a scenario in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return badDisks('paxos-bad-disks', protocolFactory(options));
+  return badDisksScenario('paxos-bad-disks', protocolFactory(options));
 }
 
 /** The scenarios of `polder hunt`, by name. */

@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { draw, scaled } from '../../../base/random.ts';
-import { type Archive, Archived, bytes, list, map, record, string, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bytes, list, map, record, string, varint } from '../../../consensus/codecs.ts';
 import { batchCodec, encodeBatch } from '../../../consensus/pbft/codec.ts';
 import type { PbftMessage, Reply, Request, Statement, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../consensus/pbft/message.ts';
@@ -62,10 +62,10 @@ const MAX_REMEMBERED = 24;
 const SUSPICION_TYPE_BYTE = PBFT_MESSAGE_TYPES.indexOf('suspicion');
 const STREAM = { behaviour: 1, random: 2 } as const;
 
-export class ByzantineMember extends Archived {
+export class ByzantineMember extends Archivable {
   readonly #options: ByzantineOptions;
   readonly #proofs: Proofs;
-  #draws = 0;
+  #drawCount = 0;
   #tamperCount = 0;
   /** Frames of other members, for replay attacks. */
   #capturedFrames: Uint8Array[] = [];
@@ -79,7 +79,7 @@ export class ByzantineMember extends Archived {
     super();
     const { member, members, window } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window, signer: createSigner(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, windowSize: window, signer: createSigner(member), rules: PBFT_RULES });
   }
 
   /** Number of messages that this member has tampered with. */
@@ -222,15 +222,17 @@ export class ByzantineMember extends Archived {
     const backups = members.filter((id) => id !== primary);
     const isForged = this.#oneIn(2);
     const prepared = Array.from({ length: window }, (_, i) => ({
-      prePrepare: this.#vote('prePrepare', primary, view - 1, stable + 1 + i, true),
-      prepares: backups.map((voter) => this.#vote('prepare', voter, view - 1, stable + 1 + i, isForged)),
+      prePrepare: this.#emptyBatchVote('prePrepare', primary, view - 1, stable + 1 + i, true),
+      prepares: backups.map((voter) => this.#emptyBatchVote('prepare', voter, view - 1, stable + 1 + i, isForged)),
     }));
     return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared });
   }
 
   #forgeCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
     const isForged = this.#oneIn(2);
-    const commits = this.#options.members.map((voter) => this.#vote('commit', voter, view, executed + 1, isForged));
+    const commits = this.#options.members.map((voter) =>
+      this.#emptyBatchVote('commit', voter, view, executed + 1, isForged),
+    );
     return { type: 'committed', commits, batch: [] };
   }
 
@@ -238,7 +240,7 @@ export class ByzantineMember extends Archived {
    * Returns a vote for the empty batch. A forged vote names `voter` and has an invalid signature. Otherwise this member
    * signs the vote in its own name.
    */
-  #vote(type: Vote['type'], voter: number, view: number, sequence: number, isForged: boolean): Vote {
+  #emptyBatchVote(type: Vote['type'], voter: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;
     const vote = { type, member, view, sequence, digest: this.#proofs.emptyBatchDigest } as const;
     if (voter === member || !isForged) return this.#proofs.sign<Vote>(vote);
@@ -284,10 +286,10 @@ export class ByzantineMember extends Archived {
   }
 
   #replayOldFrame(to: number): void {
-    const old = this.#capturedFrames[this.#randomBelow(Math.max(1, this.#capturedFrames.length))];
-    if (old === undefined || !this.#options.members.includes(to)) return;
+    const oldFrame = this.#capturedFrames[this.#randomBelow(Math.max(1, this.#capturedFrames.length))];
+    if (oldFrame === undefined || !this.#options.members.includes(to)) return;
     this.#tamperCount++;
-    this.#options.send(to, old);
+    this.#options.send(to, oldFrame);
   }
 
   /** Signs a tampered statement. */
@@ -301,11 +303,11 @@ export class ByzantineMember extends Archived {
 
   #randomBelow(bound: number): number {
     const { collusionSeed, member } = this.#options;
-    return scaled(draw(collusionSeed, STREAM.random, member, this.#draws++), bound);
+    return scaled(draw(collusionSeed, STREAM.random, member, this.#drawCount++), bound);
   }
 
   archive(field: Archive): void {
-    this.#draws = field(varint, this.#draws);
+    this.#drawCount = field(varint, this.#drawCount);
     this.#tamperCount = field(varint, this.#tamperCount);
     this.#capturedFrames = field(list(bytes), this.#capturedFrames);
     this.#conflictingDigests = field(json(), this.#conflictingDigests);
@@ -328,7 +330,7 @@ export interface EquivocatorOptions {
 
 const FAKE_RESULT = '0';
 
-export class Equivocator extends Archived {
+export class Equivocator extends Archivable {
   readonly #options: EquivocatorOptions;
   readonly #proofs: Proofs;
   /** The original batches that have been proposed, by digest. */
@@ -338,7 +340,7 @@ export class Equivocator extends Archived {
     super();
     const { member, members } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window: 0, signer: createSigner(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, windowSize: 0, signer: createSigner(member), rules: PBFT_RULES });
   }
 
   /** Remembers the batches that other members propose. */
@@ -368,9 +370,9 @@ export class Equivocator extends Archived {
       case 'commit': {
         const batch = this.#batches.get(message.digest);
         if (batch === undefined) return [message];
-        const part = this.#pickRequestFor(to, batch);
-        const commit = this.#voteFor(part, { ...message, type: 'commit' });
-        return message.type === 'commit' ? [commit] : [this.#voteFor(part, message), commit];
+        const singleRequestBatch = this.#pickRequestFor(to, batch);
+        const commit = this.#voteFor(singleRequestBatch, { ...message, type: 'commit' });
+        return message.type === 'commit' ? [commit] : [this.#voteFor(singleRequestBatch, message), commit];
       }
       case 'reply':
         return [this.#proofs.sign<Reply>({ ...message, result: utf8(FAKE_RESULT) })];

@@ -11,9 +11,9 @@ function newClient() {
   const client = new PbftClient({
     client: CLIENT,
     members: [1, 2, 3, 4],
-    seals: createSigner(CLIENT),
+    signer: createSigner(CLIENT),
     firstTimestamp: 10,
-    retryUs: 100 * MS,
+    retryTimeoutUs: 100 * MS,
     send: (to, request) => sent.push({ to, request }),
     onResult: (result) => results.push(text(result)),
   });

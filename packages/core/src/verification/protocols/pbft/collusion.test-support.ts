@@ -14,24 +14,24 @@ const MAX_REMEMBERED = 12;
 
 export class Colluders {
   readonly #cluster: PbftCluster;
-  readonly #byzantine: readonly number[];
+  readonly #byzantineMembers: readonly number[];
   readonly #randomBelow: RandomBelow;
   /** Recent proposals, by view, sequence number and digest. */
   #recentProposals = new Map<string, Vote>();
   /** View changes, by view and member. */
   readonly #viewChanges = new Map<number, Map<number, ViewChange>>();
-  #seenCount = 0;
+  #inboxOffset = 0;
   #requestCount = 0;
 
   constructor(cluster: PbftCluster, byzantine: readonly number[], randomBelow: RandomBelow) {
     this.#cluster = cluster;
-    this.#byzantine = byzantine;
+    this.#byzantineMembers = byzantine;
     this.#randomBelow = randomBelow;
   }
 
   act(): void {
     this.#readNewMessages();
-    for (const byzantineMember of this.#byzantine) {
+    for (const byzantineMember of this.#byzantineMembers) {
       this.#voteForAll(byzantineMember);
       for (const [view, changes] of [...this.#viewChanges].slice(-3))
         this.#sendTwoNewViews(byzantineMember, view, changes);
@@ -41,11 +41,11 @@ export class Colluders {
 
   /** Returns a random subset of the correct members. */
   randomSubset(): number[] {
-    return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#randomBelow(3) > 0);
+    return this.#cluster.ids.filter((id) => !this.#byzantineMembers.includes(id) && this.#randomBelow(3) > 0);
   }
 
   #readNewMessages(): void {
-    for (const { message } of this.#cluster.byzantineInbox.slice(this.#seenCount)) {
+    for (const { message } of this.#cluster.byzantineInbox.slice(this.#inboxOffset)) {
       if (message.type === 'prepare' || message.type === 'commit') this.#remember(message);
       if (message.type === 'proposal') this.#remember(message.prePrepare);
       if (message.type === 'newView') for (const vote of message.prePrepares) this.#remember(vote);
@@ -53,7 +53,7 @@ export class Colluders {
       const changes = this.#viewChanges.get(message.view) ?? new Map<number, ViewChange>();
       this.#viewChanges.set(message.view, changes.set(message.member, message));
     }
-    this.#seenCount = this.#cluster.byzantineInbox.length;
+    this.#inboxOffset = this.#cluster.byzantineInbox.length;
   }
 
   #remember(vote: Vote): void {
@@ -74,15 +74,15 @@ export class Colluders {
     const proofs = this.#cluster.proofs(member);
     if (proofs.getPrimary(view) !== member) return;
     const emptyViewChange = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
-    const byzantineViewChanges = this.#byzantine.map((byzantineMember) =>
+    const byzantineViewChanges = this.#byzantineMembers.map((byzantineMember) =>
       this.#cluster.proofs(byzantineMember).sign<ViewChange>({ ...emptyViewChange, member: byzantineMember }),
     );
     for (let attempt = 0; attempt < 2; attempt++) {
       const viewChanges = [...changes.values(), ...byzantineViewChanges];
       while (viewChanges.length > proofs.quorum) viewChanges.splice(this.#randomBelow(viewChanges.length), 1);
-      const { stable, digests } = proofs.computeViewStart(viewChanges);
+      const { stableSequence, digests } = proofs.computeViewStart(viewChanges);
       const prePrepares = digests.map((digest, i) =>
-        proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest }),
+        proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stableSequence + 1 + i, digest }),
       );
       for (const vote of prePrepares) this.#remember(vote);
       const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges, prePrepares });

@@ -5,7 +5,7 @@ import { Colluders, type RandomBelow } from './collusion.test-support.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** Set POLDER_SCHEDULES=1000 to run more schedules. */
-const SCHEDULES = Number(process.env['POLDER_SCHEDULES'] ?? 6);
+const SCHEDULE_COUNT = Number(process.env['POLDER_SCHEDULES'] ?? 6);
 const STEPS = 40;
 
 /** Performs a random fault, repair or client request. */
@@ -34,7 +34,7 @@ function performRandomAction(
       cluster.crash(id);
       return cluster.start(id);
     case 4:
-      if (cluster.stalledDisks.has(id)) cluster.sync(id);
+      if (cluster.stalledDisks.has(id)) cluster.resumeDisk(id);
       else cluster.stalledDisks.add(id);
       return;
     default: {
@@ -48,15 +48,18 @@ function performRandomAction(
 function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
   let drawCount = 0;
   const randomBelow: RandomBelow = (bound) => scaled(draw(seed, 1, 0, drawCount++), bound);
-  const first = randomBelow(size);
-  const byzantine = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
+  const byzantineOffset = randomBelow(size);
+  const byzantine = Array.from(
+    { length: Math.floor((size - 1) / 3) },
+    (_, i) => 1 + ((byzantineOffset + 2 * i) % size),
+  );
   const cluster = new PbftCluster(size, { rules, byzantine });
   const correctMembers = cluster.ids.filter((id) => !byzantine.includes(id));
   const colluders = new Colluders(cluster, byzantine, randomBelow);
   const digestBySequence = new Map<number, string>();
   const findDisagreement = (): string | null => {
     for (const id of correctMembers) {
-      for (const [sequence, digest] of cluster.members.get(id)?.executed ?? []) {
+      for (const [sequence, digest] of cluster.members.get(id)?.executedDigests ?? []) {
         if ((digestBySequence.get(sequence) ?? digest) !== digest)
           return `schedule ${seed}: two batches at ${sequence}`;
         digestBySequence.set(sequence, digest);
@@ -72,7 +75,7 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
     if (disagreement !== null) return disagreement;
   }
   cluster.shouldDrop = () => false;
-  for (const id of [...cluster.stalledDisks]) cluster.sync(id);
+  for (const id of [...cluster.stalledDisks]) cluster.resumeDisk(id);
   cluster.broadcast(cluster.request(CLIENT, 1, 'last', 1));
   cluster.run(120_000 * MS);
   const executedCounts = new Set(correctMembers.map((id) => cluster.status(id).executed));
@@ -83,7 +86,7 @@ function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {})
 
 describe('PBFT with colluding Byzantine members that vote for every proposal', () => {
   it('correct members never disagree, and all serve again once the network heals (B1, B4, PB2, PB9, PB16)', () => {
-    for (let seed = 1; seed <= SCHEDULES; seed++) expect(runSchedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
+    for (let seed = 1; seed <= SCHEDULE_COUNT; seed++) expect(runSchedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
   });
 
   it('if two quorums share only Byzantine members, a few schedules show a disagreement (B4, PB2)', () => {

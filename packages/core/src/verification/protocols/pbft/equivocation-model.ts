@@ -22,9 +22,9 @@ import { byteKey, Interner } from '../../explore/interned.ts';
 import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 
-const BYZANTINE = 1;
-const CORRECT = [2, 3, 4];
-const MEMBERS = [BYZANTINE, ...CORRECT];
+const BYZANTINE_ID = 1;
+const CORRECT_IDS = [2, 3, 4];
+const MEMBERS = [BYZANTINE_ID, ...CORRECT_IDS];
 const CLIENT = 1_000;
 /** The only sequence number that is explored. */
 const SEQUENCE = 1;
@@ -44,10 +44,10 @@ export interface EquivocationOptions {
 }
 
 interface MemberState {
-  readonly saved: Uint8Array;
+  readonly serializedState: Uint8Array;
   readonly view: number;
   /** The digest of the batch that was executed, if any. */
-  readonly executed: string | null;
+  readonly executedDigest: string | null;
   /** The interned IDs of the messages that this member has sent. */
   readonly sent: readonly number[];
   /** The interned IDs of the view changes that this member has received and may still need. */
@@ -56,7 +56,7 @@ interface MemberState {
 
 export interface EquivocationState {
   /** The interned ID of each correct member's state. */
-  readonly locals: readonly number[];
+  readonly memberStateIds: readonly number[];
   /**
    * The interned IDs of the messages that correct members have sent. Each may reach any member at any time, or never.
    */
@@ -70,7 +70,7 @@ export interface EquivocationAction {
 }
 
 interface Step {
-  readonly local: number;
+  readonly stateId: number;
   readonly sent: readonly number[];
 }
 
@@ -80,24 +80,24 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   readonly #options: EquivocationOptions;
   readonly #rules: PbftRules;
   readonly #byzantineProofs: Proofs;
-  readonly #locals = new Interner<MemberState>();
+  readonly #memberStates = new Interner<MemberState>();
   readonly #messages = new Interner<PbftMessage>();
   /** The messages that the Byzantine member can always send. */
   readonly #byzantineMessages: readonly number[];
-  readonly #steps = new Map<string, Step>();
-  readonly #viewChanges = new Map<string, readonly number[]>();
+  readonly #stepCache = new Map<string, Step>();
+  readonly #viewChangeCache = new Map<string, readonly number[]>();
 
   constructor(options: EquivocationOptions = {}) {
     this.#options = options;
     this.#rules = { ...PBFT_RULES, ...options.rules };
     this.#byzantineProofs = new Proofs({
-      member: BYZANTINE,
+      member: BYZANTINE_ID,
       members: MEMBERS,
-      signer: createSigner(BYZANTINE),
-      window: WINDOW,
+      signer: createSigner(BYZANTINE_ID),
+      windowSize: WINDOW,
       rules: this.#rules,
     });
-    this.#byzantineMessages = [[request()], []]
+    this.#byzantineMessages = [[createRequest()], []]
       .flatMap((batch) => this.#byzantineMessagesFor(batch))
       .map((byzantineMessage) => this.#intern(byzantineMessage));
     this.always = [
@@ -105,62 +105,63 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
         name: 'Agreement',
         sentence: (state) => {
           const descriptions = this.#getExecutedDigests(state).map(
-            (digest, i) => `member ${CORRECT[i]} executed ${digest ?? 'nothing'}`,
+            (digest, i) => `member ${CORRECT_IDS[i]} executed ${digest ?? 'nothing'}`,
           );
           return `correct members executed different batches at the same sequence number: ${descriptions.join(', ')}`;
         },
         holds: (state) => new Set(this.#getExecutedDigests(state).filter((digest) => digest !== null)).size <= 1,
       },
     ];
-    const isReached = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
-      state.locals.some((local) => {
-        const { executed, view: memberView } = this.#locals.get(local);
-        return memberView === view && executed === this.#byzantineProofs.digestBatch(batch);
+    const isExecutedInView = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
+      state.memberStateIds.some((local) => {
+        const { executedDigest, view: memberView } = this.#memberStates.get(local);
+        return memberView === view && executedDigest === this.#byzantineProofs.digestBatch(batch);
       });
     this.sometimes = [
-      { name: 'the request is executed in the first view', reached: isReached(0, [request()]) },
-      { name: 'the other batch is executed in the first view', reached: isReached(0, []) },
+      { name: 'the request is executed in the first view', reached: isExecutedInView(0, [createRequest()]) },
+      { name: 'the other batch is executed in the first view', reached: isExecutedInView(0, []) },
       ...(options.viewChange === false
         ? []
         : [
-            { name: 'the request is executed in the second view', reached: isReached(1, [request()]) },
-            { name: 'the other batch is executed in the second view', reached: isReached(1, []) },
+            { name: 'the request is executed in the second view', reached: isExecutedInView(1, [createRequest()]) },
+            { name: 'the other batch is executed in the second view', reached: isExecutedInView(1, []) },
           ]),
     ];
   }
 
   initial(): readonly EquivocationState[] {
-    const requestId = this.#intern(request());
-    const locals = CORRECT.map((member) => this.#step(member, null, [requestId]).local);
-    return [{ locals, sent: [] }];
+    const requestId = this.#intern(createRequest());
+    const memberStateIds = CORRECT_IDS.map((member) => this.#step(member, null, [requestId]).stateId);
+    return [{ memberStateIds, sent: [] }];
   }
 
-  actions({ locals, sent }: EquivocationState): readonly EquivocationAction[] {
+  actions({ memberStateIds, sent }: EquivocationState): readonly EquivocationAction[] {
     const deliverable = [...this.#byzantineMessages, ...sent, ...this.#byzantineViewChanges(sent)];
-    return CORRECT.flatMap((member, i) => {
+    return CORRECT_IDS.flatMap((member, i) => {
       const arrivals = this.#groupDeliveries(deliverable.filter((message) => this.#getSender(message) !== member));
-      const { view } = this.#locals.get(defined(locals[i], 'each member has a state'));
+      const { view } = this.#memberStates.get(defined(memberStateIds[i], 'each member has a state'));
       if (this.#options.viewChange !== false && view === 0) arrivals.push([]);
       return arrivals.map((messages) => ({ member, messages }));
     });
   }
 
   next(state: EquivocationState, { member, messages }: EquivocationAction): EquivocationState | null {
-    const index = CORRECT.indexOf(member);
-    const before = defined(state.locals[index], 'each member has a state');
-    const { local, sent } = this.#step(member, before, messages);
+    const index = CORRECT_IDS.indexOf(member);
+    const previousId = defined(state.memberStateIds[index], 'each member has a state');
+    const { stateId, sent } = this.#step(member, previousId, messages);
     const newMessages = sent.filter((message) => !state.sent.includes(message));
     const hasNoVisibleEffect =
-      newMessages.length === 0 && this.#locals.get(local).executed === this.#locals.get(before).executed;
+      newMessages.length === 0 &&
+      this.#memberStates.get(stateId).executedDigest === this.#memberStates.get(previousId).executedDigest;
     // A vote that does not complete a quorum can be delivered later instead, together with the votes that complete it.
     const canPostpone = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
-    if (local === before || (hasNoVisibleEffect && canPostpone)) return null;
-    const locals = state.locals.map((each, i) => (i === index ? local : each));
-    return { locals, sent: [...state.sent, ...newMessages].sort((a, b) => a - b) };
+    if (stateId === previousId || (hasNoVisibleEffect && canPostpone)) return null;
+    const memberStateIds = state.memberStateIds.map((each, i) => (i === index ? stateId : each));
+    return { memberStateIds, sent: [...state.sent, ...newMessages].sort((a, b) => a - b) };
   }
 
-  encode({ locals, sent }: EquivocationState): number[] {
-    return [...locals, ...sent];
+  encode({ memberStateIds, sent }: EquivocationState): number[] {
+    return [...memberStateIds, ...sent];
   }
 
   describe({ member, messages }: EquivocationAction): string {
@@ -177,8 +178,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return JSON.stringify([sentKeys, this.#getExecutedDigests(state)]);
   }
 
-  #getExecutedDigests({ locals }: EquivocationState): (string | null)[] {
-    return locals.map((local) => this.#locals.get(local).executed);
+  #getExecutedDigests({ memberStateIds }: EquivocationState): (string | null)[] {
+    return memberStateIds.map((local) => this.#memberStates.get(local).executedDigest);
   }
 
   #intern(message: PbftMessage): number {
@@ -192,13 +193,13 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
 
   #getSender(message: number): number {
     const decoded = this.#messages.get(message);
-    return 'member' in decoded ? decoded.member : BYZANTINE;
+    return 'member' in decoded ? decoded.member : BYZANTINE_ID;
   }
 
   #byzantineMessagesFor(batch: readonly Request[]): PbftMessage[] {
     const digest = this.#byzantineProofs.digestBatch(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
-      this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
+      this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE_ID, view, sequence: SEQUENCE, digest });
     const secondViewVotes = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...secondViewVotes];
   }
@@ -212,7 +213,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const received = sent.map((message) => this.#messages.get(message));
     const prepares = received.filter((message): message is Vote => message.type === 'prepare' && message.view === 0);
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
-    const cached = this.#viewChanges.get(key);
+    const cached = this.#viewChangeCache.get(key);
     if (cached !== undefined) return cached;
     const proposals = this.#byzantineMessages.flatMap((byzantineMessage) => {
       const message = this.#messages.get(byzantineMessage);
@@ -223,9 +224,11 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     );
     const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
       const fields = { view: 1, stable: 0, proof: [], prepared };
-      return this.#intern(this.#byzantineProofs.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE, ...fields }));
+      return this.#intern(
+        this.#byzantineProofs.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE_ID, ...fields }),
+      );
     });
-    this.#viewChanges.set(key, changes);
+    this.#viewChangeCache.set(key, changes);
     return changes;
   }
 
@@ -246,14 +249,14 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
    * Delivers messages to a member, or fires its timeout if there are none. `previousId` is the ID of the member's
    * current state, or null when the member starts.
    */
-  #step(member: number, before: number | null, messages: readonly number[]): Step {
-    const key = `${member} ${before} ${messages.join()}`;
-    const step = this.#steps.get(key) ?? this.#compute(member, before, messages);
-    this.#steps.set(key, step);
+  #step(member: number, previousId: number | null, messages: readonly number[]): Step {
+    const key = `${member} ${previousId} ${messages.join()}`;
+    const step = this.#stepCache.get(key) ?? this.#compute(member, previousId, messages);
+    this.#stepCache.set(key, step);
     return step;
   }
 
-  #compute(member: number, before: number | null, messages: readonly number[]): Step {
+  #compute(member: number, previousId: number | null, messages: readonly number[]): Step {
     const effects: PbftEffect[] = [];
     const pbft = new Pbft(
       {
@@ -267,43 +270,46 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       },
       { put: (effect) => effects.push(effect) },
     );
-    const previous = before === null ? null : this.#locals.get(before);
+    const previous = previousId === null ? null : this.#memberStates.get(previousId);
     if (previous === null) pbft.step(0, { type: 'start', records: [] });
-    else pbft.load(new ByteReader(previous.saved));
+    else pbft.load(new ByteReader(previous.serializedState));
     for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.get(message) });
     pbft.step(0, { type: messages.length === 0 ? 'tick' : 'flush' });
-    for (let synced = 0; synced < effects.length; ) {
+    for (let syncedCount = 0; syncedCount < effects.length; ) {
       const mark = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
-      synced = effects.length;
+      syncedCount = effects.length;
       pbft.step(0, { type: 'persisted', mark });
     }
     const sent = new Set<number>();
-    let executed = previous?.executed ?? null;
+    let executedDigest = previous?.executedDigest ?? null;
     for (const effect of effects) {
-      if (effect.type === 'executed' && effect.sequence === SEQUENCE) executed = effect.digest;
+      if (effect.type === 'executed' && effect.sequence === SEQUENCE) executedDigest = effect.digest;
       if (effect.type === 'send' && isDelivered(effect.message)) sent.add(this.#intern(effect.message));
     }
     const { view, active, primary } = pbft.status();
-    const needsChanges = view === 0 || (primary === member && !active);
+    const needsViewChanges = view === 0 || (primary === member && !active);
     const received = messages.filter((message) => this.#messages.get(message).type === 'viewChange');
-    const receivedViewChanges = needsChanges ? union(previous?.receivedViewChanges ?? [], received) : [];
-    const local = {
-      saved: encodeToBytes((writer) => pbft.save(writer)),
+    const receivedViewChanges = needsViewChanges ? union(previous?.receivedViewChanges ?? [], received) : [];
+    const memberState = {
+      serializedState: encodeToBytes((writer) => pbft.save(writer)),
       view,
-      executed,
+      executedDigest,
       sent: union(previous?.sent ?? [], [...sent]),
       receivedViewChanges,
     };
     const summary =
       this.#options.votes === 'singly'
-        ? byteKey(local.saved)
-        : `${local.sent} ${receivedViewChanges} ${view} ${active}`;
-    return { local: this.#locals.intern(`${member} ${executed} ${summary}`, () => local), sent: [...sent] };
+        ? byteKey(memberState.serializedState)
+        : `${memberState.sent} ${receivedViewChanges} ${view} ${active}`;
+    return {
+      stateId: this.#memberStates.intern(`${member} ${executedDigest} ${summary}`, () => memberState),
+      sent: [...sent],
+    };
   }
 }
 
-function union(some: readonly number[], others: readonly number[]): readonly number[] {
-  return [...new Set([...some, ...others])].sort((a, b) => a - b);
+function union(left: readonly number[], right: readonly number[]): readonly number[] {
+  return [...new Set([...left, ...right])].sort((a, b) => a - b);
 }
 
 /** Whether the model delivers this message. It ignores retransmissions and all but the first sequence number. */
@@ -312,7 +318,7 @@ function isDelivered(message: PbftMessage): boolean {
   return message.type === 'viewChange' || message.type === 'newView';
 }
 
-function request(): Request {
+function createRequest(): Request {
   const unsigned = {
     type: 'request',
     client: CLIENT,

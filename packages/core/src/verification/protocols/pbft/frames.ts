@@ -58,25 +58,25 @@ export function decodeFrame(frame: Uint8Array): PbftMessage | Reply {
 
 const SIGNATURE_BYTES = 8;
 
-export function createSigner(signer: number): Signer {
+export function createSigner(ownerId: number): Signer {
   return {
     digest: hashOf,
-    sign: (bytes) => computeSignature(signer, bytes),
+    sign: (bytes) => computeSignature(ownerId, bytes),
     verify: (signerId, bytes, signature) =>
       signature.length === SIGNATURE_BYTES && keyedHash(signerId, bytes).isSavedIn(signature),
   };
 }
 
-function computeSignature(signer: number, bytes: Uint8Array): Uint8Array {
+function computeSignature(signerId: number, bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(SIGNATURE_BYTES);
-  keyedHash(signer, bytes).save(writer);
+  keyedHash(signerId, bytes).save(writer);
   return writer.finish();
 }
 
-function keyedHash(signer: number, bytes: Uint8Array): RollingHash {
+function keyedHash(signerId: number, bytes: Uint8Array): RollingHash {
   const hash = new RollingHash();
   // The signer's key.
-  hash.add(signer);
+  hash.add(signerId);
   hash.add(0x5ea1);
   hash.addBytes(bytes);
   return hash;

@@ -1,7 +1,7 @@
 /** Checks the messages and executions of correct members, whatever the faulty ones do. */
 
 import { text } from '../../../base/bytes.ts';
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { PBFT_MESSAGE_TYPES, type PbftMessage, type Reply, type Vote } from '../../../consensus/pbft/index.ts';
 import type { PbftHostOptions, PbftHostStatus } from '../../../driver/pbft/host.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
@@ -25,14 +25,14 @@ const VOTE_FRAME_TYPES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
 );
 
-export class PbftInvariants extends Archived {
+export class PbftInvariants extends Archivable {
   readonly #reportViolation: RunContext['violated'];
   readonly #window: number;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The digest of the batch that correct members executed at each sequence number. */
-  #batches = new Map<number, string>();
+  #executedDigests = new Map<number, string>();
   /** For each request, by client and timestamp: the sequence number at which it was executed, and its result. */
-  #requests = new Map<string, { readonly sequence: number; readonly result: string }>();
+  #executedRequests = new Map<string, { readonly sequence: number; readonly result: string }>();
   /** The digest that each member has signed, by member, kind, view and sequence number. */
   #signedDigests = new Map<string, string>();
   /** Members that are Byzantine or whose disk is damaged. */
@@ -42,10 +42,10 @@ export class PbftInvariants extends Archived {
   /** What each member's current incarnation has counted. */
   #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
-  constructor(violated: RunContext['violated'], byzantine: readonly number[], window: number) {
+  constructor(reportViolation: RunContext['violated'], byzantineMembers: readonly number[], window: number) {
     super();
-    this.#reportViolation = violated;
-    this.#faultyMembers = new Set(byzantine);
+    this.#reportViolation = reportViolation;
+    this.#faultyMembers = new Set(byzantineMembers);
     this.#window = window;
   }
 
@@ -53,7 +53,7 @@ export class PbftInvariants extends Archived {
     return !this.#faultyMembers.has(member);
   }
 
-  onDamaged(member: number): void {
+  markFaulty(member: number): void {
     this.#faultyMembers.add(member);
   }
 
@@ -63,9 +63,9 @@ export class PbftInvariants extends Archived {
 
   onExecuted(member: number, { sequence, digest, requests }: ExecutedBatch): void {
     if (!this.isCorrect(member)) return;
-    this.#count('executed', requests.length);
-    const previous = this.#batches.get(sequence);
-    this.#batches.set(sequence, digest);
+    this.#increment('executed', requests.length);
+    const previous = this.#executedDigests.get(sequence);
+    this.#executedDigests.set(sequence, digest);
     if (previous !== undefined && previous !== digest)
       this.#reportViolation(
         'Agreement',
@@ -76,21 +76,21 @@ export class PbftInvariants extends Archived {
         },
       );
     for (const { client, timestamp, result } of requests) {
-      const name = `${client}:${timestamp}`;
-      const execution = this.#requests.get(name);
+      const requestKey = `${client}:${timestamp}`;
+      const execution = this.#executedRequests.get(requestKey);
       if (execution !== undefined && execution.sequence !== sequence)
         this.#reportViolation(
           'Once',
           `member ${member} executes a request at ${sequence} that was executed at ${execution.sequence}`,
         );
-      this.#requests.set(name, { sequence, result: text(result) });
+      this.#executedRequests.set(requestKey, { sequence, result: text(result) });
     }
   }
 
   /** Called when a client accepts a result. */
   onResultAccepted(client: number, timestamp: number, result: Uint8Array): void {
-    this.#count('answers', 1);
-    const execution = this.#requests.get(`${client}:${timestamp}`);
+    this.#increment('answers', 1);
+    const execution = this.#executedRequests.get(`${client}:${timestamp}`);
     if (execution?.result !== text(result))
       this.#reportViolation(
         'Honest answers',
@@ -105,9 +105,9 @@ export class PbftInvariants extends Archived {
     this.#lastCheckedFrame = frame;
     for (const vote of extractVotes(decodeFrame(frame))) {
       if (vote.member !== member) continue;
-      const name = `${member}:${vote.type}:${vote.view}:${vote.sequence}`;
-      const previous = this.#signedDigests.get(name);
-      this.#signedDigests.set(name, vote.digest);
+      const voteKey = `${member}:${vote.type}:${vote.view}:${vote.sequence}`;
+      const previous = this.#signedDigests.get(voteKey);
+      this.#signedDigests.set(voteKey, vote.digest);
       if (previous !== undefined && previous !== vote.digest)
         this.#reportViolation(
           'One word',
@@ -128,7 +128,7 @@ export class PbftInvariants extends Archived {
       tamperCount === lastCounts.lies;
     if (!isUnchanged) {
       const currentCounts = { views: view, checkpoints: stable, transfers, malformedFrames, lies: tamperCount };
-      for (const name of PER_INCARNATION_COUNTERS) this.#count(name, currentCounts[name] - (lastCounts[name] ?? 0));
+      for (const name of PER_INCARNATION_COUNTERS) this.#increment(name, currentCounts[name] - (lastCounts[name] ?? 0));
       this.#incarnationCounts.set(member, currentCounts);
     }
     if (this.isCorrect(member) && highest > Math.max(stable, executed) + this.#window)
@@ -138,18 +138,18 @@ export class PbftInvariants extends Archived {
       );
   }
 
-  onDied(member: number): void {
+  onCrashed(member: number): void {
     this.#incarnationCounts.delete(member);
   }
 
-  #count(name: CounterName, delta: number): void {
+  #increment(name: CounterName, delta: number): void {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
   archive(field: Archive): void {
     this.#counts = field(jsonMap(), this.#counts);
-    this.#batches = field(jsonMap(), this.#batches);
-    this.#requests = field(jsonMap(), this.#requests);
+    this.#executedDigests = field(jsonMap(), this.#executedDigests);
+    this.#executedRequests = field(jsonMap(), this.#executedRequests);
     this.#signedDigests = field(jsonMap(), this.#signedDigests);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#faultyMembers = field(jsonSet(), this.#faultyMembers);

@@ -39,12 +39,12 @@ interface Member {
   /** Records that are durable. */
   log: Uint8Array[];
   /** Records that are not durable yet. */
-  unsynced: { readonly mark: number; readonly bytes: Uint8Array }[];
+  unsyncedRecords: { readonly writeSeq: number; readonly bytes: Uint8Array }[];
   /** Outgoing messages that wait for earlier writes to become durable. */
-  held: Send[];
-  alive: boolean;
+  heldSends: Send[];
+  isAlive: boolean;
   /** Digests of the batches that this incarnation has executed, by sequence number. */
-  executed: Map<number, string>;
+  executedDigests: Map<number, string>;
 }
 
 export interface PbftClusterSettings extends Partial<Omit<PbftOptions, 'rules' | 'member' | 'members'>> {
@@ -92,8 +92,8 @@ export class PbftCluster {
   /** Returns a member's signing helpers, which can sign only with that member's key. */
   proofs(member: number, rules: Partial<PbftRules> = {}): Proofs {
     const signer = createSigner(member);
-    const window = this.#settings.shape?.window ?? 16;
-    return new Proofs({ member, members: this.ids, signer, window, rules: { ...PBFT_RULES, ...rules } });
+    const windowSize = this.#settings.shape?.window ?? 16;
+    return new Proofs({ member, members: this.ids, signer, windowSize, rules: { ...PBFT_RULES, ...rules } });
   }
 
   pbft(id: number): Pbft {
@@ -105,7 +105,7 @@ export class PbftCluster {
   }
 
   digestAt(id: number, sequence: number): string | null {
-    return this.#member(id).executed.get(sequence) ?? null;
+    return this.#member(id).executedDigests.get(sequence) ?? null;
   }
 
   /** Returns the checkpoint digest of the member's current state. */
@@ -130,23 +130,23 @@ export class PbftCluster {
       },
       { put: (effect) => this.#onEffect(id, effect) },
     );
-    this.members.set(id, { pbft, log, unsynced: [], held: [], alive: true, executed: new Map() });
+    this.members.set(id, { pbft, log, unsyncedRecords: [], heldSends: [], isAlive: true, executedDigests: new Map() });
     pbft.step(this.nowUs, { type: 'start', records: log.map(decodePbftRecord) });
     this.#flush(id);
   }
 
   /** Simulates a power loss of the member. */
   crash(id: number): void {
-    this.#member(id).alive = false;
+    this.#member(id).isAlive = false;
   }
 
   /** Notifies `recipients` that their connection to `peer` has closed. */
-  close(peer: number, recipients: readonly number[]): void {
+  notifyDisconnect(peer: number, recipients: readonly number[]): void {
     for (const id of recipients) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
   }
 
   wipe(id: number): void {
-    this.#member(id).alive = false;
+    this.#member(id).isAlive = false;
     this.#member(id).log = [];
   }
 
@@ -159,7 +159,7 @@ export class PbftCluster {
   /** Delivers a message to one member immediately, bypassing the network. */
   deliverTo(to: number, message: PbftMessage, from = 0): void {
     const member = this.#member(to);
-    if (!member.alive) return;
+    if (!member.isAlive) return;
     member.pbft.step(this.nowUs, { type: 'receive', from, message: roundTrip(message) as PbftMessage });
     member.pbft.step(this.nowUs, { type: 'flush' });
     this.#flush(to);
@@ -183,11 +183,11 @@ export class PbftCluster {
   }
 
   /** Lets time pass. Everything that is sent in the meantime arrives. */
-  run(us: number): void {
-    const endUs = this.nowUs + us;
-    this.deliver();
+  run(durationUs: number): void {
+    const endUs = this.nowUs + durationUs;
+    this.deliverInFlight();
     for (;;) {
-      const alive = [...this.members].filter(([, member]) => member.alive);
+      const alive = [...this.members].filter(([, member]) => member.isAlive);
       const nextUs = Math.min(...alive.map(([, { pbft }]) => pbft.deadlineUs()));
       if (nextUs > endUs) break;
       this.nowUs = Math.max(this.nowUs, nextUs);
@@ -198,36 +198,36 @@ export class PbftCluster {
         this.#flush(id);
         this.onHandled(id, null);
       }
-      this.deliver();
+      this.deliverInFlight();
     }
     this.nowUs = endUs;
   }
 
-  deliver(): void {
+  deliverInFlight(): void {
     while (this.#inFlight.length > 0) {
       const envelopes = this.#inFlight;
       this.#inFlight = [];
-      for (const envelope of envelopes) this.#arrive(envelope);
+      for (const envelope of envelopes) this.#deliverEnvelope(envelope);
     }
   }
 
-  release(): void {
+  releaseHeld(): void {
     this.#inFlight.push(...this.heldMessages);
     this.heldMessages = [];
-    this.deliver();
+    this.deliverInFlight();
   }
 
-  sync(id: number): void {
+  resumeDisk(id: number): void {
     this.stalledDisks.delete(id);
     this.#flush(id);
-    this.deliver();
+    this.deliverInFlight();
   }
 
   #isByzantine(id: number): boolean {
     return this.#settings.byzantine?.includes(id) === true;
   }
 
-  #arrive(envelope: Envelope): void {
+  #deliverEnvelope(envelope: Envelope): void {
     const { from, to, message } = envelope;
     if (this.#isByzantine(to)) this.byzantineInbox.push(envelope);
     else this.deliverTo(to, message, from);
@@ -237,15 +237,15 @@ export class PbftCluster {
     const member = this.members.get(id);
     switch (effect.type) {
       case 'persist':
-        return void member?.unsynced.push({ mark: effect.mark, bytes: encodePbftRecord(effect.record) });
+        return void member?.unsyncedRecords.push({ writeSeq: effect.mark, bytes: encodePbftRecord(effect.record) });
       case 'executed':
-        member?.executed.set(effect.sequence, effect.digest);
+        member?.executedDigests.set(effect.sequence, effect.digest);
         for (const { client, timestamp, result } of effect.requests)
           this.executions.push({ member: id, client, timestamp, result: text(result) });
         return;
       case 'send':
       case 'reply':
-        return void member?.held.push(effect);
+        return void member?.heldSends.push(effect);
       default:
         return effect satisfies never;
     }
@@ -254,18 +254,18 @@ export class PbftCluster {
   /** Completes the member's writes unless its disk is stalled, and sends the messages that waited for them. */
   #flush(id: number): void {
     const member = this.#member(id);
-    while (member.alive && !this.stalledDisks.has(id) && member.unsynced.length > 0) {
-      const written = member.unsynced;
+    while (member.isAlive && !this.stalledDisks.has(id) && member.unsyncedRecords.length > 0) {
+      const written = member.unsyncedRecords;
       for (const { bytes } of written) {
         if (decodePbftRecord(bytes).type === 'image') member.log = [];
         member.log.push(bytes);
       }
-      member.unsynced = [];
-      member.pbft.step(this.nowUs, { type: 'persisted', mark: written.at(-1)?.mark ?? 0 });
+      member.unsyncedRecords = [];
+      member.pbft.step(this.nowUs, { type: 'persisted', mark: written.at(-1)?.writeSeq ?? 0 });
     }
-    const [first] = member.unsynced;
-    const sendable = member.held.filter(({ after }) => first === undefined || after < first.mark);
-    member.held = member.held.filter((send) => !sendable.includes(send));
+    const [first] = member.unsyncedRecords;
+    const sendable = member.heldSends.filter(({ after }) => first === undefined || after < first.writeSeq);
+    member.heldSends = member.heldSends.filter((send) => !sendable.includes(send));
     for (const effect of sendable) {
       if (effect.type === 'reply') this.replies.push(effect.reply);
       else this.#send({ from: id, to: effect.to, message: effect.message });

@@ -16,7 +16,7 @@ describe('PBFT, messages in an unlikely order', () => {
     cluster.run(MS);
     expect(cluster.status(3).executed).toBe(0);
     cluster.shouldDrop = () => true;
-    cluster.release();
+    cluster.releaseHeld();
     expect(cluster.status(3).executed).toBe(1);
   });
 
@@ -83,7 +83,7 @@ describe('PBFT, messages in an unlikely order', () => {
     expect(cluster.heldMessages.length).toBeGreaterThan(0);
     write(13, 24);
     cluster.shouldHold = () => false;
-    cluster.release();
+    cluster.releaseHeld();
     cluster.run(500 * MS);
     expect(cluster.status(4)).toMatchObject({ executed: 24, stable: 24 });
     expect(cluster.pbft(4).state()).toEqual(cluster.pbft(1).state());

@@ -27,12 +27,12 @@ describe('PBFT, the normal case (§4.2)', () => {
 
   it('an equivocating primary cannot make two members execute different batches (B1, PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    const [one, other] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
-    cluster.deliverTo(2, one);
-    cluster.deliverTo(3, other);
-    cluster.deliverTo(4, other);
+    const [proposalA, proposalB] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
+    cluster.deliverTo(2, proposalA);
+    cluster.deliverTo(3, proposalB);
+    cluster.deliverTo(4, proposalB);
     // The Byzantine primary sends commits for both batches to all members.
-    for (const { prePrepare } of [one, other]) cluster.broadcast(vote(cluster, 1, 'commit', prePrepare));
+    for (const { prePrepare } of [proposalA, proposalB]) cluster.broadcast(vote(cluster, 1, 'commit', prePrepare));
     cluster.run(3_000 * MS);
     const [first, ...rest] = [2, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(first).not.toBeNull();
@@ -42,15 +42,17 @@ describe('PBFT, the normal case (§4.2)', () => {
 
   it('a member accepts only the first proposal for a sequence number, even after a power loss (B1, PB2)', () => {
     const cluster = new PbftCluster(4, { byzantine: [1] });
-    const [one, other] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
-    cluster.deliverTo(2, one);
-    cluster.deliverTo(2, other);
+    const [proposalA, proposalB] = [proposal(cluster, 1, 0, 1, [1]), proposal(cluster, 1, 0, 1, [2])];
+    cluster.deliverTo(2, proposalA);
+    cluster.deliverTo(2, proposalB);
     cluster.crash(2);
     cluster.start(2);
-    cluster.deliverTo(2, other);
+    cluster.deliverTo(2, proposalB);
     cluster.run(100 * MS);
     const prepares = cluster.byzantineInbox.filter(({ from, message }) => from === 2 && message.type === 'prepare');
-    expect(new Set(prepares.map(({ message }) => (message as Vote).digest))).toEqual(new Set([one.prePrepare.digest]));
+    expect(new Set(prepares.map(({ message }) => (message as Vote).digest))).toEqual(
+      new Set([proposalA.prePrepare.digest]),
+    );
   });
 
   it('a member sends a message only after the records that it depends on are durable (PB3)', () => {
@@ -60,10 +62,10 @@ describe('PBFT, the normal case (§4.2)', () => {
     cluster.run(MS);
     expect(cluster.status(2).highest).toBe(0);
     cluster.stalledDisks.add(2);
-    cluster.sync(1);
+    cluster.resumeDisk(1);
     expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([1, 1, 1, 1]);
     expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 3]]));
-    cluster.sync(2);
+    cluster.resumeDisk(2);
     expect(cluster.countRepliesByResult(CLIENT, 1)).toEqual(new Map([['1', 4]]));
   });
 
@@ -76,7 +78,7 @@ describe('PBFT, the normal case (§4.2)', () => {
     for (const type of ['prepare', 'commit'] as const)
       for (const member of [3, 4]) cluster.deliverTo(2, vote(cluster, member, type, prePrepare));
     expect(cluster.status(2).executed).toBe(0);
-    cluster.sync(2);
+    cluster.resumeDisk(2);
     expect(cluster.status(2).executed).toBe(1);
   });
 
@@ -140,10 +142,10 @@ describe('PBFT, the normal case (§4.2)', () => {
     }
     cluster.run(MS);
     expect(cluster.status(2).executed).toBe(2);
-    const before = cluster.replies.length;
+    const replyCountBefore = cluster.replies.length;
     cluster.broadcast(request);
     cluster.run(MS);
-    expect(cluster.replies.length).toBe(before + 3);
+    expect(cluster.replies.length).toBe(replyCountBefore + 3);
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
   });
 

@@ -1,5 +1,13 @@
 import { assert } from '../../../base/assert.ts';
-import { type Archive, Archived, archivePart, list, orNull, part, varint } from '../../../consensus/codecs.ts';
+import {
+  Archivable,
+  type Archive,
+  archiveObject,
+  list,
+  objectCodec,
+  orNull,
+  varint,
+} from '../../../consensus/codecs.ts';
 import { PBFT_MESSAGE_TYPES, PBFT_RULES, PbftClient, type PbftRules } from '../../../consensus/pbft/index.ts';
 import { PbftHost } from '../../../driver/pbft/host.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
@@ -10,7 +18,7 @@ import { ByzantineMember, Equivocator } from './byzantine.ts';
 import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { decodeOperation, decodeResult, encodeOperation, RegisterStore } from './register-store.ts';
-import { type PbftMemberStatus, type PbftSimulationOptions, QUICK_PBFT, SMALL_PBFT } from './types.ts';
+import { FAST_PBFT_TIMING, type PbftMemberStatus, type PbftSimulationOptions, SMALL_PBFT_LOG } from './types.ts';
 
 /**
  * Maximum number of clients per machine. A client's ID encodes its machine and the member's data directory ID, so no ID
@@ -31,7 +39,7 @@ interface ClientSlot {
  * One incarnation of a machine. It runs a member with the production code, and clients with their own keys. The clients
  * are correct even if the member is Byzantine.
  */
-export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
+export class PbftProcess extends Archivable implements Process<PbftMemberStatus> {
   readonly #environment: Environment<Answer>;
   readonly #options: PbftSimulationOptions;
   readonly #rules: PbftRules;
@@ -39,7 +47,7 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
   readonly #store = new RegisterStore();
   readonly #host: PbftHost;
   readonly #disk: DiskInterceptor;
-  readonly #byzantine: ByzantineMember | null;
+  readonly #byzantineMember: ByzantineMember | null;
   /** Rewrites the member's messages once an operator has told it to equivocate. */
   #equivocator: Equivocator | null = null;
   #clients: ClientSlot[] = [];
@@ -48,7 +56,7 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
     super();
     const { member, members, world, stop } = environment;
     // `shape` configures the log window and the checkpoint interval.
-    const { timing = QUICK_PBFT, shape = SMALL_PBFT, byzantine = [], collusionSeed = 0 } = options;
+    const { timing = FAST_PBFT_TIMING, shape = SMALL_PBFT_LOG, byzantine = [], collusionSeed = 0 } = options;
     this.#environment = environment;
     this.#options = options;
     this.#invariants = invariants;
@@ -61,7 +69,7 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((timing.viewTimeoutUs * 4) / 5);
     const isByzantine = byzantine.includes(member);
-    this.#byzantine = isByzantine
+    this.#byzantineMember = isByzantine
       ? new ByzantineMember({ member, members, byzantine, collusionSeed, window, delayUs, nowUs, send })
       : null;
     this.#host = new PbftHost({
@@ -93,7 +101,7 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#byzantine?.onFrame(frame);
+    this.#byzantineMember?.onFrame(frame);
     this.#equivocator?.onFrame(frame);
     const reply = frame[0] === REPLY_TYPE ? tryDecodeReply(frame) : null;
     if (reply === null) this.#host.onFrame(from, frame);
@@ -126,8 +134,8 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
   /** After the command `equivocate`, this incarnation sends conflicting messages to the other members. */
   onControl({ type, peer }: Control): void {
     if (type === 'unreachable') return this.#host.onUnreachable(Number(peer));
-    if (type !== 'equivocate' || this.#byzantine !== null) return;
-    this.#invariants.onDamaged(this.#environment.member);
+    if (type !== 'equivocate' || this.#byzantineMember !== null) return;
+    this.#invariants.markFaulty(this.#environment.member);
     this.#equivocator ??= this.#newEquivocator();
   }
 
@@ -139,10 +147,10 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
   turn(): void {
     const nowUs = this.#nowUs();
     for (const { client } of this.#clients) client.onTick(nowUs);
-    this.#byzantine?.onTick();
+    this.#byzantineMember?.onTick();
     this.#host.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#byzantine?.tamperCount ?? 0);
-    let nextUs = Math.min(this.#host.deadlineUs(), this.#byzantine?.deadlineUs ?? Number.POSITIVE_INFINITY);
+    this.#invariants.onStatus(this.#environment.member, this.#host.status(), this.#byzantineMember?.tamperCount ?? 0);
+    let nextUs = Math.min(this.#host.deadlineUs(), this.#byzantineMember?.deadlineUs ?? Number.POSITIVE_INFINITY);
     for (const { client } of this.#clients) nextUs = Math.min(nextUs, client.deadlineUs);
     this.#environment.world.clock.wakeAt(nextUs);
   }
@@ -156,9 +164,9 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
 
   /** Saves or loads this process's state, depending on the direction of the serializer. */
   archive(field: Archive): void {
-    archivePart(field, this.#host);
-    this.#byzantine?.archive(field);
-    this.#equivocator = field(orNull(part(() => this.#newEquivocator())), this.#equivocator);
+    archiveObject(field, this.#host);
+    this.#byzantineMember?.archive(field);
+    this.#equivocator = field(orNull(objectCodec(() => this.#newEquivocator())), this.#equivocator);
     for (const [i, requestId] of field(
       list(varint),
       this.#clients.map((slot) => slot.requestId),
@@ -178,10 +186,10 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
     const client = new PbftClient({
       client: clientId,
       members,
-      seals: createSigner(clientId),
+      signer: createSigner(clientId),
       rules: this.#rules,
       firstTimestamp: boot * 2 ** 20,
-      retryUs: 50_000,
+      retryTimeoutUs: 50_000,
       send: (to, request) => this.#route(to, encodeFrame(request)),
       onResult: (result, timestamp) => {
         this.#invariants.onResultAccepted(clientId, timestamp, result);
@@ -199,7 +207,7 @@ export class PbftProcess extends Archived implements Process<PbftMemberStatus> {
 
   /** Sends a message of the member, after any Byzantine tampering. */
   #sendFromMember(to: number, frame: Uint8Array): void {
-    if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
+    if (this.#byzantineMember !== null) return this.#byzantineMember.send(to, frame);
     if (this.#equivocator !== null) {
       for (const rewritten of this.#equivocator.rewrite(to, frame)) this.#route(to, rewritten);
       return;

@@ -1,7 +1,7 @@
 /** PBFT with the key-value store and its leases, through the production driver. */
 
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { type Archive, Archived, archivePart } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject } from '../../../consensus/codecs.ts';
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import type { Entry } from '../../../consensus/replica.ts';
 import { PbftDriver } from '../../../driver/pbft/driver.ts';
@@ -24,8 +24,8 @@ import type { StoreOutcome, StoreRequest } from '../store/types.ts';
 import { ByzantineMember } from './byzantine.ts';
 import { createSigner, PBFT_FRAMES } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
-import { PbftRun, readablePbft } from './protocol.ts';
-import { type PbftMemberStatus, type PbftSimulationOptions, SMALL_PBFT } from './types.ts';
+import { PbftRun, pbftFormatter } from './protocol.ts';
+import { type PbftMemberStatus, type PbftSimulationOptions, SMALL_PBFT_LOG } from './types.ts';
 
 /** The request, outcome and status types of members that replicate the key-value store with PBFT. */
 export interface PbftStoreTypes {
@@ -38,26 +38,26 @@ export interface PbftStoreTypes {
 export function pbftStore(members: number, rawOptions: PbftSimulationOptions = {}): Protocol<PbftStoreTypes> {
   checkProtocolArguments('pbftStore', members, rawOptions);
   const options = resolveAliases(rawOptions);
-  const faults = PBFT_RULES.faults(members);
+  const maxFaulty = PBFT_RULES.faults(members);
   const { byzantine = [] } = options;
   return {
     name: 'pbft-store',
     members,
-    damagedMembers: Math.max(0, faults - byzantine.length),
+    damagedMembers: Math.max(0, maxFaulty - byzantine.length),
     ...PBFT_FRAMES,
     encodeRequest: encodeStoreRequest,
     answerOf,
-    readable: readablePbft,
+    readable: pbftFormatter,
     begin: (context) => {
       const leaseSafety = new LeaseSafety(context);
-      const parts = {
-        create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
+      const hooks = {
+        createProcess: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
           new PbftStoreProcess(environment, options, { invariants, leaseSafety }),
-        lost: outcomeAfterCrash,
+        outcomeAfterCrash,
         counts: () => ({ leasesKeptAlive: leaseSafety.keepAliveCount, leasesRanOut: leaseSafety.expiredCount }),
         checkers: leaseSafety,
       };
-      return new PbftRun<PbftStoreTypes>(parts, options, members, context);
+      return new PbftRun<PbftStoreTypes>(hooks, options, members, context);
     },
   };
 }
@@ -70,12 +70,12 @@ interface Checkers {
   readonly leaseSafety: LeaseSafety;
 }
 
-export class PbftStoreProcess extends Archived implements Process<PbftMemberStatus> {
+export class PbftStoreProcess extends Archivable implements Process<PbftMemberStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #invariants: PbftInvariants;
-  readonly #machine = new KvStateMachine();
+  readonly #stateMachine = new KvStateMachine();
   readonly #lessor = new Lessor();
-  readonly #byzantine: ByzantineMember | null;
+  readonly #byzantineMember: ByzantineMember | null;
   readonly #driver: PbftDriver<KvResult, KvRequest, KvResult>;
   readonly #requests: StoreRequests;
 
@@ -86,14 +86,14 @@ export class PbftStoreProcess extends Archived implements Process<PbftMemberStat
   ) {
     super();
     const { member, members, directory, world, stop } = environment;
-    const { storeTiming = TIMING, shape = SMALL_PBFT, byzantine = [], collusionSeed = 0, rules } = options;
+    const { storeTiming = TIMING, shape = SMALL_PBFT_LOG, byzantine = [], collusionSeed = 0, rules } = options;
     this.#environment = environment;
     this.#invariants = invariants;
     const send = (to: number, frame: Uint8Array): void => world.network.send(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((storeTiming.electionTimeoutUs * 4) / 5);
     const byzantineOptions = { member, members, byzantine, collusionSeed, window: shape.window, delayUs, nowUs, send };
-    this.#byzantine = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
+    this.#byzantineMember = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
     const network: World['network'] = { send: (to, frame) => this.#send(to, frame) };
     this.#requests = new StoreRequests({ environment, leaseSafety, lessor: this.#lessor });
     const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.respond(driverId, outcome);
@@ -107,7 +107,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftMemberStat
       shape,
       ...(rules === undefined ? {} : { rules: { ...rules } as never }),
       limits: { batch: 4, underway: 4 },
-      stateMachine: new ObservedStateMachine(this.#machine, leaseSafety),
+      stateMachine: new ObservedStateMachine(this.#stateMachine, leaseSafety),
       timekeeper: this.#lessor,
       segmentBytes: 16 * 1_024,
       queryCodec: {
@@ -124,7 +124,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftMemberStat
   }
 
   onFrame(from: number, frame: Uint8Array): void {
-    this.#byzantine?.onFrame(frame);
+    this.#byzantineMember?.onFrame(frame);
     this.#driver.onFrame(from, frame);
   }
 
@@ -147,9 +147,13 @@ export class PbftStoreProcess extends Archived implements Process<PbftMemberStat
   }
 
   turn(): void {
-    this.#byzantine?.onTick();
+    this.#byzantineMember?.onTick();
     this.#driver.turn();
-    this.#invariants.onStatus(this.#environment.member, this.#driver.pbftStatus(), this.#byzantine?.tamperCount ?? 0);
+    this.#invariants.onStatus(
+      this.#environment.member,
+      this.#driver.pbftStatus(),
+      this.#byzantineMember?.tamperCount ?? 0,
+    );
   }
 
   status(): PbftMemberStatus {
@@ -161,19 +165,19 @@ export class PbftStoreProcess extends Archived implements Process<PbftMemberStat
 
   replicatedState(): Uint8Array {
     const writer = new ByteWriter();
-    this.#machine.save(writer);
+    this.#stateMachine.save(writer);
     return writer.finish();
   }
 
   archive(field: Archive): void {
     this.#requests.archive(field);
-    this.#byzantine?.archive(field);
-    archivePart(field, this.#driver);
+    this.#byzantineMember?.archive(field);
+    archiveObject(field, this.#driver);
   }
 
   #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#environment;
-    if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
+    if (this.#byzantineMember !== null) return this.#byzantineMember.send(to, frame);
     this.#invariants.onFrameSent(member, frame);
     world.network.send(to, frame);
   }

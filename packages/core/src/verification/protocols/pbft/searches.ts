@@ -69,7 +69,7 @@ export function longPbft(): Scenario<PbftTypes> {
  * Returns a scenario without faults in which the network is so slow that a request takes longer than the first timeout.
  * Members make progress only if their timeout grows from view to view.
  */
-export function pbftFarApart(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
+export function pbftHighLatency(options: PbftSimulationOptions = {}): Scenario<PbftTypes> {
   return scenario<PbftTypes>({
     name: 'pbft-far-apart',
     replicas: (_, members = 4) => pbft(members, { byzantine: [], ...resolveAliases(options) }),
@@ -107,14 +107,16 @@ function allFaults(...extraFaults: readonly FaultSource[]): Swarm {
  * Tells most members that their connection to one peer, usually the primary, has closed. Without `mayFail`, this is
  * always a false alarm. With `mayFail`, three times out of four the peer really crashes or the primary is cut off.
  */
-export function closedConnections({ dies: mayFail }: { readonly dies: boolean }): FaultSource {
-  return createFaultSource('closed connections', 2, (scene, draw) => {
-    const leader = scene.leader();
-    const peer = leader !== 0 && draw(4) > 0 ? leader : pickRandom(scene.ids, draw);
+export function closedConnections({ mayFail }: { readonly mayFail: boolean }): FaultSource {
+  return createFaultSource('closed connections', 2, (context, draw) => {
+    const leader = context.leader();
+    const peer = leader !== 0 && draw(4) > 0 ? leader : pickRandom(context.ids, draw);
     const command = { type: 'unreachable', peer };
-    const hints = scene.ids
+    const hints = context.ids
       .filter((member) => member !== peer && draw(8) > 0)
-      .map((member): PlannedStep => ({ afterUs: draw(scene.paceUs / 20), act: { type: 'control', member, command } }));
+      .map(
+        (member): PlannedStep => ({ afterUs: draw(context.paceUs / 20), act: { type: 'control', member, command } }),
+      );
     if (!mayFail || draw(4) === 0) return hints;
     const act =
       draw(3) > 0 ? ({ type: 'crash', member: peer, power: false } as const) : ({ type: 'isolateLeader' } as const);
@@ -135,8 +137,8 @@ function registers(): Workload<Intent> {
  * disks. Any member may be Byzantine, even the first primary.
  */
 function chooseByzantine(seed: number, members: number): PbftSimulationOptions {
-  const faults = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);
-  const byzantine = Array.from({ length: faults }, (_, i) => 1 + ((Math.floor(seed / 8) + i * 3) % members));
+  const byzantineCount = seed % 8 < 2 ? 0 : PBFT_RULES.faults(members);
+  const byzantine = Array.from({ length: byzantineCount }, (_, i) => 1 + ((Math.floor(seed / 8) + i * 3) % members));
   return { byzantine, collusionSeed: seed };
 }
 
@@ -150,7 +152,7 @@ export function generalPbftStore(options: PbftSimulationOptions = {}): Scenario<
     faultPhaseUs: seconds(3),
   })
     .workload(withLeases(kv.registers({ keys: 3 })))
-    .faults(allFaults(closedConnections({ dies: true })))
+    .faults(allFaults(closedConnections({ mayFail: true })))
     .sometimes('a view changes', counted('views'))
     .sometimes('a checkpoint is stable', counted('checkpoints'))
     .sometimes('a state is transferred', counted('transfers'))

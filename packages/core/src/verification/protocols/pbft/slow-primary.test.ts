@@ -19,9 +19,9 @@ describe('PBFT, slow primaries', () => {
     cluster.run(proposalDelayMs * MS);
     cluster.shouldHold = () => false;
     if (syncMs > 0) for (const id of [2, 3, 4]) cluster.stalledDisks.add(id);
-    cluster.release();
+    cluster.releaseHeld();
     if (syncMs > 0) cluster.run(syncMs * MS);
-    for (const id of [2, 3, 4]) cluster.sync(id);
+    for (const id of [2, 3, 4]) cluster.resumeDisk(id);
     while (cluster.status(2).executed === executedBefore) cluster.run(MS);
     return (cluster.nowUs - startUs) / MS;
   };

@@ -27,10 +27,10 @@ function receivedSuspicions(cluster: PbftCluster): Suspicion[] {
 }
 
 /** Disconnects these members from the running primary for a while. */
-function cutOff(cluster: PbftCluster, ids: readonly number[], us = SHORT_WAIT_US): void {
+function cutOffFromPrimary(cluster: PbftCluster, ids: readonly number[], durationUs = SHORT_WAIT_US): void {
   cluster.shouldDrop = (from, to) => from === 1 && ids.includes(to);
-  cluster.close(1, ids);
-  cluster.run(us);
+  cluster.notifyDisconnect(1, ids);
+  cluster.run(durationUs);
   cluster.shouldDrop = () => false;
 }
 
@@ -46,7 +46,7 @@ describe('PBFT, a connection to the primary closes', () => {
       cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
       cluster.run(MS);
       cluster.crash(1);
-      cluster.close(1, backups);
+      cluster.notifyDisconnect(1, backups);
       cluster.shouldDrop = (_, __, message) => message.type === 'commit' && message.view === 0;
       cluster.run(SHORT_WAIT_US);
       expect(getViews(cluster, backups)).toEqual(backups.map(() => 1));
@@ -57,7 +57,7 @@ describe('PBFT, a connection to the primary closes', () => {
   it('a message that the primary sent before it died only delays its replacement (PB27)', () => {
     const cluster = new PbftCluster(4);
     cluster.crash(1);
-    cluster.close(1, [2, 3, 4]);
+    cluster.notifyDisconnect(1, [2, 3, 4]);
     cluster.run(10 * MS);
     cluster.broadcast({ type: 'status', view: 0, active: true, executed: 0, stable: 0, missing: [] }, [2, 3, 4], 1);
     cluster.run(SHORT_WAIT_US);
@@ -66,7 +66,7 @@ describe('PBFT, a connection to the primary closes', () => {
 
   it('a primary that sends a message after the hint is not suspected, even if it pauses later (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cluster.close(1, [2, 3]);
+    cluster.notifyDisconnect(1, [2, 3]);
     cluster.run(2 * SHORT_WAIT_US);
     cluster.shouldDrop = (from) => from === 1;
     cluster.run(LONG_WAIT_US);
@@ -75,7 +75,7 @@ describe('PBFT, a connection to the primary closes', () => {
 
   it('members that were paused after a hint wait for messages before they suspect the primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cluster.close(1, [2, 3]);
+    cluster.notifyDisconnect(1, [2, 3]);
     cluster.nowUs += LONG_WAIT_US;
     cluster.run(SHORT_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
@@ -84,14 +84,14 @@ describe('PBFT, a connection to the primary closes', () => {
   it('the primary is not suspected when a Byzantine backup disconnects and falls silent (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
     cluster.shouldDrop = (from) => from === 1;
-    cluster.close(4, [1, 2, 3]);
+    cluster.notifyDisconnect(4, [1, 2, 3]);
     cluster.run(LONG_WAIT_US);
     expect(receivedSuspicions(cluster)).toEqual([]);
   });
 
   it('a single member that is cut off from the primary stays in the view despite Byzantine messages (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cutOff(cluster, [2]);
+    cutOffFromPrimary(cluster, [2]);
     const [honestSuspicion] = receivedSuspicions(cluster) as [Suspicion];
     const byzantineSuspicion = signSuspicion(cluster, 4);
     const forgedSuspicion = { ...byzantineSuspicion, member: 3 };
@@ -109,10 +109,10 @@ describe('PBFT, a connection to the primary closes', () => {
 
   it('a Byzantine member cannot combine old suspicions to depose a working primary (PB28)', () => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cutOff(cluster, [2]);
+    cutOffFromPrimary(cluster, [2]);
     cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(SHORT_WAIT_US);
-    cutOff(cluster, [3]);
+    cutOffFromPrimary(cluster, [3]);
     const oldSuspicions = [...new Map(receivedSuspicions(cluster).map((each) => [each.member, each])).values()];
     expect(oldSuspicions.map(({ member }) => member)).toEqual([2, 3]);
     for (const byzantineSuspicion of [signSuspicion(cluster, 4, 0), signSuspicion(cluster, 4, 1)]) {
@@ -128,10 +128,10 @@ describe('PBFT, a connection to the primary closes', () => {
     ['later, if the proof is lost', true],
   ])('if a Byzantine member completes the quorum for only one member, the others follow %s (PB29)', (_, isLost) => {
     const cluster = new PbftCluster(4, { byzantine: [4] });
-    cutOff(cluster, [2, 3]);
+    cutOffFromPrimary(cluster, [2, 3]);
     cluster.shouldDrop = (_from, _to, message) => isLost && isSuspicionMessage(message);
     cluster.deliverTo(3, signSuspicion(cluster, 4), 4);
-    cluster.deliver();
+    cluster.deliverInFlight();
     expect(getViews(cluster, [1, 2, 3])).toEqual(isLost ? [0, 0, 'waits'] : [1, 1, 1]);
     cluster.shouldDrop = () => false;
     cluster.run(SHORT_WAIT_US);
@@ -153,7 +153,7 @@ describe('PBFT, a connection to the primary closes', () => {
       const cluster = new PbftCluster(size);
       cluster.shouldDrop = (_, to, message) => to === 2 && isSuspicionMessage(message);
       cluster.crash(1);
-      cluster.close(1, cluster.ids.slice(2));
+      cluster.notifyDisconnect(1, cluster.ids.slice(2));
       cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
       return [SHORT_WAIT_US, LONG_WAIT_US].map((us) => {
         cluster.run(us);
@@ -177,7 +177,7 @@ describe('a simulated key-value store whose view timeout is longer than the run'
       faultPhaseUs: seconds(0.5),
     })
       .workload(kv.registers())
-      .faults(closedConnections({ dies: mayFail }))
+      .faults(closedConnections({ mayFail }))
       .run({ seeds: 2 });
 
   it('changes the view when the primary dies, but not after false hints (PB27, PB28)', () => {

@@ -43,6 +43,6 @@ export interface PbftTypes {
 }
 
 /** Short timeouts, so that everything happens within a second or two of virtual time. */
-export const QUICK_PBFT: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
+export const FAST_PBFT_TIMING: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
 /** A small log window that fills quickly, and small snapshot chunks, so that a state transfer needs several of them. */
-export const SMALL_PBFT: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };
+export const SMALL_PBFT_LOG: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };

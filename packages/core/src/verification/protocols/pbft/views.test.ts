@@ -117,16 +117,16 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it('the timeout doubles with each view that makes no progress (B8, PB12)', () => {
-    const sevenMembers = new PbftCluster(7, { byzantine: [1, 2] });
-    sevenMembers.broadcast(sevenMembers.request(CLIENT, 1, 'x', 1));
+    const cluster = new PbftCluster(7, { byzantine: [1, 2] });
+    cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1));
     const enteredAtUs = [0, 0, 0];
-    while (sevenMembers.nowUs < 3_000 * MS && sevenMembers.status(3).executed === 0) {
-      sevenMembers.run(10 * MS);
-      const { view } = sevenMembers.status(3);
-      enteredAtUs[view] ||= sevenMembers.nowUs;
+    while (cluster.nowUs < 3_000 * MS && cluster.status(3).executed === 0) {
+      cluster.run(10 * MS);
+      const { view } = cluster.status(3);
+      enteredAtUs[view] ||= cluster.nowUs;
     }
     const [, first = 0, second = 0] = enteredAtUs;
-    expect(sevenMembers.status(3)).toMatchObject({ view: 2, executed: 1 });
+    expect(cluster.status(3)).toMatchObject({ view: 2, executed: 1 });
     expect((second - first) / first).toBeCloseTo(2, 0);
   });
 
@@ -195,12 +195,12 @@ describe('PBFT, view changes (§4.4)', () => {
     cluster.run(450 * MS);
     cluster.shouldHold = () => false;
     cluster.stalledDisks.add(2);
-    cluster.release();
+    cluster.releaseHeld();
     expect([cluster.status(2), cluster.status(3)]).toMatchObject([
       { view: 1, active: true },
       { view: 1, active: false },
     ]);
-    cluster.sync(2);
+    cluster.resumeDisk(2);
     expect(cluster.status(3)).toMatchObject({ view: 1, active: true });
   });
 

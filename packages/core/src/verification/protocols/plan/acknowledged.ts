@@ -3,7 +3,7 @@ import { BEHIND_MAX } from './measurements.ts';
 
 interface Write {
   readonly tag: Tag;
-  readonly atUs: number;
+  readonly ackedAtUs: number;
 }
 
 /** The latest acknowledged writes of each key. They are the reference for measuring the staleness of reads. */
@@ -11,12 +11,12 @@ export class AcknowledgedWrites {
   /** The writes of each key, in ascending order of their tags. */
   readonly #writes = new Map<string, Write[]>();
 
-  add(key: string, tag: Tag, atUs: number): void {
+  add(key: string, tag: Tag, ackedAtUs: number): void {
     const writes = this.#writes.get(key) ?? [];
     this.#writes.set(key, writes);
     let position = writes.length;
     while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
-    writes.splice(position, 0, { tag, atUs });
+    writes.splice(position, 0, { tag, ackedAtUs });
     // Staleness is capped at `BEHIND_MAX` versions, so older writes do not matter. Keep twice that many, because some
     // of them may have been acknowledged after a read began.
     if (writes.length > 2 * BEHIND_MAX) writes.shift();
@@ -25,6 +25,6 @@ export class AcknowledgedWrites {
   /** Returns how many writes were acknowledged by `atUs` and are newer than `tag`, the version that a read returned. */
   countNewerThan(key: string, tag: Tag | null, atUs: number): number {
     const writes = this.#writes.get(key) ?? [];
-    return writes.filter((write) => write.atUs <= atUs && compareTags(write.tag, tag) > 0).length;
+    return writes.filter((write) => write.ackedAtUs <= atUs && compareTags(write.tag, tag) > 0).length;
   }
 }

@@ -6,8 +6,8 @@ import { defined } from '../../../base/assert.ts';
 import { LEVELS, type Level } from '../../../registers/index.ts';
 import { sortedQuantile } from './quantile.ts';
 
-export const KINDS = ['read', 'write'] as const;
-export type Kind = (typeof KINDS)[number];
+export const REQUEST_KINDS = ['read', 'write'] as const;
+export type Kind = (typeof REQUEST_KINDS)[number];
 
 /** Reads that are at least this many versions behind are counted together. */
 export const BEHIND_MAX = 16;
@@ -19,7 +19,7 @@ export class RequestStats {
   /** A histogram of staleness: index k counts the reads that missed k writes acknowledged before they started. */
   readonly stalenessHistogram: number[] = Array.from({ length: BEHIND_MAX + 1 }, () => 0);
 
-  fail(code: string): void {
+  recordFailure(code: string): void {
     this.failures.set(code, (this.failures.get(code) ?? 0) + 1);
   }
 }
@@ -52,16 +52,19 @@ export interface PlannedRequests {
 
 export class Measurements {
   readonly #regions: readonly string[];
-  readonly #cells: readonly RequestStats[];
+  readonly #stats: readonly RequestStats[];
 
   constructor(regions: readonly string[]) {
     this.#regions = regions;
-    this.#cells = Array.from({ length: regions.length * KINDS.length * LEVELS.length }, () => new RequestStats());
+    this.#stats = Array.from(
+      { length: regions.length * REQUEST_KINDS.length * LEVELS.length },
+      () => new RequestStats(),
+    );
   }
 
   getStats(region: number, kind: Kind, level: Level): RequestStats {
-    const index = (region * KINDS.length + KINDS.indexOf(kind)) * LEVELS.length + LEVELS.indexOf(level);
-    return defined(this.#cells[index], 'every region, kind and level has a cell');
+    const index = (region * REQUEST_KINDS.length + REQUEST_KINDS.indexOf(kind)) * LEVELS.length + LEVELS.indexOf(level);
+    return defined(this.#stats[index], 'every region, kind and level has a cell');
   }
 
   /** Reports all regions together first, then each region. Combinations without requests are left out. */
@@ -71,25 +74,26 @@ export class Measurements {
     for (const region of allRegions) groups.push([this.#regions[region] ?? null, [region]]);
     return groups
       .flatMap(([name, regions]) =>
-        KINDS.flatMap((kind) => LEVELS.map((level) => this.#summarize(name, regions, kind, level))),
+        REQUEST_KINDS.flatMap((kind) => LEVELS.map((level) => this.#summarize(name, regions, kind, level))),
       )
       .filter(({ asked }) => asked > 0);
   }
 
   #summarize(region: string | null, regions: readonly number[], kind: Kind, level: Level): PlannedRequests {
-    const cells = regions.map((each) => this.getStats(each, kind, level));
-    const latenciesUs = cells.flatMap((cell) => cell.latenciesUs).sort((a, b) => a - b);
+    const regionStats = regions.map((each) => this.getStats(each, kind, level));
+    const latenciesUs = regionStats.flatMap((cell) => cell.latenciesUs).sort((a, b) => a - b);
     const failures: Record<string, number> = {};
-    for (const cell of cells) for (const [code, count] of cell.failures) failures[code] = (failures[code] ?? 0) + count;
+    for (const cell of regionStats)
+      for (const [code, count] of cell.failures) failures[code] = (failures[code] ?? 0) + count;
     return {
       region,
       kind,
       level,
-      asked: cells.reduce((sum, { requestCount }) => sum + requestCount, 0),
+      asked: regionStats.reduce((sum, { requestCount }) => sum + requestCount, 0),
       answered: latenciesUs.length,
       failures,
       latency: computePercentiles(latenciesUs),
-      withinVersions: kind === 'read' ? stalenessCdf(cells) : null,
+      withinVersions: kind === 'read' ? stalenessCdf(regionStats) : null,
     };
   }
 }
@@ -100,9 +104,9 @@ function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null 
   return { p50Us: quantile(0.5), p90Us: quantile(0.9), p99Us: quantile(0.99), p999Us: quantile(0.999) };
 }
 
-function stalenessCdf(cells: readonly RequestStats[]): number[] | null {
+function stalenessCdf(regionStats: readonly RequestStats[]): number[] | null {
   const counts = Array.from({ length: BEHIND_MAX + 1 }, (_, k) =>
-    cells.reduce((sum, { stalenessHistogram }) => sum + (stalenessHistogram[k] ?? 0), 0),
+    regionStats.reduce((sum, { stalenessHistogram }) => sum + (stalenessHistogram[k] ?? 0), 0),
   );
   const total = counts.reduce((sum, count) => sum + count, 0);
   if (total === 0) return null;

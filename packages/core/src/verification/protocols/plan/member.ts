@@ -22,7 +22,7 @@ export interface PlanTypes {
 }
 
 /** Returns the register protocol without its invariants, which are too slow to check in a `Plan`. */
-export function plannedRegisters(members: number, timing: RegisterTiming): Protocol<PlanTypes> {
+export function uncheckedRegisters(members: number, timing: RegisterTiming): Protocol<PlanTypes> {
   const { frameKinds, kindOf, answerOf } = registers(members);
   return {
     name: 'registers',

@@ -20,8 +20,8 @@ export class Outages extends Agent<Action> {
   readonly #membersByRegion: readonly (readonly number[])[];
   #isActive = false;
   /** Number of member outages that have started. */
-  memberOutages = 0;
-  regionCuts = 0;
+  outageCount = 0;
+  partitionCount = 0;
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
@@ -39,7 +39,7 @@ export class Outages extends Agent<Action> {
     if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleFailure(member);
     if (regionsCutPerMillion === 0) return;
     for (const a of this.#membersByRegion.keys()) {
-      for (let b = a + 1; b < this.#membersByRegion.length; b++) this.#scheduleCut([a, b]);
+      for (let b = a + 1; b < this.#membersByRegion.length; b++) this.#schedulePartition([a, b]);
     }
   }
 
@@ -55,7 +55,7 @@ export class Outages extends Agent<Action> {
     switch (action.type) {
       case 'fails':
         if (!this.#isActive) return;
-        this.memberOutages++;
+        this.outageCount++;
         this.simulation.crash(action.member, false);
         return this.schedule(this.#random.intervalUs(faults.memberOutageUs), {
           type: 'recovers',
@@ -66,12 +66,12 @@ export class Outages extends Agent<Action> {
         return this.#scheduleFailure(action.member);
       case 'parts':
         if (!this.#isActive) return;
-        this.regionCuts++;
+        this.partitionCount++;
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.block(from, to));
         return this.schedule(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: action.regions });
       case 'meets':
         this.#forEachLink(action.regions, (from, to) => this.simulation.network.unblock(from, to));
-        return this.#scheduleCut(action.regions);
+        return this.#schedulePartition(action.regions);
       default:
         action satisfies never;
     }
@@ -85,22 +85,22 @@ export class Outages extends Agent<Action> {
     });
   }
 
-  #scheduleCut(regions: readonly [number, number]): void {
+  #schedulePartition(regions: readonly [number, number]): void {
     const { regionsCutPerMillion, cutUs } = this.#spec.faults;
     this.schedule(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
   }
 
-  #forEachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
+  #forEachLink([a, b]: readonly [number, number], visit: (from: number, to: number) => void): void {
     for (const left of this.#membersByRegion[a] ?? []) {
       for (const right of this.#membersByRegion[b] ?? []) {
-        change(left, right);
-        change(right, left);
+        visit(left, right);
+        visit(right, left);
       }
     }
   }
 }
 
 /** Returns the mean time between outages, given the fraction of time spent down and the mean length of an outage. */
-function meanUptimeUs(perMillion: number, outageUs: number): number {
-  return Math.floor((outageUs * (MILLION - perMillion)) / perMillion);
+function meanUptimeUs(downPerMillion: number, outageUs: number): number {
+  return Math.floor((outageUs * (MILLION - downPerMillion)) / downPerMillion);
 }

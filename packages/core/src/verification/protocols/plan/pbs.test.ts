@@ -9,7 +9,7 @@ const sizes = fc
   .chain((n) => fc.record({ n: fc.constant(n), r: fc.integer({ min: 1, max: n }), w: fc.integer({ min: 1, max: n }) }));
 
 /** Returns `count` random members out of `n`, determined by the stream and the trial. */
-function quorum(n: number, count: number, stream: number, trial: number): Set<number> {
+function randomQuorum(n: number, count: number, stream: number, trial: number): Set<number> {
   const members = Array.from({ length: n }, (_, i) => ({ i, sortKey: draw(7, stream, i, trial) }));
   return new Set(
     members
@@ -30,8 +30,8 @@ describe('the closed-form probability of reading one of the last k versions', ()
     ]) {
       let hitCount = 0;
       for (let trial = 0; trial < trials; trial++) {
-        const read = quorum(n, r, 0, trial);
-        const writes = Array.from({ length: k }, (_, i) => quorum(n, w, i + 1, trial));
+        const read = randomQuorum(n, r, 0, trial);
+        const writes = Array.from({ length: k }, (_, i) => randomQuorum(n, w, i + 1, trial));
         if (writes.some((write) => [...write].some((member) => read.has(member)))) hitCount++;
       }
       expect(Math.abs(hitCount / trials - withinVersions({ n, r, w }, k))).toBeLessThan(0.015);

@@ -63,9 +63,9 @@ export interface WarsOptions {
  */
 export class WarsTrials {
   readonly n: number;
-  readonly #writesUs: readonly Uint32Array[];
-  readonly #readsUs: readonly Uint32Array[];
-  readonly #visibleUs: readonly Uint32Array[];
+  readonly #writeLatenciesUs: readonly Uint32Array[];
+  readonly #readLatenciesUs: readonly Uint32Array[];
+  readonly #visibilityDelaysUs: readonly Uint32Array[];
 
   constructor({ replicas, trials, seed }: WarsOptions) {
     assert(replicas.length >= 1 && replicas.length <= 31, 'there are from 1 to 31 replicas');
@@ -91,21 +91,21 @@ export class WarsTrials {
       }
     }
     for (const samples of [...writesUs, ...readsUs, ...visibleUs]) samples.sort();
-    this.#writesUs = writesUs;
-    this.#readsUs = readsUs;
-    this.#visibleUs = visibleUs;
+    this.#writeLatenciesUs = writesUs;
+    this.#readLatenciesUs = readsUs;
+    this.#visibilityDelaysUs = visibleUs;
   }
 
   /**
    * Returns a quantile of write latency. `fraction` is between 0 and 1; for example, 0.999 for the 99.9th percentile.
    */
   writeUs(w: number, fraction: number): number {
-    return quantile(this.#writesUs[w - 1], fraction);
+    return quantile(this.#writeLatenciesUs[w - 1], fraction);
   }
 
   /** Returns a quantile of read latency. */
   readUs(r: number, fraction: number): number {
-    return quantile(this.#readsUs[r - 1], fraction);
+    return quantile(this.#readLatenciesUs[r - 1], fraction);
   }
 
   /** Returns the time after acknowledgement by which `fraction` of the writes are visible to reads (t-visibility). */
@@ -130,7 +130,7 @@ export class WarsTrials {
 
   #visibilitySamples(r: number, w: number): Uint32Array {
     assert(r >= 1 && r <= this.n && w >= 1 && w <= this.n, 'quorums have from one to n members');
-    return defined(this.#visibleUs[(r - 1) * this.n + w - 1], 'every pair of quorum sizes is sampled');
+    return defined(this.#visibilityDelaysUs[(r - 1) * this.n + w - 1], 'every pair of quorum sizes is sampled');
   }
 }
 

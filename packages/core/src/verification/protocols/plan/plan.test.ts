@@ -5,7 +5,7 @@ import type { Kind } from './measurements.ts';
 import { Plan, type PlanReport } from './plan.ts';
 import type { PlanFaults, PlanSpec } from './spec.ts';
 
-const fixed = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
+const fixedLatency = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
 const EQUAL_WEIGHTS = { weak: 1, eventual: 1, causal: 1, strong: 1 };
 const NO_FAULTS: PlanFaults = {
   memberDownPerMillion: 0,
@@ -25,8 +25,8 @@ const SPEC: PlanSpec = {
     [0, 15_000, 25_000],
     [15_000, 0, 40_000],
     [25_000, 40_000, 0],
-  ].map((row) => row.map(fixed)),
-  client: fixed(0),
+  ].map((row) => row.map(fixedLatency)),
+  client: fixedLatency(0),
   disk: { minLatencyUs: 100, maxLatencyUs: 100 },
   timing: REGISTER_TIMING,
   requests: 2_000,
@@ -91,7 +91,7 @@ describe('a plan', () => {
   });
 
   it('includes the latency between a client and its member in both directions', () => {
-    const { latency } = findRow(runPlan({ client: fixed(3_000), requests: 200, probes: 0 }), 'read', 'eventual');
+    const { latency } = findRow(runPlan({ client: fixedLatency(3_000), requests: 200, probes: 0 }), 'read', 'eventual');
     expect(latency.p50Us).toBeGreaterThanOrEqual(6_000);
     expect(latency.p99Us).toBeLessThan(6_100);
   });
@@ -135,7 +135,7 @@ describe('a plan', () => {
     const freshFraction = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
     const distantFreshFraction = freshFraction(runPlan(hotKeySpec));
     expect(distantFreshFraction).toBeLessThan(0.95);
-    const shortLatencies = SPEC.between.map((row) => row.map(() => fixed(300)));
+    const shortLatencies = SPEC.between.map((row) => row.map(() => fixedLatency(300)));
     expect(freshFraction(runPlan({ ...hotKeySpec, between: shortLatencies }))).toBeGreaterThan(
       distantFreshFraction + 0.02,
     );
@@ -206,19 +206,19 @@ describe('a plan with faults', () => {
 
 describe('a plan is reproducible', () => {
   const faults = { ...NO_FAULTS, memberDownPerMillion: 50_000, stallPerMillion: 10_000 };
-  const small = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
+  const smallSpec = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
 
   it('gives the same report for the same seed, at any step size, and a different one for another seed', () => {
-    const report = runPlan({ ...small, seed: 7 });
-    const smallStepPlan = new Plan({ ...SPEC, ...small, seed: 7 });
+    const report = runPlan({ ...smallSpec, seed: 7 });
+    const smallStepPlan = new Plan({ ...SPEC, ...smallSpec, seed: 7 });
     while (!smallStepPlan.finished) smallStepPlan.advance(17);
     expect(smallStepPlan.report()).toEqual(report);
-    expect(runPlan({ ...small, seed: 8 })).not.toEqual(report);
+    expect(runPlan({ ...smallSpec, seed: 8 })).not.toEqual(report);
   });
 
   it('leaves out levels that nobody uses', () => {
     const eventualOnly = { weak: 0, eventual: 1, causal: 0, strong: 0 };
-    const report = runPlan({ ...small, readLevels: eventualOnly, writeLevels: eventualOnly });
+    const report = runPlan({ ...smallSpec, readLevels: eventualOnly, writeLevels: eventualOnly });
     expect(new Set(report.requests.map(({ level }) => level))).toEqual(new Set(['eventual']));
     expect(LEVELS.filter((level) => report.visibility.some(({ read }) => read === level))).toEqual(['eventual']);
   });

@@ -7,12 +7,12 @@ import { Simulation } from '../../simulation/simulation.ts';
 import { checkLatency, type Latency } from '../../simulation/world/latency.ts';
 import { NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import type { PlannedRequests } from './measurements.ts';
-import { type PlanTypes, plannedRegisters } from './member.ts';
+import { type PlanTypes, uncheckedRegisters } from './member.ts';
 import { Outages } from './outages.ts';
 import { PlanRandom } from './random.ts';
 import { getMemberRegions, memberCount, type PlanSpec } from './spec.ts';
 import { Traffic } from './traffic.ts';
-import { type PlannedVisibility, PROBED_US, Visibility } from './visibility.ts';
+import { type PlannedVisibility, PROBED_US, VisibilityProber } from './visibility.ts';
 
 /**
  * Time limit for startup, in microseconds. A new store must hear from every member before it serves strong requests.
@@ -41,8 +41,8 @@ export class Plan {
   readonly #simulation: Simulation<PlanTypes>;
   readonly #traffic: Traffic;
   readonly #outages: Outages;
-  readonly #visibility: Visibility;
-  #startedUs: number | null = null;
+  readonly #visibility: VisibilityProber;
+  #startedAtUs: number | null = null;
 
   constructor(spec: PlanSpec) {
     const members = memberCount(spec);
@@ -55,14 +55,14 @@ export class Plan {
     );
     this.#spec = spec;
     this.#simulation = new Simulation<PlanTypes>({
-      protocol: plannedRegisters(members, spec.timing),
+      protocol: uncheckedRegisters(members, spec.timing),
       seed: spec.seed,
       latency,
       diskSpeed: spec.disk,
     });
     this.#traffic = new Traffic(this.#simulation, spec);
     this.#outages = new Outages(this.#simulation, spec, new PlanRandom(this.#simulation.decisions, STREAMS.outages));
-    this.#visibility = new Visibility(
+    this.#visibility = new VisibilityProber(
       this.#simulation,
       spec,
       new PlanRandom(this.#simulation.decisions, STREAMS.probes),
@@ -76,15 +76,15 @@ export class Plan {
   }
 
   get finished(): boolean {
-    return this.#traffic.finished && this.#visibility.finished;
+    return this.#traffic.isFinished && this.#visibility.isFinished;
   }
 
   /** Runs for about this many events. Throws `Violation` if a member stops. */
   advance(events: number): void {
-    if (this.#startedUs === null) this.#start();
+    if (this.#startedAtUs === null) this.#start();
     for (let i = 0; i < events && !this.finished; i++) {
       assert(this.#simulation.step(), 'a client that waits for an answer has a deadline');
-      if (this.#traffic.finished) this.#outages.stop();
+      if (this.#traffic.isFinished) this.#outages.stop();
     }
   }
 
@@ -92,9 +92,9 @@ export class Plan {
     return {
       seed: this.#spec.seed,
       members: this.#simulation.size,
-      simulatedUs: this.#simulation.nowUs - (this.#startedUs ?? 0),
-      memberOutages: this.#outages.memberOutages,
-      regionCuts: this.#outages.regionCuts,
+      simulatedUs: this.#simulation.nowUs - (this.#startedAtUs ?? 0),
+      memberOutages: this.#outages.outageCount,
+      regionCuts: this.#outages.partitionCount,
       requests: this.#traffic.measurements.report(),
       probedUs: PROBED_US,
       visibility: this.#visibility.report(),
@@ -102,9 +102,9 @@ export class Plan {
   }
 
   #start(): void {
-    const ready = (): boolean => this.#simulation.status().every((status) => status?.ready === true);
-    assert(this.#simulation.runUntil(ready, START_LIMIT_US), 'all members become ready when there are no faults');
-    this.#startedUs = this.#simulation.nowUs;
+    const areAllReady = (): boolean => this.#simulation.status().every((status) => status?.ready === true);
+    assert(this.#simulation.runUntil(areAllReady, START_LIMIT_US), 'all members become ready when there are no faults');
+    this.#startedAtUs = this.#simulation.nowUs;
     const { lossPerMillion, stallPerMillion, stallUs } = this.#spec.faults;
     this.#simulation.setWeather({
       ...NORMAL_NETWORK,

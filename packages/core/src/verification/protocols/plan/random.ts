@@ -9,15 +9,15 @@ const LN_2_TO_32 = 22.18070977791825;
 /** A stream of random numbers for a `Plan` simulation. Clients and faults use separate streams. */
 export class PlanRandom {
   readonly #streams: RandomStreams;
-  readonly #key: number;
+  readonly #streamId: number;
 
-  constructor(streams: RandomStreams, key: number) {
+  constructor(streams: RandomStreams, streamId: number) {
     this.#streams = streams;
-    this.#key = key;
+    this.#streamId = streamId;
   }
 
   below(bound: number): number {
-    return this.#streams.below(CONCERN.client, this.#key, bound);
+    return this.#streams.below(CONCERN.client, this.#streamId, bound);
   }
 
   isTrueWithProbability(perMillion: number): boolean {

@@ -27,7 +27,7 @@ interface Operation {
   readonly key: string;
   readonly startedUs: number;
   /** Members in the order in which the client tries them, nearest first. `attempt` is the index of the current one. */
-  readonly order: readonly number[];
+  readonly failoverOrder: readonly number[];
   attempt: number;
 }
 
@@ -51,18 +51,18 @@ export class Traffic extends Agent<Action> {
   onWritten: ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void) | null =
     null;
   readonly #spec: PlanSpec;
-  readonly #acknowledged = new AcknowledgedWrites();
-  readonly #arrivals: PlanRandom;
-  readonly #choices: PlanRandom;
-  readonly #latencies: PlanRandom;
-  readonly #keys: WeightedChoice;
-  readonly #readLevels: WeightedChoice;
-  readonly #writeLevels: WeightedChoice;
-  readonly #sessions: readonly (readonly Session[])[];
+  readonly #acknowledgedWrites = new AcknowledgedWrites();
+  readonly #arrivalRandom: PlanRandom;
+  readonly #choiceRandom: PlanRandom;
+  readonly #latencyRandom: PlanRandom;
+  readonly #keyChoice: WeightedChoice;
+  readonly #readLevelChoice: WeightedChoice;
+  readonly #writeLevelChoice: WeightedChoice;
+  readonly #sessionsByRegion: readonly (readonly Session[])[];
   readonly #memberRegions: readonly number[];
   /** For each region: its own members, and all others by increasing distance. */
   readonly #membersByDistance: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
-  readonly #pending = new Map<number, Operation>();
+  readonly #pendingOperations = new Map<number, Operation>();
   #startedCount = 0;
   #endedCount = 0;
 
@@ -70,13 +70,15 @@ export class Traffic extends Agent<Action> {
     super(simulation);
     this.#spec = spec;
     this.measurements = new Measurements(spec.regions.map(({ name }) => name));
-    this.#arrivals = new PlanRandom(simulation.decisions, STREAMS.arrivals);
-    this.#choices = new PlanRandom(simulation.decisions, STREAMS.choices);
-    this.#latencies = new PlanRandom(simulation.decisions, STREAMS.latencies);
-    this.#keys = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
-    this.#readLevels = new WeightedChoice(LEVELS.map((level) => spec.readLevels[level]));
-    this.#writeLevels = new WeightedChoice(LEVELS.map((level) => spec.writeLevels[level]));
-    this.#sessions = spec.regions.map(({ sessions }) => Array.from({ length: sessions }, () => ({ token: EMPTY })));
+    this.#arrivalRandom = new PlanRandom(simulation.decisions, STREAMS.arrivals);
+    this.#choiceRandom = new PlanRandom(simulation.decisions, STREAMS.choices);
+    this.#latencyRandom = new PlanRandom(simulation.decisions, STREAMS.latencies);
+    this.#keyChoice = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
+    this.#readLevelChoice = new WeightedChoice(LEVELS.map((level) => spec.readLevels[level]));
+    this.#writeLevelChoice = new WeightedChoice(LEVELS.map((level) => spec.writeLevels[level]));
+    this.#sessionsByRegion = spec.regions.map(({ sessions }) =>
+      Array.from({ length: sessions }, () => ({ token: EMPTY })),
+    );
     this.#memberRegions = getMemberRegions(spec);
     this.#membersByDistance = spec.regions.map((_, region) => this.#sortByDistance(region));
   }
@@ -90,14 +92,14 @@ export class Traffic extends Agent<Action> {
     return this.#endedCount;
   }
 
-  get finished(): boolean {
+  get isFinished(): boolean {
     return this.#endedCount === this.#spec.requests;
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
-    const operation = this.#pending.get(id);
+    const operation = this.#pendingOperations.get(id);
     if (operation === undefined) return;
-    this.#pending.delete(id);
+    this.#pendingOperations.delete(id);
     const member = this.#currentMember(operation);
     if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#getRegion(member));
     this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
@@ -110,7 +112,7 @@ export class Traffic extends Agent<Action> {
       case 'arrives':
         return this.#submit(action.operation);
       case 'refused':
-        return this.#tryNext(action.operation);
+        return this.#tryNextMember(action.operation);
       case 'answered':
         return this.#finishOperation(action.operation, action.outcome);
       default:
@@ -122,31 +124,31 @@ export class Traffic extends Agent<Action> {
     const { regions, requestsPerSecond } = this.#spec;
     const totalLoad = regions.reduce((sum, { load }) => sum + load, 0);
     const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / totalLoad;
-    this.schedule(this.#arrivals.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
+    this.schedule(this.#arrivalRandom.intervalUs(1_000_000 / perSecond), { type: 'begins', region });
   }
 
-  #startOperation(home: number): void {
+  #startOperation(homeRegion: number): void {
     if (this.#startedCount === this.#spec.requests) return;
     this.#startedCount++;
-    this.#scheduleArrival(home);
+    this.#scheduleArrival(homeRegion);
     const { regions, readsPerMillion, roamingPerMillion } = this.#spec;
-    const choices = this.#choices;
-    const sessions = defined(this.#sessions[home], 'a region has sessions');
-    const sessionIndex = choices.below(sessions.length);
+    const random = this.#choiceRandom;
+    const sessions = defined(this.#sessionsByRegion[homeRegion], 'a region has sessions');
+    const sessionIndex = random.below(sessions.length);
     const session = defined(sessions[sessionIndex], 'the session index is in range');
-    const roams = regions.length > 1 && choices.isTrueWithProbability(roamingPerMillion);
-    const region = roams ? (home + 1 + choices.below(regions.length - 1)) % regions.length : home;
-    const kind = choices.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
-    const levels = kind === 'read' ? this.#readLevels : this.#writeLevels;
-    const level = defined(LEVELS[levels.draw(choices)], 'a level is drawn');
+    const roams = regions.length > 1 && random.isTrueWithProbability(roamingPerMillion);
+    const region = roams ? (homeRegion + 1 + random.below(regions.length - 1)) % regions.length : homeRegion;
+    const kind = random.isTrueWithProbability(readsPerMillion) ? 'read' : 'write';
+    const levels = kind === 'read' ? this.#readLevelChoice : this.#writeLevelChoice;
+    const level = defined(LEVELS[levels.draw(random)], 'a level is drawn');
     const operation: Operation = {
       region,
       session,
       kind,
       level,
-      key: `k${this.#keys.draw(choices)}`,
+      key: `k${this.#keyChoice.draw(random)}`,
       startedUs: this.simulation.nowUs,
-      order: this.#orderFor(region, sessionIndex),
+      failoverOrder: this.#getFailoverOrder(region, sessionIndex),
       attempt: 0,
     };
     this.measurements.getStats(region, kind, level).requestCount++;
@@ -163,31 +165,31 @@ export class Traffic extends Agent<Action> {
   #submit(operation: Operation): void {
     const member = this.#currentMember(operation);
     const id = this.simulation.ask(member, this.#buildRequest(operation));
-    if (id !== 0) this.#pending.set(id, operation);
+    if (id !== 0) this.#pendingOperations.set(id, operation);
     // The member is down. The client notices after a round trip.
     else this.schedule(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
   }
 
-  #tryNext(operation: Operation): void {
+  #tryNextMember(operation: Operation): void {
     operation.attempt++;
-    if (operation.attempt < operation.order.length) return this.#sendToMember(operation);
+    if (operation.attempt < operation.failoverOrder.length) return this.#sendToMember(operation);
     this.#endedCount++;
-    this.#getCell(operation).fail('NobodyThere');
+    this.#getStats(operation).recordFailure('NobodyThere');
   }
 
   #finishOperation(operation: Operation, outcome: RegisterOutcome): void {
     this.#endedCount++;
     const { nowUs } = this.simulation;
     const { key, startedUs, session, level } = operation;
-    const cell = this.#getCell(operation);
-    if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return cell.fail(outcome.code);
-    if (outcome.type === 'written') this.#acknowledged.add(key, outcome.tag, nowUs);
+    const stats = this.#getStats(operation);
+    if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return stats.recordFailure(outcome.code);
+    if (outcome.type === 'written') this.#acknowledgedWrites.add(key, outcome.tag, nowUs);
     else {
       assert(outcome.type === 'read', 'a plan reads and writes single keys');
-      const missedWrites = Math.min(this.#acknowledged.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
-      cell.stalenessHistogram[missedWrites] = (cell.stalenessHistogram[missedWrites] ?? 0) + 1;
+      const missedWrites = Math.min(this.#acknowledgedWrites.countNewerThan(key, outcome.tag, startedUs), BEHIND_MAX);
+      stats.stalenessHistogram[missedWrites] = (stats.stalenessHistogram[missedWrites] ?? 0) + 1;
     }
-    cell.latenciesUs.push(nowUs - startedUs);
+    stats.latenciesUs.push(nowUs - startedUs);
     if (level === 'causal' && outcome.token !== null) session.token = outcome.token;
   }
 
@@ -197,12 +199,12 @@ export class Traffic extends Agent<Action> {
     return kind === 'read' ? { type: 'read', ...common } : { type: 'write', ...common, value: VALUE, tag: null };
   }
 
-  #getCell({ region, kind, level }: Operation) {
+  #getStats({ region, kind, level }: Operation) {
     return this.measurements.getStats(region, kind, level);
   }
 
-  #currentMember({ order, attempt }: Operation): number {
-    return defined(order[attempt], 'the attempt has a target member');
+  #currentMember({ failoverOrder, attempt }: Operation): number {
+    return defined(failoverOrder[attempt], 'the attempt has a target member');
   }
 
   #getRegion(member: number): number {
@@ -210,7 +212,7 @@ export class Traffic extends Agent<Action> {
   }
 
   #drawLatencyUs(region: number, member: number): number {
-    return this.#latencies.latencyUs(this.#latencyTo(region, this.#getRegion(member)));
+    return this.#latencyRandom.latencyUs(this.#latencyTo(region, this.#getRegion(member)));
   }
 
   /**
@@ -235,12 +237,12 @@ export class Traffic extends Agent<Action> {
   }
 
   /** Returns the members in the order in which a client tries them. Sessions are spread over their region's members. */
-  #orderFor(region: number, session: number): number[] {
+  #getFailoverOrder(region: number, sessionIndex: number): number[] {
     const { own, others } = defined(
       this.#membersByDistance[region],
       'every region has a member list sorted by distance',
     );
-    const start = own.length === 0 ? 0 : session % own.length;
+    const start = own.length === 0 ? 0 : sessionIndex % own.length;
     return [...own.slice(start), ...own.slice(0, start), ...others];
   }
 }

@@ -33,15 +33,15 @@ interface Probe {
   readonly tag: Tag;
   readonly member: number;
   readonly pair: LevelPair;
-  readonly writer: number;
-  readonly reader: number;
+  readonly writerRegion: number;
+  readonly readerRegion: number;
   readonly delayIndex: number;
 }
 
 /** The probe counts for one pair of a write level and a read level. */
 interface LevelPair {
-  readonly written: Level;
-  readonly read: Level;
+  readonly writeLevel: Level;
+  readonly readLevel: Level;
   probesStarted: number;
   /** Number of probing reads, and how many of them saw the write, indexed by writer region, reader region and delay. */
   readonly attempts: Uint32Array;
@@ -68,13 +68,13 @@ export interface PlannedVisibility {
  * A strong read may propagate the value it finds, which would distort later probes, so each write gets only one strong
  * probe.
  */
-export class Visibility extends Agent<Probe> {
+export class VisibilityProber extends Agent<Probe> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
   readonly #readerRegionChoice: WeightedChoice;
   readonly #membersByRegion: readonly (readonly number[])[];
   readonly #pairs: readonly LevelPair[];
-  readonly #pending = new Map<number, Probe>();
+  readonly #pendingProbes = new Map<number, Probe>();
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
@@ -85,10 +85,10 @@ export class Visibility extends Agent<Probe> {
     const memberRegions = getMemberRegions(spec);
     this.#membersByRegion = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
     const size = regions.length * regions.length * PROBED_US.length;
-    this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((written) =>
-      LEVELS.filter((level) => readLevels[level] > 0).map((read) => ({
-        written,
-        read,
+    this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((writeLevel) =>
+      LEVELS.filter((level) => readLevels[level] > 0).map((readLevel) => ({
+        writeLevel,
+        readLevel,
         probesStarted: 0,
         attempts: new Uint32Array(size),
         hits: new Uint32Array(size),
@@ -96,41 +96,41 @@ export class Visibility extends Agent<Probe> {
     );
   }
 
-  get finished(): boolean {
-    return this.scheduledCount === 0 && this.#pending.size === 0;
+  get isFinished(): boolean {
+    return this.scheduledCount === 0 && this.#pendingProbes.size === 0;
   }
 
-  onWritten(key: string, tag: Tag, level: Level, writer: number): void {
+  onWritten(key: string, tag: Tag, level: Level, writerRegion: number): void {
     const unfinishedPairs = this.#pairs.filter(
-      ({ written, probesStarted }) => written === level && probesStarted < this.#spec.probes,
+      ({ writeLevel, probesStarted }) => writeLevel === level && probesStarted < this.#spec.probes,
     );
     const [first] = unfinishedPairs;
     if (first === undefined) return;
     const pair = unfinishedPairs.reduce((min, each) => (each.probesStarted < min.probesStarted ? each : min), first);
-    const reader = this.#readerRegionChoice.draw(this.#random);
-    const aliveMembers = (this.#membersByRegion[reader] ?? []).filter((id) => this.simulation.member(id).alive);
+    const readerRegion = this.#readerRegionChoice.draw(this.#random);
+    const aliveMembers = (this.#membersByRegion[readerRegion] ?? []).filter((id) => this.simulation.member(id).alive);
     if (aliveMembers.length === 0) return;
     const member = defined(aliveMembers[this.#random.below(aliveMembers.length)], 'a running member is chosen');
     pair.probesStarted++;
-    const delayCount = pair.read === 'strong' ? STRONG_PROBE_DELAYS_US.length : 1;
-    const atUs = defined(STRONG_PROBE_DELAYS_US[this.#random.below(delayCount)], 'the delay index is in range');
-    const delayIndex = PROBED_US.indexOf(atUs);
-    this.schedule(atUs, { key, tag, member, pair, writer, reader, delayIndex });
+    const delayCount = pair.readLevel === 'strong' ? STRONG_PROBE_DELAYS_US.length : 1;
+    const delayUs = defined(STRONG_PROBE_DELAYS_US[this.#random.below(delayCount)], 'the delay index is in range');
+    const delayIndex = PROBED_US.indexOf(delayUs);
+    this.schedule(delayUs, { key, tag, member, pair, writerRegion, readerRegion, delayIndex });
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
-    const probe = this.#pending.get(id);
+    const probe = this.#pendingProbes.get(id);
     if (probe === undefined) return;
-    this.#pending.delete(id);
+    this.#pendingProbes.delete(id);
     // Failed reads say nothing about staleness.
     if (outcome.type !== 'read') return;
     const sawWrite = compareTags(outcome.tag, probe.tag) >= 0;
-    if (probe.pair.read === 'strong') return this.#count(probe, probe.delayIndex, sawWrite);
+    if (probe.pair.readLevel === 'strong') return this.#recordProbe(probe, probe.delayIndex, sawWrite);
     if (sawWrite) {
-      for (let step = probe.delayIndex; step < PROBED_US.length; step++) this.#count(probe, step, true);
+      for (let step = probe.delayIndex; step < PROBED_US.length; step++) this.#recordProbe(probe, step, true);
       return;
     }
-    this.#count(probe, probe.delayIndex, false);
+    this.#recordProbe(probe, probe.delayIndex, false);
     const delayIndex = probe.delayIndex + 1;
     const nextUs = PROBED_US[delayIndex];
     if (nextUs !== undefined) this.schedule(nextUs - (PROBED_US[probe.delayIndex] ?? 0), { ...probe, delayIndex });
@@ -152,12 +152,12 @@ export class Visibility extends Agent<Probe> {
     const id = this.simulation.ask(member, {
       type: 'read',
       key,
-      level: pair.read,
+      level: pair.readLevel,
       degradeTo: null,
       timeoutUs,
       token: null,
     });
-    if (id !== 0) this.#pending.set(id, probe);
+    if (id !== 0) this.#pendingProbes.set(id, probe);
   }
 
   #summarizeLink(pair: LevelPair, writer: number, reader: number): PlannedVisibility {
@@ -166,32 +166,32 @@ export class Visibility extends Agent<Probe> {
   }
 
   #summarize(
-    { written, read, attempts, hits }: LevelPair,
+    { writeLevel, readLevel, attempts, hits }: LevelPair,
     writers: readonly number[],
     readers: readonly number[],
     writer: string | null,
     reader: string | null,
   ): PlannedVisibility {
     const sum = (counts: Uint32Array, step: number): number =>
-      writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#index(w, r, step)] ?? 0), 0), 0);
+      writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#counterIndex(w, r, step)] ?? 0), 0), 0);
     const readCounts = PROBED_US.map((_, step) => sum(attempts, step));
     return {
-      written,
-      read,
+      written: writeLevel,
+      read: readLevel,
       writer,
       reader,
-      probes: read === 'strong' ? readCounts.reduce((a, b) => a + b, 0) : (readCounts[0] ?? 0),
+      probes: readLevel === 'strong' ? readCounts.reduce((a, b) => a + b, 0) : (readCounts[0] ?? 0),
       seen: readCounts.map((count, step) => (count === 0 ? null : sum(hits, step) / count)),
     };
   }
 
-  #count({ pair, writer, reader }: Probe, step: number, sawWrite: boolean): void {
-    const index = this.#index(writer, reader, step);
+  #recordProbe({ pair, writerRegion, readerRegion }: Probe, delayIndex: number, sawWrite: boolean): void {
+    const index = this.#counterIndex(writerRegion, readerRegion, delayIndex);
     pair.attempts[index] = (pair.attempts[index] ?? 0) + 1;
     if (sawWrite) pair.hits[index] = (pair.hits[index] ?? 0) + 1;
   }
 
-  #index(writer: number, reader: number, step: number): number {
-    return (writer * this.#spec.regions.length + reader) * PROBED_US.length + step;
+  #counterIndex(writer: number, reader: number, delayIndex: number): number {
+    return (writer * this.#spec.regions.length + reader) * PROBED_US.length + delayIndex;
   }
 }

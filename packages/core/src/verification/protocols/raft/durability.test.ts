@@ -137,20 +137,20 @@ describe('Raft after a disk failure or a lost leader', () => {
   });
 
   it('a write whose leader died after appending it is Unknown or applied, never NotApplied (R23)', () => {
-    let appliedLater = 0;
+    let lateApplyCount = 0;
     for (const seed of SEEDS) {
       const cluster = new SimulatedCluster({ seed, members: 3 });
       expect(write(cluster, 'before'), `seed ${seed}`).toBe(true);
       const leader = cluster.leader();
       const follower = cluster.ids.find((id) => id !== leader) as number;
-      let appended = false;
+      let wasAppendSent = false;
       cluster.filter = (from, _, message) => {
-        if (from === leader && message.type === 'append' && message.entries.length > 0) appended = true;
+        if (from === leader && message.type === 'append' && message.entries.length > 0) wasAppendSent = true;
         return 'deliver';
       };
       const id = cluster.propose(follower, put('in doubt'));
       expect(
-        cluster.runUntil(() => appended, 1_000_000),
+        cluster.runUntil(() => wasAppendSent, 1_000_000),
         `seed ${seed}`,
       ).toBe(true);
       cluster.run(seed * 50);
@@ -161,11 +161,11 @@ describe('Raft after a disk failure or a lost leader', () => {
       ).toBe(true);
       const outcome = cluster.outcome(id);
       const value = readValue(cluster);
-      if (value === 'in doubt') appliedLater++;
+      if (value === 'in doubt') lateApplyCount++;
       if (outcome.type === 'applied') expect(value, `seed ${seed}`).toBe('in doubt');
       else if (value === 'in doubt') expect(outcome, `seed ${seed}`).toEqual({ type: 'rejected', reason: 'Unknown' });
     }
-    expect(appliedLater).toBeGreaterThan(0);
+    expect(lateApplyCount).toBeGreaterThan(0);
   });
 
   it('a forwarded write whose response is lost is reported as Unknown, although it is applied (R23)', () => {
@@ -174,13 +174,13 @@ describe('Raft after a disk failure or a lost leader', () => {
     cluster.run(100_000);
     const leader = cluster.leader();
     const follower = cluster.ids.find((id) => id !== leader) as number;
-    let appended = false;
+    let wasAppendSent = false;
     cluster.filter = (from, to, message) => {
-      if (from === leader && message.type === 'append' && message.entries.length > 0) appended = true;
+      if (from === leader && message.type === 'append' && message.entries.length > 0) wasAppendSent = true;
       return to === follower ? 'drop' : 'deliver';
     };
     const id = cluster.propose(follower, put('in doubt'));
-    expect(cluster.runUntil(() => appended, 1_000_000)).toBe(true);
+    expect(cluster.runUntil(() => wasAppendSent, 1_000_000)).toBe(true);
     expect(cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 3_000_000)).toBe(true);
     expect(cluster.outcome(id)).toEqual({ type: 'rejected', reason: 'Unknown' });
     cluster.filter = null;

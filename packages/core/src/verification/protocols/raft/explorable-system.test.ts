@@ -202,11 +202,11 @@ function mapEffects(
 }
 
 describe('the explorer finds a driver that does not wait for the disk', () => {
-  const delayed = { timeouts: 2, crashes: 1, persists: 'delayed' } as const;
+  const delayedPersistBounds = { timeouts: 2, crashes: 1, persists: 'delayed' } as const;
 
   it('detects messages sent before the writes that they depend on are durable (E15, R2)', () => {
     const buggy = mapEffects(raftSystem(), (effect) => (effect.type === 'send' ? { ...effect, after: 0 } : effect));
-    const { violation } = exploreSystem(buggy, delayed);
+    const { violation } = exploreSystem(buggy, delayedPersistBounds);
     expect(violation?.property).toBe('Election Safety');
     expect(violation?.actions).toHaveLength(13);
     expect(violation?.described).toContain('member 3 crashes and starts again');
@@ -214,6 +214,8 @@ describe('the explorer finds a driver that does not wait for the disk', () => {
 
   it('detects entries applied before they are durable (E15, R28)', () => {
     const buggy = mapEffects(raftSystem(), (effect) => (effect.type === 'apply' ? { ...effect, after: 0 } : effect));
-    expect(exploreSystem(buggy, { ...delayed, timeouts: 1 }).violation?.property).toBe('Durable Before Applied');
+    expect(exploreSystem(buggy, { ...delayedPersistBounds, timeouts: 1 }).violation?.property).toBe(
+      'Durable Before Applied',
+    );
   });
 });

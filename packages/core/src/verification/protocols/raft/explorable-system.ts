@@ -59,12 +59,12 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
       return { ...shared, term, votedFor, entries: log.map((entryTerm, i) => noOp(entryTerm, i + 1)) };
     },
     carries: (message) =>
-      message.type !== 'register' && message.type !== 'forward' && (carriesNotices || !isNotice(message)),
-    ignores: (member, message) => ignores(member, message, carriesNotices),
+      message.type !== 'register' && message.type !== 'forward' && (carriesNotices || !isTermNotice(message)),
+    ignores: (member, message) => isIgnoredForever(member, message, carriesNotices),
     takesProposals: ({ role }) => role === 'leader',
     symmetric: options.symmetry ?? options.start === undefined,
     describe: describeMessage,
-    always: [ELECTION_SAFETY, LOG_MATCHING, LEADER_COMPLETENESS, STATE_MACHINE_SAFETY, DURABLE_FIRST],
+    always: [ELECTION_SAFETY, LOG_MATCHING, LEADER_COMPLETENESS, STATE_MACHINE_SAFETY, DURABLE_BEFORE_APPLIED],
     sometimes: GOALS,
   };
 }
@@ -77,7 +77,7 @@ function noOp(term: number, index: number): Entry {
  * Whether the message is a term notice: a rejection of a vote request or of an older leader, whose only effect is to
  * announce a later term.
  */
-function isNotice(message: RaftMessage): boolean {
+function isTermNotice(message: RaftMessage): boolean {
   if (message.type === 'voteReply') return !message.granted;
   return message.type === 'conflict' && message.hintIndex === 0;
 }
@@ -87,7 +87,7 @@ function isNotice(message: RaftMessage): boolean {
  * in a crash, and a member is candidate or leader of a term only once. Neither depends on `RaftRules`, so dropping
  * these messages hides no injected bug.
  */
-function ignores({ status, disk }: MemberView, message: RaftMessage, carriesNotices: boolean): boolean {
+function isIgnoredForever({ status, disk }: MemberView, message: RaftMessage, carriesNotices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;
   const isOutdated = disk.term > message.term;
   const isFollowing = status.term > message.term || status.role === 'follower' || status.role === 'precandidate';
@@ -217,7 +217,7 @@ const STATE_MACHINE_SAFETY = property('State Machine Safety', ({ facts }) => {
 });
 
 /** Members must not apply entries that they could lose in a crash (zoo rule R28). */
-const DURABLE_FIRST = property('Durable Before Applied', ({ members }) => {
+const DURABLE_BEFORE_APPLIED = property('Durable Before Applied', ({ members }) => {
   for (const { member, applied, disk } of members) {
     const volatileEntry = applied.find(({ index, term }) => disk.entries[index - 1]?.term !== term);
     if (volatileEntry !== undefined)

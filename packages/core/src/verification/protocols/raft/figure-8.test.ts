@@ -6,13 +6,13 @@ import type { RaftSabotage } from './protocol.ts';
 const SEEDS = [1, 2, 3, 4, 5];
 /** An injected bug causes a violation only with some seeds, so more seeds are tried. */
 const MORE_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
-const runCorrect = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(noSabotage(), seed));
+const runWithoutBug = (schedule: Schedule): void => SEEDS.forEach((seed) => schedule(noSabotage(), seed));
 const runWithBug = (schedule: Schedule, rules: RaftSabotage['rules']): void =>
   MORE_SEEDS.forEach((seed) => schedule({ ...noSabotage(), rules }, seed));
 
 describe('Figure 8 of the Raft paper', () => {
   it('a leader does not commit an earlier term’s entry just because a majority has it (R1)', () => {
-    expect(() => runCorrect(figure8)).not.toThrow();
+    expect(() => runWithoutBug(figure8)).not.toThrow();
   });
 
   it('a violation occurs if a leader commits an earlier term’s entry by counting copies (R1)', () => {
@@ -22,7 +22,7 @@ describe('Figure 8 of the Raft paper', () => {
 
 describe('a leader that returns with a longer log of an earlier term', () => {
   it('is not elected if others have a log with a later term (R3)', () => {
-    expect(() => runCorrect(oldLeaderReturns)).not.toThrow();
+    expect(() => runWithoutBug(oldLeaderReturns)).not.toThrow();
   });
 
   it('causes a violation if voters compare only indexes (R3)', () => {
@@ -33,7 +33,7 @@ describe('a leader that returns with a longer log of an earlier term', () => {
 
 describe('duplicated or delayed votes', () => {
   it('no term ever has a second leader (R4)', () => {
-    expect(() => runCorrect(duplicatedVotes)).not.toThrow();
-    expect(() => runCorrect(lateVotes)).not.toThrow();
+    expect(() => runWithoutBug(duplicatedVotes)).not.toThrow();
+    expect(() => runWithoutBug(lateVotes)).not.toThrow();
   });
 });

@@ -62,19 +62,19 @@ const TERM_LIMIT = 0x100000;
 
 /** Checks Raft's invariants in one run. */
 export class Invariants extends StoreInvariants<RaftMessage> {
-  #observed: ObservedMember[];
+  #observedMembers: ObservedMember[];
   #commitments: Commitments[];
   /** Entries that were written, by index * TERM_LIMIT + term. */
-  #written = new Map<number, WrittenEntry>();
+  #writtenEntries = new Map<number, WrittenEntry>();
   /** The candidate for which each member voted, by member * TERM_LIMIT + term. */
   #votes = new Map<number, number>();
   /** For each term, the highest index that a member in that term knew to be committed. */
-  #committed = new Map<number, number>();
+  #commitIndexByTerm = new Map<number, number>();
   #configurationIndex = 0;
 
   constructor(members: number, violated: RunContext['violated']) {
     super(violated);
-    this.#observed = Array.from({ length: members + 1 }, newObservedMember);
+    this.#observedMembers = Array.from({ length: members + 1 }, newObservedMember);
     this.#commitments = Array.from({ length: members + 1 }, newCommitments);
   }
 
@@ -88,7 +88,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     observed.term = recovered.term;
     // A driver may load the state machine before it starts the replica.
     observed.appliedIndex = this.#getMember(member).appliedIndex;
-    this.#observed[member] = observed;
+    this.#observedMembers[member] = observed;
     this.#checkRecoveredState(member, recovered);
   }
 
@@ -108,7 +108,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** The process has crashed. Messages that still waited for a write were never sent. */
   onCrash(member: number): void {
-    this.#observed[member] = newObservedMember();
+    this.#observedMembers[member] = newObservedMember();
   }
 
   onEffect(member: number, effect: Effect<RaftMessage>): void {
@@ -131,33 +131,33 @@ export class Invariants extends StoreInvariants<RaftMessage> {
    * Records votes once they are durable and may be sent. Checks that each member votes once per term, even across
    * crashes and lost disks (Raft §5.2; R2, R26).
    */
-  onPersisted(member: number, mark: number): void {
+  onPersisted(member: number, durableWriteSeq: number): void {
     const observed = this.#getMember(member);
     const commitments = this.#getCommitments(member);
     while (observed.acknowledgements.length > 0) {
       const { term, index, after } = observed.acknowledgements[0] as Acknowledgement;
-      if (after > mark) break;
+      if (after > durableWriteSeq) break;
       observed.acknowledgements.shift();
-      acknowledge(commitments, term, index);
+      recordAcknowledgement(commitments, term, index);
     }
     if (observed.votes.length === 0) return;
     for (const { term, candidate, after } of observed.votes) {
-      if (after > mark) continue;
+      if (after > durableWriteSeq) continue;
       if (term >= commitments.term) {
         commitments.term = term;
         commitments.votedFor = candidate;
       }
       const key = member * TERM_LIMIT + term;
-      const earlier = this.#votes.get(key);
-      if (earlier !== undefined && earlier !== candidate) {
+      const earlierVote = this.#votes.get(key);
+      if (earlierVote !== undefined && earlierVote !== candidate) {
         this.violated(
           'One vote per term',
-          `member ${member} voted for ${earlier} and for ${candidate} in term ${term}`,
+          `member ${member} voted for ${earlierVote} and for ${candidate} in term ${term}`,
         );
       }
       this.#votes.set(key, candidate);
     }
-    observed.votes = observed.votes.filter((vote) => vote.after > mark);
+    observed.votes = observed.votes.filter((vote) => vote.after > durableWriteSeq);
   }
 
   onApplied(member: number, entry: Entry): void {
@@ -234,8 +234,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     if (status.role === 'leader' && (observed.role !== 'leader' || observed.term !== status.term))
       this.#onLeader(member, status);
     if (status.commitIndex > observed.commitIndex) {
-      const committed = this.#committed.get(status.term) ?? 0;
-      if (status.commitIndex > committed) this.#committed.set(status.term, status.commitIndex);
+      const committed = this.#commitIndexByTerm.get(status.term) ?? 0;
+      if (status.commitIndex > committed) this.#commitIndexByTerm.set(status.term, status.commitIndex);
     }
     observed.commitIndex = status.commitIndex;
     observed.role = status.role;
@@ -254,12 +254,12 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   sweep(): void {
     for (let i = 0; i < this.applied.length; i++) {
       const applied = defined(this.applied[i], 'applied entries have no gap');
-      const written = this.#written.get((i + 1) * TERM_LIMIT + applied.term);
+      const written = this.#writtenEntries.get((i + 1) * TERM_LIMIT + applied.term);
       if (written !== undefined && written.fingerprint !== applied.fingerprint) {
         this.violated('State Machine Safety', `index ${i + 1} was applied as a different entry than was written`);
       }
     }
-    for (const [member, { base, terms, commitIndex }] of this.#observed.entries()) {
+    for (const [member, { base, terms, commitIndex }] of this.#observedMembers.entries()) {
       for (let i = base; i < commitIndex && i - base < terms.length; i++) {
         const applied = this.applied[i];
         if (applied !== undefined && applied.term !== terms[i - base]) {
@@ -274,11 +274,11 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   override archive(field: Archive): void {
     super.archive(field);
-    this.#observed = field(json(), this.#observed);
+    this.#observedMembers = field(json(), this.#observedMembers);
     this.#commitments = field(json(), this.#commitments);
-    this.#written = field(jsonMap(), this.#written);
+    this.#writtenEntries = field(jsonMap(), this.#writtenEntries);
     this.#votes = field(jsonMap(), this.#votes);
-    this.#committed = field(jsonMap(), this.#committed);
+    this.#commitIndexByTerm = field(jsonMap(), this.#commitIndexByTerm);
     this.#configurationIndex = field(varint, this.#configurationIndex);
   }
 
@@ -310,10 +310,10 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** Checks Election Safety (Raft §5.2) and Leader Completeness (§5.4). */
   #onLeader(member: number, status: ReplicaStatus): void {
-    const earlier = this.leaders.get(status.term);
-    if (earlier !== undefined && earlier !== member) {
-      this.violated('Election Safety', `members ${earlier} and ${member} both lead term ${status.term}`, {
-        members: [earlier, member],
+    const earlierLeader = this.leaders.get(status.term);
+    if (earlierLeader !== undefined && earlierLeader !== member) {
+      this.violated('Election Safety', `members ${earlierLeader} and ${member} both lead term ${status.term}`, {
+        members: [earlierLeader, member],
         term: status.term,
       });
     }
@@ -331,7 +331,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
    */
   #checkLeaderCompleteness(member: number, { term, lastIndex }: ReplicaStatus): void {
     let maxCommittedIndex = 0;
-    for (const [commitTerm, index] of this.#committed) {
+    for (const [commitTerm, index] of this.#commitIndexByTerm) {
       if (commitTerm >= term) continue;
       if (index > lastIndex) {
         const sentence = `member ${member} leads term ${term} with a log that ends at ${lastIndex}`;
@@ -364,14 +364,14 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   #onWritten(member: number, entry: Entry): void {
     const observed = this.#getMember(member);
     const { index, term } = entry;
-    const last = observed.base + observed.terms.length;
-    if (observed.role === 'leader' && observed.term === term && index <= last) {
+    const lastIndex = observed.base + observed.terms.length;
+    if (observed.role === 'leader' && observed.term === term && index <= lastIndex) {
       this.violated('Leader Append-Only', `member ${member} leads term ${term} and rewrote its index ${index}`);
     }
     if (index <= observed.appliedIndex) {
       this.violated('State Machine Safety', `member ${member} rewrote index ${index}, which it had applied`);
     }
-    if (index > last + 1 || index <= observed.base) {
+    if (index > lastIndex + 1 || index <= observed.base) {
       // A snapshot was installed, so the entry's predecessor is not known here.
       observed.base = index - 1;
       observed.baseTerm = -1;
@@ -385,9 +385,9 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     if (previousTerm === -1) return;
     const fingerprint = hashEntry(entry);
     const key = index * TERM_LIMIT + term;
-    const earlier = this.#written.get(key);
+    const earlier = this.#writtenEntries.get(key);
     if (earlier === undefined) {
-      this.#written.set(key, { previousTerm, fingerprint });
+      this.#writtenEntries.set(key, { previousTerm, fingerprint });
     } else if (earlier.fingerprint !== fingerprint || earlier.previousTerm !== previousTerm) {
       this.violated('Log Matching', `member ${member} wrote a conflicting entry at index ${index} of term ${term}`);
     }
@@ -398,7 +398,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   #getMember(member: number): ObservedMember {
-    return defined(this.#observed[member], 'a member has an id from 1 to n');
+    return defined(this.#observedMembers[member], 'a member has an id from 1 to n');
   }
 }
 
@@ -420,7 +420,7 @@ function newCommitments(): Commitments {
   return { term: 0, votedFor: 0, acknowledgedTerm: 0, acknowledgedIndex: 0, appliedIndex: 0 };
 }
 
-function acknowledge(commitments: Commitments, term: number, index: number): void {
+function recordAcknowledgement(commitments: Commitments, term: number, index: number): void {
   if (term > commitments.term) {
     commitments.term = term;
     commitments.votedFor = 0;

@@ -38,7 +38,7 @@ function explore(members: number, options: RaftSimulationOptions, bounds: Explor
  * Raft with the key-value store, as a protocol for `scenario`: `raft(5)` has five members. Its properties name Raft's
  * invariants (Raft paper, Figure 3), for `always`.
  */
-export const raft = Object.assign(protocol, {
+export const raft = Object.assign(createRaftProtocol, {
   electionSafety: { rule: 'Election Safety' },
   oneVotePerTerm: { rule: 'One vote per term' },
   leaderAppendOnly: { rule: 'Leader Append-Only' },
@@ -52,7 +52,7 @@ export const raft = Object.assign(protocol, {
     (view.counts['elections'] ?? 0) > 1,
 });
 
-function protocol(members: number, options: RaftSimulationOptions = {}): Protocol<RaftTypes> {
+function createRaftProtocol(members: number, options: RaftSimulationOptions = {}): Protocol<RaftTypes> {
   return { ...raftWithoutExplorer(members, options), explore: (bounds) => explore(members, options, bounds) };
 }
 

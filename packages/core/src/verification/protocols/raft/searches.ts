@@ -6,14 +6,14 @@ import { clock, crash, leaderChurn, leaderReturns, partition, pause } from '../.
 import { type Scenario, scenario } from '../../simulation/search/scenario.ts';
 import { counted, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import {
-  badDisks,
+  badDisksScenario,
   generalSearch,
   membershipStorm,
   membershipWalkScenario,
   type ProtocolFactory,
-  restarts,
+  restartsScenario,
 } from '../store/searches.ts';
-import { SMALL } from '../store/types.ts';
+import { SMALL_LOG_OPTIONS } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
@@ -21,7 +21,7 @@ import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts'
 const protocolFactory =
   (options: RaftSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    raft(members, { ...SMALL, ...randomOptions, ...options });
+    raft(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
 
 /**
  * Returns the default Raft scenario, with a random mix of all fault types. Use `settings` to get fewer or slower
@@ -36,8 +36,9 @@ export function generalRaft(
 
 /** Returns the default scenario with a fixed ("steady") membership of three or five members and in-memory stores. */
 export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  const steady = (seed: number, members = seed % 2 === 0 ? 3 : 5) => raft(members, { ...SMALL, ...options });
-  return generalRaft({}, { name: 'raft-steady', replicas: steady });
+  const fixedReplicas = (seed: number, members = seed % 2 === 0 ? 3 : 5) =>
+    raft(members, { ...SMALL_LOG_OPTIONS, ...options });
+  return generalRaft({}, { name: 'raft-steady', replicas: fixedReplicas });
 }
 
 /** Returns a scenario in which clients mostly use leases, while leaders change often. */
@@ -75,12 +76,12 @@ export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenari
 
 /** Returns a scenario in which all members restart at the same moment, and others join. */
 export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return restarts('raft-restarts', protocolFactory(options));
+  return restartsScenario('raft-restarts', protocolFactory(options));
 }
 
 /** Returns a scenario in which disks hang, are corrupted or are lost, and the members repair themselves. */
 export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return badDisks('raft-bad-disks', protocolFactory(options));
+  return badDisksScenario('raft-bad-disks', protocolFactory(options));
 }
 
 /** The scenarios of `polder hunt`, by name. */

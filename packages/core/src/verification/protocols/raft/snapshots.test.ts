@@ -140,14 +140,14 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
 
   it('catches up if the leader loses power while reading any of the first chunks (R18, DS4)', () => {
     for (let point = 1; point <= 8; point++) {
-      let reads = 0;
+      let readCount = 0;
       const sabotage = observeDisk((_world, operation) => {
-        if (operation.type === 'read' && isSnapshotOperation(operation)) reads++;
+        if (operation.type === 'read' && isSnapshotOperation(operation)) readCount++;
       });
       const cluster = createLaggingCluster({ seed: point, durable, sabotage });
-      reads = 0;
+      readCount = 0;
       cluster.restart(3);
-      expect(cluster.runUntil(() => reads >= point, 5_000_000)).toBe(true);
+      expect(cluster.runUntil(() => readCount >= point, 5_000_000)).toBe(true);
       const leader = cluster.leader();
       cluster.crash(leader);
       cluster.run(200_000);
@@ -209,29 +209,29 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
 });
 
 it('writes are applied while a snapshot is written, one chunk per disk operation (R17, DS3)', () => {
-  let appends = 0;
-  let largest = 0;
-  let syncs = 0;
+  let appendCount = 0;
+  let maxAppendBytes = 0;
+  let syncCount = 0;
   const sabotage = observeDisk((_, operation) => {
     if (!isSnapshotOperation(operation)) return;
     if (operation.type === 'append') {
-      appends++;
-      largest = Math.max(largest, operation.bytes.length);
+      appendCount++;
+      maxAppendBytes = Math.max(maxAppendBytes, operation.bytes.length);
     }
-    if (operation.type === 'sync') syncs++;
+    if (operation.type === 'sync') syncCount++;
   });
   const cluster = new SimulatedCluster({ seed: 1, members: 1, ...SMALL, snapshotEntries: 100, sabotage });
   write(cluster, 0, 98, 1_000);
-  expect(appends).toBe(0);
+  expect(appendCount).toBe(0);
   expect(cluster.runUntil(() => cluster.leader() !== 0, 1_000_000)).toBe(true);
   let writesDuringSnapshot = 0;
-  for (let i = 98; i < 140 && syncs === 0; i++) {
+  for (let i = 98; i < 140 && syncCount === 0; i++) {
     write(cluster, i, i + 1);
-    if (appends > 0 && syncs === 0) writesDuringSnapshot++;
+    if (appendCount > 0 && syncCount === 0) writesDuringSnapshot++;
   }
   expect(writesDuringSnapshot).toBeGreaterThan(5);
-  expect(appends).toBeGreaterThan(30);
-  expect(largest).toBe(512);
+  expect(appendCount).toBeGreaterThan(30);
+  expect(maxAppendBytes).toBe(512);
 });
 
 it('a leader does not send a corrupt snapshot: it stops and explains how to recover (R20, DS5)', () => {
@@ -252,15 +252,16 @@ it('a leader does not send a corrupt snapshot: it stops and explains how to reco
 
 it("a member's own unfinished snapshot does not replace a newer one that has arrived (R17, DS2)", () => {
   let ownSnapshotAppends = 0;
-  let target: World | null = null;
+  let laggingWorld: World | null = null;
   const sabotage = observeDisk((world, operation) => {
-    if (world === target && operation.type === 'append' && operation.file === 'snapshot.part') ownSnapshotAppends++;
+    if (world === laggingWorld && operation.type === 'append' && operation.file === 'snapshot.part')
+      ownSnapshotAppends++;
   });
   const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL, sabotage });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 8);
   const laggingMember = cluster.ids.find((id) => id !== cluster.leader()) as number;
-  target = cluster.member(laggingMember).world;
+  laggingWorld = cluster.member(laggingMember).world;
   for (let i = 8; ownSnapshotAppends < 3; i++) write(cluster, i, i + 1, 10_000);
   cluster.member(laggingMember).world.setDiskSlowness(50);
   cluster.partition(
@@ -269,8 +270,8 @@ it("a member's own unfinished snapshot does not replace a newer one that has arr
   );
   // Makes the newer snapshot much smaller.
   for (let i = 0; i < 20; i++) write(cluster, i, i + 1, 1);
-  const compact = cluster.propose(cluster.leader(), { type: 'compact', revision: 40 });
-  expect(cluster.runUntil(() => cluster.outcome(compact).type === 'applied', 1_000_000)).toBe(true);
+  const compactionId = cluster.propose(cluster.leader(), { type: 'compact', revision: 40 });
+  expect(cluster.runUntil(() => cluster.outcome(compactionId).type === 'applied', 1_000_000)).toBe(true);
   write(cluster, 20, 65, 1);
   const leaderFirstIndex = () => cluster.member(cluster.leader()).status()?.firstIndex ?? 0;
   expect(cluster.runUntil(() => leaderFirstIndex() > 60, 2_000_000)).toBe(true);

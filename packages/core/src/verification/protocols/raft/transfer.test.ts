@@ -61,15 +61,15 @@ describe('leadership transfer', () => {
     cluster.run(50_000);
     const leaderLastIndex = cluster.member(leader).status()?.lastIndex ?? 0;
     cluster.heal();
-    let wasEarly = false;
+    let transferredTooEarly = false;
     cluster.filter = (_, to, message) => {
       if (message.type === 'timeoutNow' && (cluster.member(to).status()?.lastIndex ?? 0) < leaderLastIndex)
-        wasEarly = true;
+        transferredTooEarly = true;
       return 'deliver';
     };
     cluster.transferLeadership(leader, other);
     cluster.run(1_000_000);
-    expect(wasEarly).toBe(false);
+    expect(transferredTooEarly).toBe(false);
     expect(cluster.leader()).toBe(other);
   });
 });
@@ -94,13 +94,13 @@ describe('a snapshot of several chunks', () => {
         spikePerMillion: 50_000,
         spikeUs: 20_000,
       });
-      const chunks = new Set<number>();
+      const chunkOffsets = new Set<number>();
       cluster.filter = (_, to, message) => {
-        if (to === laggingMember && message.type === 'snapshotChunk') chunks.add(message.offset);
+        if (to === laggingMember && message.type === 'snapshotChunk') chunkOffsets.add(message.offset);
         return 'deliver';
       };
       cluster.restart(laggingMember);
-      expect(cluster.runUntil(() => chunks.size >= 2, 2_000_000)).toBe(true);
+      expect(cluster.runUntil(() => chunkOffsets.size >= 2, 2_000_000)).toBe(true);
       expect(cluster.invariants.snapshotsInstalled).toBe(0);
       const currentLeader = cluster.leader();
       cluster.crash(currentLeader);
@@ -111,7 +111,7 @@ describe('a snapshot of several chunks', () => {
         return cluster.status().every((status) => status?.appliedIndex === index);
       };
       expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0 && hasCaughtUp(), 20_000_000)).toBe(true);
-      expect(chunks.size).toBeGreaterThan(4);
+      expect(chunkOffsets.size).toBeGreaterThan(4);
       const states = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
       expect(states.every((state) => equalBytes(state, states[0] as Uint8Array))).toBe(true);
     },

@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { initialMembership, type Membership, mayAdvanceEpoch } from '../../../consensus/epochs.ts';
 import { json } from '../../simulation/json-codecs.ts';
 
@@ -28,14 +28,14 @@ interface Decision {
 }
 
 /** With fewer voters, the cluster might not survive a lost disk. */
-const VOTERS_MIN = 3;
+const MIN_VOTERS = 3;
 const CHANGE_INTERVAL_US = 350_000;
 /** No changes happen after this time, so that the cluster can settle. */
 const LAST_CHANGE_US = 3_000_000;
 /** Maximum delay until a member learns of a decision: usually the short one, sometimes the long one. */
 const [SHORT_DELAY_US, LONG_DELAY_US] = [40_000, 700_000];
 
-export class AgreedMembers extends Archived {
+export class AgreedMembers extends Archivable {
   readonly #options: AgreedMembersOptions;
   #decisions: Decision[];
   /**
@@ -62,7 +62,7 @@ export class AgreedMembers extends Archived {
   getKnownMembership(member: number): Membership | null {
     const nowUs = this.#options.nowUs();
     const decision = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
-      return members.includes(member) && atUs + this.#delayUs(member, epoch) <= nowUs;
+      return members.includes(member) && atUs + this.#getLearningDelayUs(member, epoch) <= nowUs;
     });
     return decision?.membership ?? null;
   }
@@ -73,34 +73,35 @@ export class AgreedMembers extends Archived {
       return !members.includes(member) && this.#decisions[i - 1]?.membership.members.includes(member) === true;
     });
     return (
-      removal !== undefined && removal.atUs + this.#delayUs(member, removal.membership.epoch) <= this.#options.nowUs()
+      removal !== undefined &&
+      removal.atUs + this.#getLearningDelayUs(member, removal.membership.epoch) <= this.#options.nowUs()
     );
   }
 
-  #delayUs(member: number, epoch: number): number {
+  #getLearningDelayUs(member: number, epoch: number): number {
     if (epoch === 0) return 0;
     this.#delaysUs[epoch] ??= [];
     const delaysUs = this.#delaysUs[epoch];
-    delaysUs[member] ??= this.#draw(
+    delaysUs[member] ??= this.#randomBelow(
       `delay ${member} ${epoch}`,
-      this.#draw(`late ${member} ${epoch}`, 4) === 0 ? LONG_DELAY_US : SHORT_DELAY_US,
+      this.#randomBelow(`late ${member} ${epoch}`, 4) === 0 ? LONG_DELAY_US : SHORT_DELAY_US,
     );
     return delaysUs[member];
   }
 
   /** Whether it is time for the next change. The caller must still check that the members are ready. */
-  get isDue(): boolean {
+  get isChangeDue(): boolean {
     const nowUs = this.#options.nowUs();
     const { epoch } = this.latest;
-    this.#changeIntervalsUs[epoch] ??= CHANGE_INTERVAL_US / 2 + this.#draw(`pace ${epoch}`, CHANGE_INTERVAL_US);
-    const isTime = nowUs >= this.#lastDecision.atUs + this.#changeIntervalsUs[epoch];
-    return this.#options.spares > 0 && isTime && nowUs < LAST_CHANGE_US;
+    this.#changeIntervalsUs[epoch] ??= CHANGE_INTERVAL_US / 2 + this.#randomBelow(`pace ${epoch}`, CHANGE_INTERVAL_US);
+    const hasIntervalPassed = nowUs >= this.#lastDecision.atUs + this.#changeIntervalsUs[epoch];
+    return this.#options.spares > 0 && hasIntervalPassed && nowUs < LAST_CHANGE_US;
   }
 
   /**
    * Adds, promotes, demotes, removes or replaces a member. `activeVoters` lists the members that count towards quorums.
    */
-  change(voting: readonly number[]): void {
+  decideNextChange(activeVoters: readonly number[]): void {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));
     const usedIds = new Set(this.#decisions.flatMap(({ membership }) => membership.members));
@@ -113,10 +114,10 @@ export class AgreedMembers extends Archived {
       const rest = learners.filter((id) => id !== learner);
       candidateChanges.push([[...voters, learner], rest], [[...others, learner], rest], [[...others, learner], rest]);
     }
-    if (others.length >= VOTERS_MIN)
+    if (others.length >= MIN_VOTERS)
       candidateChanges.push([others, learners], [others, [...learners, voter as number]]);
     const allowedChanges = candidateChanges.filter(([newVoters, newLearners]) =>
-      mayAdvanceEpoch(this.latest, voting, { members: [...newVoters, ...newLearners], voters: newVoters }),
+      mayAdvanceEpoch(this.latest, activeVoters, { members: [...newVoters, ...newLearners], voters: newVoters }),
     );
     const chosen = this.#pick('change', allowedChanges);
     if (chosen === undefined) return;
@@ -126,10 +127,10 @@ export class AgreedMembers extends Archived {
   }
 
   #pick<T>(label: string, list: readonly T[]): T | undefined {
-    return list[this.#draw(`${label} ${this.latest.epoch}`, Math.max(1, list.length))];
+    return list[this.#randomBelow(`${label} ${this.latest.epoch}`, Math.max(1, list.length))];
   }
 
-  #draw(label: string, bound: number): number {
+  #randomBelow(label: string, bound: number): number {
     return crc32c(utf8(`${this.#options.seed} ${label}`)) % bound;
   }
 

@@ -60,8 +60,8 @@ interface RangeResponse {
 /** Treats a range as a read of each of its keys, including those that it did not find. */
 function expandRange(prefix: string, keys: readonly string[], { v, more }: RangeResponse): [string, unknown][] {
   const found = new Map(v);
-  const last = v.at(-1)?.[0] ?? '';
-  const keysInRange = keys.filter((key) => key.startsWith(prefix) && (!more || key <= last));
+  const lastKey = v.at(-1)?.[0] ?? '';
+  const keysInRange = keys.filter((key) => key.startsWith(prefix) && (!more || key <= lastKey));
   return [...new Set([...keysInRange, ...found.keys()])].map((key) => [key, found.get(key) ?? null]);
 }
 
@@ -69,7 +69,7 @@ function expandRange(prefix: string, keys: readonly string[], { v, more }: Range
  * Checks that strong operations are linearizable among themselves. Weaker writes, and strong writes that were served at
  * a lower level, are treated as having an unknown outcome, so a strong read may or may not see them.
  */
-export function strongLinearizable(initial: InitialValues = new Map()): Check {
+export function strongLinearizable(initialValues: InitialValues = new Map()): Check {
   return checkAtEnd('Linearizability of strong operations', (history) => {
     const operations = extractOperations(history);
     const stronglyReadValues = new Set(
@@ -77,7 +77,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
         .filter(({ operation, level }) => operation.f === 'read' && level === 'strong')
         .map(({ operation, v }) => keyValueId(operation.key, v)),
     );
-    const events: (HistoryEvent & { at: number })[] = [...initial].flatMap(([key, value]) => {
+    const events: (HistoryEvent & { at: number })[] = [...initialValues].flatMap(([key, value]) => {
       const write = { index: 0, process: INITIAL_WRITER, f: 'write', key, value, time: 0, at: -1 } as const;
       return [
         { ...write, type: 'invoke' as const },
@@ -95,8 +95,9 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
       if (isStrong) events.push({ ...event, type: 'ok', value: v, at: completedAt });
     }
     events.sort((a, b) => a.at - b.at);
-    if (events.length === 2 * initial.size) return { result: 'unknown', sentence: 'no strong operation succeeded' };
-    const numbered = events.map(({ process, type, f, key, value }, index) => ({
+    if (events.length === 2 * initialValues.size)
+      return { result: 'unknown', sentence: 'no strong operation succeeded' };
+    const indexedEvents = events.map(({ process, type, f, key, value }, index) => ({
       index,
       process,
       type,
@@ -105,7 +106,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
       value,
       time: 0,
     }));
-    const { result, violation, reason } = checkLinearizable(numbered, { model: 'register' });
+    const { result, violation, reason } = checkLinearizable(indexedEvents, { model: 'register' });
     return { result, sentence: violation?.sentence ?? reason ?? '' };
   });
 }
@@ -114,7 +115,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
  * Checks the causal consistency of sessions. A client's causal and strong operations that carry its session token must
  * take effect in program order. All other writes may take effect at any time after they begin.
  */
-export function causalSessions(initial: InitialValues = new Map()): Check {
+export function causalSessions(initialValues: InitialValues = new Map()): Check {
   return checkAtEnd('Causal consistency', (history) => {
     const recorded = extractOperations(history)
       .filter(({ operation }) => !operation.key.startsWith(DELETED_PREFIX))
@@ -137,7 +138,7 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
           },
         ];
       });
-    for (const [i, [key, value]] of [...initial].entries()) {
+    for (const [i, [key, value]] of [...initialValues].entries()) {
       if (key.startsWith(DELETED_PREFIX) || key.startsWith(SIBLINGS_PREFIX)) continue;
       const write = {
         process: INITIAL_WRITER + i,
@@ -160,9 +161,9 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
 }
 
 /** Checks that every read, at any level, finds a value for the initial keys that are never deleted. */
-export function keepsInitialData(initial: InitialValues): Check {
+export function keepsInitialData(initialValues: InitialValues): Check {
   return checkAtEnd('Initial data', (history) => {
-    const isPermanent = (key: string) => initial.has(key) && !key.startsWith(DELETED_PREFIX);
+    const isPermanent = (key: string) => initialValues.has(key) && !key.startsWith(DELETED_PREFIX);
     const emptyRead = extractOperations(history).find(
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
     );
@@ -174,13 +175,15 @@ export function keepsInitialData(initial: InitialValues): Check {
 /**
  * Checks that every response has at least the level that its client accepts, and that reads return only written values.
  */
-export function validResponses(initial: InitialValues = new Map()): Check {
+export function validResponses(initialValues: InitialValues = new Map()): Check {
   return checkAtEnd('Honest answers', (history) => {
     const operations = extractOperations(history);
-    const writeStarts = new Map([...initial].map(([key, value]) => [keyValueId(key, value), Number.NEGATIVE_INFINITY]));
+    const writeStartTimes = new Map(
+      [...initialValues].map(([key, value]) => [keyValueId(key, value), Number.NEGATIVE_INFINITY]),
+    );
     for (const { operation, v } of operations) {
       const { f, key, outcome, invokedAt } = operation;
-      if (f === 'write' && outcome !== 'fail') writeStarts.set(keyValueId(key, v), invokedAt);
+      if (f === 'write' && outcome !== 'fail') writeStartTimes.set(keyValueId(key, v), invokedAt);
     }
     for (const { operation, request, level, v } of operations) {
       const { f, key, completedAt } = operation;
@@ -189,7 +192,8 @@ export function validResponses(initial: InitialValues = new Map()): Check {
       if (LEVELS.indexOf(level) < LEVELS.indexOf(minLevel)) {
         return invalid(`a ${f} of ${key} was served at ${level}, but its client requires ${minLevel}`);
       }
-      const isWritten = v === null || (writeStarts.get(keyValueId(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
+      const isWritten =
+        v === null || (writeStartTimes.get(keyValueId(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
       if (!isWritten)
         return invalid(`a ${level} read found ${JSON.stringify(v)} at ${key}, which nobody had written there`);
     }

@@ -1,11 +1,11 @@
-import { type Archive, Archived, archivePart } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject } from '../../../consensus/codecs.ts';
 import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
 /**
  * Base class of simulated members. It forwards their events to `RegistersHost`, the same code that runs in production.
  */
-export abstract class HostedProcess extends Archived {
+export abstract class HostedProcess extends Archivable {
   abstract readonly host: RegistersHost;
 
   start(): void {
@@ -31,6 +31,6 @@ export abstract class HostedProcess extends Archived {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.host);
+    archiveObject(field, this.host);
   }
 }

@@ -1,6 +1,6 @@
 /** Checks that acknowledged writes survive, and counts events for coverage. */
 import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
-import { type Archive, Archived, bool, map, record, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bool, map, record, varint } from '../../../consensus/codecs.ts';
 import {
   compareTags,
   type DurableSummary,
@@ -47,16 +47,16 @@ interface AcknowledgedTag {
   readonly member: number | null;
 }
 
-const MEMORY = record<DurableSummary>({
+const DURABLE_SUMMARY_CODEC = record<DurableSummary>({
   vector: { encode: writeVectorClock, decode: readVectorClock },
   joined: bool,
   collectedThrough: json(),
   tags: jsonMap(),
 });
 
-export class RegistersInvariants extends Archived {
+export class RegistersInvariants extends Archivable {
   readonly #reportViolation: (rule: string, sentence: string) => void;
-  readonly #siblings: SiblingInvariants;
+  readonly #siblingInvariants: SiblingInvariants;
   #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The highest acknowledged tag (version timestamp) of each key, separately for each member and for majorities. */
   #acknowledgedTags = new Map<string, AcknowledgedTag>();
@@ -69,7 +69,7 @@ export class RegistersInvariants extends Archived {
   constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
     this.#reportViolation = reportViolation;
-    this.#siblings = new SiblingInvariants(reportViolation);
+    this.#siblingInvariants = new SiblingInvariants(reportViolation);
   }
 
   counts(): Record<CounterName, number> {
@@ -77,28 +77,28 @@ export class RegistersInvariants extends Archived {
   }
 
   onRequest(request: RegisterRequest): void {
-    this.#siblings.onRequest(request);
+    this.#siblingInvariants.onRequest(request);
   }
 
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
-    this.#siblings.onAnswer(member, request, outcome);
-    if (outcome.type === 'range' && outcome.level === 'strong') this.#count('ranges', 1);
-    if (outcome.type === 'siblings' && outcome.siblings.length > 1) this.#count('siblings', 1);
+    this.#siblingInvariants.onAnswer(member, request, outcome);
+    if (outcome.type === 'range' && outcome.level === 'strong') this.#increment('ranges', 1);
+    if (outcome.type === 'siblings' && outcome.siblings.length > 1) this.#increment('siblings', 1);
     switch (outcome.type) {
       case 'Unknown':
-        return this.#count('unknown', 1);
+        return this.#increment('unknown', 1);
       case 'NotApplied':
-        this.#count('full', outcome.code === 'SiblingLimit' ? 1 : 0);
-        return this.#count('contended', outcome.code === 'Contended' ? 1 : 0);
+        this.#increment('full', outcome.code === 'SiblingLimit' ? 1 : 0);
+        return this.#increment('contended', outcome.code === 'Contended' ? 1 : 0);
       case 'written':
-        this.#count(outcome.level, 1);
+        this.#increment(outcome.level, 1);
         if (request.type === 'write' && outcome.level !== 'weak')
           this.#recordAcknowledged(member, request.key, outcome);
         return;
       case 'read':
       case 'siblings':
       case 'range':
-        return this.#count(outcome.level, 1);
+        return this.#increment(outcome.level, 1);
       default:
         outcome satisfies never;
     }
@@ -110,10 +110,10 @@ export class RegistersInvariants extends Archived {
     { level, tag }: Extract<RegisterOutcome, { type: 'written' }>,
   ): void {
     const holder = level === 'strong' ? null : member;
-    const name = `${holder ?? 0} ${key}`;
-    const previous = this.#acknowledgedTags.get(name);
+    const entryKey = `${holder ?? 0} ${key}`;
+    const previous = this.#acknowledgedTags.get(entryKey);
     if (previous === undefined || compareTags(previous.tag, tag) < 0)
-      this.#acknowledgedTags.set(name, { key, tag, member: holder });
+      this.#acknowledgedTags.set(entryKey, { key, tag, member: holder });
   }
 
   onStatus(member: number, { counters, collected, superseded, checkpoints }: HostStatus): void {
@@ -132,14 +132,14 @@ export class RegistersInvariants extends Archived {
     const previousCounts = this.#incarnationCounts.get(member) ?? {};
     for (const name of Object.keys(currentCounts) as (keyof typeof currentCounts)[])
       if (currentCounts[name] !== previousCounts[name])
-        this.#count(name, currentCounts[name] - (previousCounts[name] ?? 0));
+        this.#increment(name, currentCounts[name] - (previousCounts[name] ?? 0));
     this.#incarnationCounts.set(member, currentCounts);
   }
 
   /** Called when a member crashes. `state` is its state at that moment, or null if it was still reading its log. */
-  onDied(member: number, memory: DurableSummary | null): void {
+  onCrashed(member: number, state: DurableSummary | null): void {
     this.#incarnationCounts.delete(member);
-    if (memory !== null) this.#statesAtCrash.set(member, memory);
+    if (state !== null) this.#statesAtCrash.set(member, state);
   }
 
   /** Called when a member has read its log after a start. */
@@ -159,37 +159,37 @@ export class RegistersInvariants extends Archived {
   }
 
   /** Called when a member is removed or its disk is damaged. Writes that only this member held may be lost. */
-  onDamaged(member: number): void {
+  onDataLost(member: number): void {
     this.#statesAtCrash.delete(member);
-    this.#siblings.onDamaged(member);
+    this.#siblingInvariants.onDataLost(member);
     for (const [name, acknowledged] of this.#acknowledgedTags)
       if (acknowledged.member === member) this.#acknowledgedTags.delete(name);
   }
 
   /** Checks the acknowledged writes. Called when every running member is idle. */
   check(members: readonly (SiblingHolder & { readonly tagOf: (key: string) => Tag | null })[]): void {
-    this.#siblings.check(members);
+    this.#siblingInvariants.check(members);
     for (const { key, tag, member: holder } of this.#acknowledgedTags.values()) {
       for (const { member, tagOf } of members) {
         if (compareTags(tagOf(key), tag) >= 0) continue;
-        const who = holder === null ? 'a majority' : `member ${holder}`;
+        const acknowledger = holder === null ? 'a majority' : `member ${holder}`;
         this.#reportViolation(
           'Acknowledged',
-          `a write of ${key} that ${who} acknowledged is missing at member ${member}`,
+          `a write of ${key} that ${acknowledger} acknowledged is missing at member ${member}`,
         );
       }
     }
   }
 
-  #count(name: CounterName, delta: number): void {
+  #increment(name: CounterName, delta: number): void {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
   archive(field: Archive): void {
-    this.#siblings.archive(field);
+    this.#siblingInvariants.archive(field);
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
-    this.#statesAtCrash = field(map(varint, MEMORY), this.#statesAtCrash);
+    this.#statesAtCrash = field(map(varint, DURABLE_SUMMARY_CODEC), this.#statesAtCrash);
     this.#acknowledgedTags = field(jsonMap(), this.#acknowledgedTags);
   }
 }
@@ -214,13 +214,13 @@ export interface SiblingHolder {
   readonly siblingsOf: (key: string) => readonly Tag[];
 }
 
-export class SiblingInvariants extends Archived {
+export class SiblingInvariants extends Archivable {
   readonly #reportViolation: (rule: string, sentence: string) => void;
   /** Maps each causal context that a response returned to the sibling values returned with it. */
   #valuesByContext = new Map<string, string[]>();
   /** Values that some write tried to replace, even if that write was not acknowledged. */
   #maybeReplaced = new Set<string>();
-  #acknowledged: AcknowledgedSibling[] = [];
+  #acknowledgedWrites: AcknowledgedSibling[] = [];
   /**
    * Keys that were written with a context that no response contained, which happens when a trace is shrunk. They are
    * not checked.
@@ -241,28 +241,33 @@ export class SiblingInvariants extends Archived {
 
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
     if (outcome.type === 'siblings') {
-      const name = toHex(outcome.context);
+      const contextHex = toHex(outcome.context);
       const values = new Set([
-        ...(this.#valuesByContext.get(name) ?? []),
+        ...(this.#valuesByContext.get(contextHex) ?? []),
         ...outcome.siblings.map(({ tag }) => tagToString(tag)),
       ]);
-      this.#valuesByContext.set(name, [...values]);
+      this.#valuesByContext.set(contextHex, [...values]);
     } else if (outcome.type === 'written' && request.type === 'writeSibling') {
       const value = request.value === null ? null : tagToString(outcome.tag);
-      this.#acknowledged.push({ key: request.key, value, replaced: this.#getValuesInContext(request.context), member });
+      this.#acknowledgedWrites.push({
+        key: request.key,
+        value,
+        replaced: this.#getValuesInContext(request.context),
+        member,
+      });
     }
   }
 
   /** Called when a member is removed or its disk is damaged. Writes that only this member held may be lost. */
-  onDamaged(member: number): void {
-    this.#acknowledged = this.#acknowledged.filter((each) => each.member !== member);
+  onDataLost(member: number): void {
+    this.#acknowledgedWrites = this.#acknowledgedWrites.filter((each) => each.member !== member);
   }
 
   /** Checks all siblings. Called when every running member is idle. */
   check(members: readonly SiblingHolder[]): void {
     for (const { member, siblingsOf } of members) {
       const siblingsByKey = new Map<string, ReadonlySet<string>>();
-      for (const { key, value, replaced, member: holder } of this.#acknowledged) {
+      for (const { key, value, replaced, member: holder } of this.#acknowledgedWrites) {
         if (this.#uncheckedKeys.has(key)) continue;
         const currentSiblings = siblingsByKey.get(key) ?? new Set(siblingsOf(key).map(tagToString));
         siblingsByKey.set(key, currentSiblings);
@@ -289,7 +294,7 @@ export class SiblingInvariants extends Archived {
   archive(field: Archive): void {
     this.#valuesByContext = field(jsonMap(), this.#valuesByContext);
     this.#maybeReplaced = field(jsonSet(), this.#maybeReplaced);
-    this.#acknowledged = field(json(), this.#acknowledged);
+    this.#acknowledgedWrites = field(json(), this.#acknowledgedWrites);
     this.#uncheckedKeys = field(jsonSet(), this.#uncheckedKeys);
   }
 }

@@ -40,13 +40,13 @@ class Member {
   /** Records that are durable. */
   log: RegisterRecord[] = [];
   /** Records that are not durable yet. */
-  unsynced: { mark: number; record: RegisterRecord }[] = [];
+  unsyncedRecords: { writeSeq: number; record: RegisterRecord }[] = [];
   /** Outgoing messages that wait for earlier writes to become durable. */
-  held: Send[] = [];
+  heldSends: Send[] = [];
   /** The sequence number of the last durable write. */
-  persisted = 0;
+  durableWriteSeq = 0;
   wallMs: number;
-  alive = false;
+  isAlive = false;
 
   constructor(directory: number, wallMs: number) {
     this.directory = directory;
@@ -87,7 +87,7 @@ export class RegistersCluster {
   /** Settings for members that are started from now on. */
   settings: ClusterSettings;
   #inFlight: InFlightMessage[] = [];
-  #lastId = 0;
+  #lastRequestId = 0;
   /** The latest membership, which some members may not know yet. */
   #membership: Membership;
 
@@ -120,7 +120,7 @@ export class RegistersCluster {
 
   /** Notifies a member of the latest membership. */
   sendMembership(id: number): void {
-    if (this.member(id).alive) this.step(id, { type: 'move', membership: this.#membership });
+    if (this.member(id).isAlive) this.step(id, { type: 'move', membership: this.#membership });
   }
 
   member(id: number): Member {
@@ -136,10 +136,10 @@ export class RegistersCluster {
   start(id: number): void {
     const member = this.member(id);
     member.boot++;
-    member.persisted = 0;
-    member.unsynced = [];
-    member.held = [];
-    member.alive = true;
+    member.durableWriteSeq = 0;
+    member.unsyncedRecords = [];
+    member.heldSends = [];
+    member.isAlive = true;
     member.replica = this.#newReplica(id, member);
     this.step(id, { type: 'start', boot: member.boot, records: [...member.log] });
   }
@@ -155,14 +155,14 @@ export class RegistersCluster {
 
   crash(id: number): void {
     this.tracer?.onFault(id, { type: 'crash', member: id, power: true });
-    this.member(id).alive = false;
+    this.member(id).isAlive = false;
   }
 
   /** Stops the member and gives it an empty directory. */
   wipe(id: number): void {
     this.tracer?.onFault(id, { type: 'wipe', member: id });
     const member = this.member(id);
-    member.alive = false;
+    member.isAlive = false;
     member.directory += 1;
     member.log = [];
     member.boot = 0;
@@ -170,13 +170,13 @@ export class RegistersCluster {
 
   /** Sends a request to member `id`, and returns the request's ID. */
   submit(id: number, request: RegisterRequest): number {
-    const requestId = ++this.#lastId;
+    const requestId = ++this.#lastRequestId;
     this.step(id, { type: 'request', id: requestId, request });
     return requestId;
   }
 
-  cancel(id: number, request: number): void {
-    this.step(id, { type: 'cancel', id: request });
+  cancel(id: number, requestId: number): void {
+    this.step(id, { type: 'cancel', id: requestId });
   }
 
   write(id: number, key: string, value: string | null, level: Level, overrides: Partial<RegisterRequest> = {}): number {
@@ -213,7 +213,7 @@ export class RegistersCluster {
   }
 
   /** Returns the concurrent values of a key, with the context that a write needs to replace them. */
-  siblings(id: number, key: string, level: 'eventual' | 'causal' = 'eventual'): SiblingsRead {
+  readSiblings(id: number, key: string, level: 'eventual' | 'causal' = 'eventual'): SiblingsRead {
     const request = { type: 'readSiblings', key, level, degradeTo: null, timeoutUs: 300 * MS, token: null } as const;
     const outcome = this.outcomes.get(this.submit(id, request));
     if (outcome?.type !== 'siblings') throw new Error(`the read of siblings failed: ${JSON.stringify(outcome)}`);
@@ -221,8 +221,8 @@ export class RegistersCluster {
   }
 
   /** Returns the response to a request as a string, or null if there is none yet. */
-  describeOutcome(request: number): string | null {
-    const outcome = this.outcomes.get(request);
+  describeOutcome(requestId: number): string | null {
+    const outcome = this.outcomes.get(requestId);
     if (outcome === undefined) return null;
     if (outcome.type === 'NotApplied' || outcome.type === 'Unknown') return `${outcome.type}: ${outcome.code}`;
     if (outcome.type === 'written') return `written at ${outcome.level}`;
@@ -232,19 +232,19 @@ export class RegistersCluster {
   }
 
   /** Advances time, then returns the response to a request as a string. */
-  runAndGetOutcome(request: number, us = 400 * MS): string | null {
-    this.run(us);
-    return this.describeOutcome(request);
+  runAndGetOutcome(requestId: number, durationUs = 400 * MS): string | null {
+    this.run(durationUs);
+    return this.describeOutcome(requestId);
   }
 
-  run(us: number): void {
-    const untilUs = this.nowUs + us;
+  run(durationUs: number): void {
+    const untilUs = this.nowUs + durationUs;
     for (;;) {
       this.deliver();
-      const next = Math.min(...this.#alive().map((id) => this.replica(id).deadlineUs()));
+      const next = Math.min(...this.#getAliveIds().map((id) => this.replica(id).deadlineUs()));
       if (next > untilUs) break;
       this.#advanceClocks(Math.max(next, this.nowUs + 1) - this.nowUs);
-      for (const id of this.#alive()) {
+      for (const id of this.#getAliveIds()) {
         if (this.replica(id).deadlineUs() <= this.nowUs) this.step(id, { type: 'tick' });
       }
     }
@@ -253,17 +253,17 @@ export class RegistersCluster {
 
   /** Delivers every message in flight, and those that follow from them. Disks complete their writes. */
   deliver(): void {
-    while (this.#inFlight.length > 0 || this.#sync()) {
+    while (this.#inFlight.length > 0 || this.#syncDisks()) {
       const envelopes = this.#inFlight;
       this.#inFlight = [];
-      for (const envelope of envelopes) this.#arrive(envelope, false);
+      for (const envelope of envelopes) this.#deliverEnvelope(envelope, false);
     }
   }
 
-  release(): void {
+  releaseHeld(): void {
     const envelopes = this.heldMessages;
     this.heldMessages = [];
-    for (const envelope of envelopes) this.#arrive(envelope, true);
+    for (const envelope of envelopes) this.#deliverEnvelope(envelope, true);
     this.deliver();
   }
 
@@ -286,8 +286,8 @@ export class RegistersCluster {
     reader.end();
   }
 
-  #alive(): number[] {
-    return this.ids.filter((id) => this.member(id).alive);
+  #getAliveIds(): number[] {
+    return this.ids.filter((id) => this.member(id).isAlive);
   }
 
   #advanceClocks(us: number): void {
@@ -306,11 +306,11 @@ export class RegistersCluster {
   #onEffect(id: number, member: Member, effect: RegisterEffect): void {
     switch (effect.type) {
       case 'send':
-        if (effect.after > member.persisted) member.held.push(effect);
+        if (effect.after > member.durableWriteSeq) member.heldSends.push(effect);
         else this.#inFlight.push({ from: id, directory: member.directory, send: effect, sentUs: this.nowUs });
         return;
       case 'persist':
-        member.unsynced.push({ mark: effect.mark, record: effect.record });
+        member.unsyncedRecords.push({ writeSeq: effect.mark, record: effect.record });
         return;
       case 'answer':
         this.outcomes.set(effect.id, effect.outcome);
@@ -320,32 +320,32 @@ export class RegistersCluster {
     }
   }
 
-  #sync(): boolean {
+  #syncDisks(): boolean {
     let didSync = false;
-    for (const id of this.#alive()) {
+    for (const id of this.#getAliveIds()) {
       const member = this.member(id);
-      const last = member.unsynced.at(-1);
+      const last = member.unsyncedRecords.at(-1);
       if (last === undefined || this.stalledDisks.has(id)) continue;
       didSync = true;
-      member.log.push(...member.unsynced.map(({ record }) => record));
-      member.unsynced = [];
-      member.persisted = last.mark;
-      for (const send of member.held)
+      member.log.push(...member.unsyncedRecords.map(({ record }) => record));
+      member.unsyncedRecords = [];
+      member.durableWriteSeq = last.writeSeq;
+      for (const send of member.heldSends)
         this.#inFlight.push({ from: id, directory: member.directory, send, sentUs: this.nowUs });
-      member.held = [];
-      this.step(id, { type: 'persisted', mark: last.mark });
+      member.heldSends = [];
+      this.step(id, { type: 'persisted', mark: last.writeSeq });
     }
     return didSync;
   }
 
-  #arrive(envelope: InFlightMessage, released: boolean): void {
+  #deliverEnvelope(envelope: InFlightMessage, wasReleased: boolean): void {
     const { from, directory, send } = envelope;
     const { to, addressee, epoch } = send;
     const writer = new ByteWriter();
     writeRegisterMessage(writer, send.message);
     const message = readRegisterMessage(new ByteReader(writer.finish()));
-    if (!released && this.shouldHold(from, to, message)) this.heldMessages.push(envelope);
-    else if (this.member(to).alive && !this.shouldDrop(from, to, message)) {
+    if (!wasReleased && this.shouldHold(from, to, message)) this.heldMessages.push(envelope);
+    else if (this.member(to).isAlive && !this.shouldDrop(from, to, message)) {
       this.step(to, { type: 'receive', from, epoch, directory, addressee, message }, envelope.sentUs);
     } else this.tracer?.onLost(from, to, message);
   }

@@ -27,11 +27,11 @@ interface PendingRequest {
   readonly id: number;
   readonly request: RegisterRequest;
   /** Whether to retry a write once, with the same tag, if its outcome is unknown. */
-  readonly repeats: boolean;
+  readonly shouldRetry: boolean;
 }
 
 const requestCodec: Codec<RegisterRequest> = { encode: writeRegisterRequest, decode: readRegisterRequest };
-const PENDING_REQUEST = record<PendingRequest>({ id: varint, request: requestCodec, repeats: bool });
+const PENDING_REQUEST = record<PendingRequest>({ id: varint, request: requestCodec, shouldRetry: bool });
 
 /** How often a process polls whether it has become a member. */
 const POLL_US = 20_000;
@@ -45,8 +45,8 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   readonly #onChangeDue: (voting: readonly number[]) => void;
   readonly host: RegistersHost;
   /** Pending client requests, by the host's request ID. */
-  #pending = new Map<number, PendingRequest>();
-  #lastId = 0;
+  #pendingRequests = new Map<number, PendingRequest>();
+  #lastRequestId = 0;
   #isStarted = false;
   /** Whether the host has been started. A spare process waits until it is added to the membership. */
   #isMember = false;
@@ -56,7 +56,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     options: RegistersSimulationOptions,
     invariants: RegistersInvariants,
     agreedMembers: AgreedMembers,
-    onDue: (voting: readonly number[]) => void,
+    onChangeDue: (voting: readonly number[]) => void,
   ) {
     super();
     const { member, directory, world, stop } = environment;
@@ -64,7 +64,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.#environment = environment;
     this.#invariants = invariants;
     this.#agreedMembers = agreedMembers;
-    this.#onChangeDue = onDue;
+    this.#onChangeDue = onChangeDue;
     this.host = new RegistersHost({
       member,
       members: agreedMembers.latest.first,
@@ -111,7 +111,7 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   onRequest(id: number, bytes: Uint8Array): void {
     const { request, repeats } = decodeClientRequest(bytes);
     if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, rejectionOutcome(request, 'Failed'));
-    this.#submit({ id, request, repeats });
+    this.#submit({ id, request, shouldRetry: repeats });
   }
 
   override turn(): void {
@@ -120,14 +120,14 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     this.host.turn();
     // A response may have triggered a retry, which must be handled at the same simulated time.
     if (this.host.waiting) this.host.turn();
-    this.#changeMembers();
+    this.#changeMembersIfDue();
     if (this.#isStarted || !this.host.running) return;
     this.#isStarted = true;
     this.#invariants.onStarted(this.#environment.member, this.host.memory());
   }
 
-  #changeMembers(): void {
-    if (this.#agreedMembers.isDue && this.host.epoch === this.#agreedMembers.latest.epoch)
+  #changeMembersIfDue(): void {
+    if (this.#agreedMembers.isChangeDue && this.host.epoch === this.#agreedMembers.latest.epoch)
       this.#onChangeDue(this.host.status().voting);
   }
 
@@ -141,30 +141,30 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
 
   override archive(field: Archive): void {
     super.archive(field);
-    this.#lastId = field(varint, this.#lastId);
+    this.#lastRequestId = field(varint, this.#lastRequestId);
     this.#isStarted = field(bool, this.#isStarted);
     this.#isMember = field(bool, this.#isMember);
-    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
+    this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);
   }
 
   #submit(pending: PendingRequest): void {
     this.#invariants.onRequest(pending.request);
-    this.#pending.set(++this.#lastId, pending);
-    this.host.request(this.#lastId, pending.request);
+    this.#pendingRequests.set(++this.#lastRequestId, pending);
+    this.host.request(this.#lastRequestId, pending.request);
   }
 
   #onAnswer(hostId: number, outcome: RegisterOutcome): void {
-    const pending = this.#pending.get(hostId);
+    const pending = this.#pendingRequests.get(hostId);
     if (pending === undefined) return;
-    this.#pending.delete(hostId);
-    const { id, request, repeats } = pending;
-    if (repeats && request.type === 'write' && outcome.type === 'Unknown' && outcome.tag !== null) {
-      return this.#submit({ id, request: { ...request, tag: outcome.tag }, repeats: false });
+    this.#pendingRequests.delete(hostId);
+    const { id, request, shouldRetry } = pending;
+    if (shouldRetry && request.type === 'write' && outcome.type === 'Unknown' && outcome.tag !== null) {
+      return this.#submit({ id, request: { ...request, tag: outcome.tag }, shouldRetry: false });
     }
     const { member } = this.#environment;
     this.#invariants.onAnswer(member, request, outcome);
     // Data held only by a removed member is lost.
-    if (!this.#agreedMembers.latest.members.includes(member)) this.#invariants.onDamaged(member);
+    if (!this.#agreedMembers.latest.members.includes(member)) this.#invariants.onDataLost(member);
     this.#environment.answer(id, outcome);
   }
 }

@@ -39,7 +39,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
     kindOf: (frame) => skipFrameHeader(frame).u8(),
     encodeRequest: encodeClientRequest,
     answerOf,
-    readable: readableRegisters,
+    readable: registersFormatter,
     begin: (context) => new RegistersRun(members, options, context),
   };
 }
@@ -56,7 +56,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   readonly #agreedMembers: AgreedMembers;
   readonly #processes = new Map<number, RegistersProcess>();
   /** Members whose disk was wiped and that have not yet been seen to rejoin. */
-  #recovering = new Set<number>();
+  #recoveringMembers = new Set<number>();
 
   constructor(members: number, options: RegistersSimulationOptions, context: RunContext) {
     const { changes = { spares: 0, seed: 0 } } = options;
@@ -81,11 +81,11 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     const { epoch, members } = this.#agreedMembers.latest;
     for (const [id, { host }] of this.#processes) {
       const { joined, membership } = host.status();
-      if (joined && membership.epoch === epoch) this.#recovering.delete(id);
+      if (joined && membership.epoch === epoch) this.#recoveringMembers.delete(id);
     }
-    this.#agreedMembers.change(voting.filter((id) => !this.#recovering.has(id)));
+    this.#agreedMembers.decideNextChange(voting.filter((id) => !this.#recoveringMembers.has(id)));
     // Data held only by a removed member is lost.
-    for (const id of members) if (!this.#agreedMembers.latest.members.includes(id)) this.#invariants.onDamaged(id);
+    for (const id of members) if (!this.#agreedMembers.latest.members.includes(id)) this.#invariants.onDataLost(id);
   }
 
   lost(request: Uint8Array): RegisterOutcome {
@@ -100,17 +100,17 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#processes.delete(member);
     const status = host.status();
     this.#invariants.onStatus(member, status);
-    this.#invariants.onDied(member, status.started ? host.memory() : null);
+    this.#invariants.onCrashed(member, status.started ? host.memory() : null);
   }
 
   onWiped(member: number): void {
-    this.#recovering.add(member);
-    this.#invariants.onDamaged(member);
+    this.#recoveringMembers.add(member);
+    this.#invariants.onDataLost(member);
   }
 
   /** Called when a member's disk fails. The data that only this member held is lost. */
   mayStop(member: number): boolean {
-    this.#invariants.onDamaged(member);
+    this.#invariants.onDataLost(member);
     return false;
   }
 
@@ -174,13 +174,13 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   save(writer: ByteWriter): void {
     this.#invariants.save(writer);
     this.#agreedMembers.save(writer);
-    writer.string(JSON.stringify([...this.#recovering]));
+    writer.string(JSON.stringify([...this.#recoveringMembers]));
   }
 
   load(reader: ByteReader): void {
     this.#invariants.load(reader);
     this.#agreedMembers.load(reader);
-    this.#recovering = new Set(JSON.parse(reader.string()));
+    this.#recoveringMembers = new Set(JSON.parse(reader.string()));
   }
 }
 
@@ -222,7 +222,7 @@ function encodeToken(token: Uint8Array | null): string | null {
   return token === null ? null : toHex(token);
 }
 
-export const readableRegisters: Readable<RegistersMemberStatus> = {
+export const registersFormatter: Readable<RegistersMemberStatus> = {
   message: (frame) => summarizeContent(readRegisterMessage(skipFrameHeader(frame))),
   state: summarizeState,
 };

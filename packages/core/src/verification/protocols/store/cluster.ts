@@ -22,7 +22,7 @@ import { Simulation, type SimulationOptions } from '../../simulation/simulation.
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
 import type { FrameVerdict } from '../../simulation/world/network.ts';
 import type { StoreInvariants } from './invariants.ts';
-import { exactChanges, voters } from './membership.ts';
+import { exactChanges, getVoterIds } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
@@ -136,7 +136,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   /** Returns the voters that the member knows of. */
   voters(member: number): readonly number[] {
     const status = this.member(member).status();
-    return status === null ? [] : voters(status.configuration);
+    return status === null ? [] : getVoterIds(status.configuration);
   }
 
   /** Sends every message that the filter held, `times` times. Returns how many were held. */

@@ -7,9 +7,9 @@ import { assert, defined, unreachable } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
-  archivePart,
+  archiveObject,
   bool,
   list,
   oneOf,
@@ -38,19 +38,23 @@ interface OpenFile {
   /** Whether the file's name may not be durable yet. */
   isNew: boolean;
   /** Whether a failed write may have left bytes after `sizeBytes`. */
-  dirty: boolean;
+  mayHaveTornTail: boolean;
 }
 
-const SIZES = record<Pick<OpenFile, 'sizeBytes' | 'isNew' | 'dirty'>>({ sizeBytes: varint, isNew: bool, dirty: bool });
+const FILE_STATE_CODEC = record<Pick<OpenFile, 'sizeBytes' | 'isNew' | 'mayHaveTornTail'>>({
+  sizeBytes: varint,
+  isNew: bool,
+  mayHaveTornTail: bool,
+});
 
 export interface FileStorageOptions {
   readonly submit: (token: number, operation: DiskOperation) => void;
-  readonly deliver: (token: number, result: DiskResult) => void;
+  readonly onResult: (token: number, result: DiskResult) => void;
   /** For injected bugs: splits a transaction into several, each synced before the next. */
-  readonly transactionsOf?: (transaction: Transaction) => readonly Transaction[];
+  readonly splitTransaction?: (transaction: Transaction) => readonly Transaction[];
 }
 
-export class FileStorage extends Archived implements Storage {
+export class FileStorage extends Archivable implements Storage {
   /** Injects corruption (bit rot) into the engines. */
   readonly rot = new StoreRot();
   readonly #options: FileStorageOptions;
@@ -59,9 +63,9 @@ export class FileStorage extends Archived implements Storage {
   readonly #openFiles = new Map<string, OpenFile>();
   #task: (typeof TASKS)[number] = 'idle';
   /** The file that the main queue works on, and the token of the request that started the work. */
-  #name = '';
+  #currentFile = '';
   #token = 0;
-  #addedBytes = 0;
+  #pendingBytes = 0;
   #nextToken = FIRST_TOKEN;
   /** Store files that exist but are not open, and should be removed. */
   #staleFiles: string[] = [];
@@ -82,15 +86,15 @@ export class FileStorage extends Archived implements Storage {
   }
 
   open(token: number, name: string): void {
-    this.#begin('list', token, name, [{ type: 'list' }]);
+    this.#startTask('list', token, name, [{ type: 'list' }]);
   }
 
   create(token: number, name: string): void {
     this.#staleFiles = this.#staleFiles.filter((staleName) => staleName !== name);
-    this.#add(name, true);
+    this.#addOpenFile(name, true);
     // An append creates the file if it does not exist. The truncation empties it if it does.
     const bytes = EMPTY_BYTES;
-    this.#begin('make', token, name, [
+    this.#startTask('make', token, name, [
       { type: 'append', file: name, bytes },
       { type: 'truncate', file: name, length: 0 },
     ]);
@@ -102,7 +106,7 @@ export class FileStorage extends Archived implements Storage {
     const move: DiskOperation = keepCopy
       ? { type: 'rename', file: name, to: 'damaged-store' }
       : { type: 'remove', file: name };
-    this.#begin('setAside', token, name, [move, { type: 'syncDirectory' }]);
+    this.#startTask('setAside', token, name, [move, { type: 'syncDirectory' }]);
   }
 
   keepOnly(name: string): void {
@@ -123,7 +127,7 @@ export class FileStorage extends Archived implements Storage {
     }
     assert(this.#mainQueue.owns(token), 'every completion belongs to a submitted operation');
     if (result.type === 'error') {
-      this.#mainQueue.stop();
+      this.#mainQueue.cancelUnsubmitted();
       this.#mainQueue.advance();
       this.#onFailed(result);
     } else if (this.#mainQueue.advance()) {
@@ -133,8 +137,8 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
-    if (this.#task === 'commit') this.#getOpenFile(this.#name).dirty = true;
-    this.#end(this.#task === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
+    if (this.#task === 'commit') this.#getOpenFile(this.#currentFile).mayHaveTornTail = true;
+    this.#finishTask(this.#task === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
   }
 
   #onDone(result: DiskResult): void {
@@ -145,23 +149,23 @@ export class FileStorage extends Archived implements Storage {
         return this.#onListed(result.names);
       case 'size':
         assert(result.type === 'size', 'a size operation returns a size');
-        return this.#begin('read', this.#token, this.#name, [
-          { type: 'read', file: this.#name, offset: 0, length: result.sizeBytes },
+        return this.#startTask('read', this.#token, this.#currentFile, [
+          { type: 'read', file: this.#currentFile, offset: 0, length: result.sizeBytes },
         ]);
       case 'read':
         assert(result.type === 'bytes', 'a read operation returns bytes');
         return this.#onRead(result.bytes);
       case 'commit': {
-        const openFile = this.#getOpenFile(this.#name);
-        openFile.sizeBytes += this.#addedBytes;
+        const openFile = this.#getOpenFile(this.#currentFile);
+        openFile.sizeBytes += this.#pendingBytes;
         openFile.isNew = false;
-        openFile.dirty = false;
-        return this.#end({ type: 'done' });
+        openFile.mayHaveTornTail = false;
+        return this.#finishTask({ type: 'done' });
       }
       case 'repair':
       case 'make':
       case 'setAside':
-        return this.#end({ type: 'done' });
+        return this.#finishTask({ type: 'done' });
       case 'idle':
         return;
       default:
@@ -170,16 +174,16 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #onListed(names: readonly string[]): void {
-    this.#staleFiles = names.filter((name) => name.startsWith('store-') && name !== this.#name);
-    if (names.includes(this.#name)) {
-      return this.#begin('size', this.#token, this.#name, [{ type: 'size', file: this.#name }]);
+    this.#staleFiles = names.filter((name) => name.startsWith('store-') && name !== this.#currentFile);
+    if (names.includes(this.#currentFile)) {
+      return this.#startTask('size', this.#token, this.#currentFile, [{ type: 'size', file: this.#currentFile }]);
     }
-    this.#add(this.#name, true);
-    this.#end({ type: 'done' });
+    this.#addOpenFile(this.#currentFile, true);
+    this.#finishTask({ type: 'done' });
   }
 
   #onRead(bytes: Uint8Array): void {
-    const openFile = this.#add(this.#name, true);
+    const openFile = this.#addOpenFile(this.#currentFile, true);
     for (;;) {
       const length = transactionLengthAt(bytes, openFile.sizeBytes);
       if (length === 0) break;
@@ -189,36 +193,36 @@ export class FileStorage extends Archived implements Storage {
     }
     for (let offset = openFile.sizeBytes; offset < bytes.length; offset++) {
       if (transactionLengthAt(bytes, offset) === 0) continue;
-      const message = `${this.#name} is damaged at byte ${openFile.sizeBytes}, before what was written at ${offset}`;
-      return this.#end({ type: 'error', code: 'CorruptStore', message });
+      const message = `${this.#currentFile} is damaged at byte ${openFile.sizeBytes}, before what was written at ${offset}`;
+      return this.#finishTask({ type: 'error', code: 'CorruptStore', message });
     }
     // Sync the file, because bytes that were written but not synced before the crash are visible without being durable.
-    this.#begin('repair', this.#token, this.#name, [
-      { type: 'truncate', file: this.#name, length: openFile.sizeBytes },
-      { type: 'sync', file: this.#name },
+    this.#startTask('repair', this.#token, this.#currentFile, [
+      { type: 'truncate', file: this.#currentFile, length: openFile.sizeBytes },
+      { type: 'sync', file: this.#currentFile },
       { type: 'syncDirectory' },
     ]);
   }
 
-  #add(name: string, isNew: boolean): OpenFile {
+  #addOpenFile(name: string, isNew: boolean): OpenFile {
     const engine = new RottingEngine(this.rot, (token, transaction) => this.#commit(name, token, transaction));
-    const openFile: OpenFile = { engine, sizeBytes: 0, isNew, dirty: false };
+    const openFile: OpenFile = { engine, sizeBytes: 0, isNew, mayHaveTornTail: false };
     this.#openFiles.set(name, openFile);
     return openFile;
   }
 
   #commit(name: string, token: number, transaction: Transaction): void {
-    const { sizeBytes, isNew, dirty } = this.#getOpenFile(name);
-    const { transactionsOf = (whole: Transaction) => [whole] } = this.#options;
+    const { sizeBytes, isNew, mayHaveTornTail } = this.#getOpenFile(name);
+    const { splitTransaction = (whole: Transaction) => [whole] } = this.#options;
     const parts: Uint8Array[] = [];
-    this.#addedBytes = 0;
-    for (const part of transactionsOf(transaction)) {
-      const bytes = encodeWithHeader(part, sizeBytes + this.#addedBytes);
+    this.#pendingBytes = 0;
+    for (const part of splitTransaction(transaction)) {
+      const bytes = encodeWithHeader(part, sizeBytes + this.#pendingBytes);
       parts.push(bytes);
-      this.#addedBytes += bytes.length;
+      this.#pendingBytes += bytes.length;
     }
-    this.#begin('commit', token, name, [
-      ...(dirty ? [{ type: 'truncate', file: name, length: sizeBytes } as const] : []),
+    this.#startTask('commit', token, name, [
+      ...(mayHaveTornTail ? [{ type: 'truncate', file: name, length: sizeBytes } as const] : []),
       ...parts.flatMap(
         (bytes) =>
           [
@@ -230,16 +234,16 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
-  #begin(task: (typeof TASKS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
+  #startTask(task: (typeof TASKS)[number], token: number, name: string, operations: readonly DiskOperation[]): void {
     this.#task = task;
     this.#token = token;
-    this.#name = name;
+    this.#currentFile = name;
     this.#mainQueue.start(operations);
   }
 
-  #end(result: DiskResult): void {
+  #finishTask(result: DiskResult): void {
     this.#task = 'idle';
-    this.#options.deliver(this.#token, result);
+    this.#options.onResult(this.#token, result);
   }
 
   #removeStaleFiles(): void {
@@ -252,19 +256,19 @@ export class FileStorage extends Archived implements Storage {
   }
 
   archive(field: Archive): void {
-    archivePart(field, this.#mainQueue);
-    archivePart(field, this.#removalQueue);
+    archiveObject(field, this.#mainQueue);
+    archiveObject(field, this.#removalQueue);
     this.rot.archive(field);
     this.#task = field(oneOf(TASKS), this.#task);
-    this.#name = field(string, this.#name);
+    this.#currentFile = field(string, this.#currentFile);
     this.#token = field(varint, this.#token);
-    this.#addedBytes = field(varint, this.#addedBytes);
+    this.#pendingBytes = field(varint, this.#pendingBytes);
     this.#nextToken = field(varint, this.#nextToken);
     this.#staleFiles = field(list(string), this.#staleFiles);
     for (const name of field(list(string), [...this.#openFiles.keys()])) {
-      const openFile = this.#openFiles.get(name) ?? this.#add(name, true);
-      Object.assign(openFile, field(SIZES, openFile));
-      archivePart(field, openFile.engine);
+      const openFile = this.#openFiles.get(name) ?? this.#addOpenFile(name, true);
+      Object.assign(openFile, field(FILE_STATE_CODEC, openFile));
+      archiveObject(field, openFile.engine);
     }
   }
 }

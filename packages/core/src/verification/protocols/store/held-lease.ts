@@ -1,5 +1,5 @@
 /** Checks lease liveness: a lease that its holder keeps renewing survives as long as a majority is healthy. */
-import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
 import type { Driver } from '../../../driver/index.ts';
@@ -11,7 +11,7 @@ import { getAddress } from './identities.ts';
 import type { StoreOutcome } from './types.ts';
 
 /** The ID of the lease that is renewed throughout a run. No workload uses this ID. */
-export const HELD_LEASE = 7n;
+export const HELD_LEASE_ID = 7n;
 const TTL_SECONDS = 1;
 const RENEW_EVERY_US = 200_000;
 /** How long a majority must have been healthy for an expiry to be a violation: the TTL plus one renewal interval. */
@@ -25,11 +25,11 @@ type DriverApi = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | '
  * Simulates the client that holds the lease, within one incarnation of a member. Real followers forward renewals to the
  * leader, so renewals are only sent if this member leads.
  */
-export class LeaseHolder extends Archived {
+export class LeaseHolder extends Archivable {
   readonly #lessor: Lessor;
-  #dueUs = 0;
+  #nextRenewalUs = 0;
   /** The driver's IDs of the renewals in flight. */
-  #renewals = new Set<number>();
+  #pendingRenewals = new Set<number>();
 
   constructor(lessor: Lessor) {
     super();
@@ -38,26 +38,27 @@ export class LeaseHolder extends Archived {
 
   /** Called before each iteration of the driver. */
   onTurn(nowUs: number, driver: DriverApi): void {
-    if (nowUs < this.#dueUs) return;
-    this.#dueUs = nowUs + RENEW_EVERY_US;
-    if (driver.status().role === 'leader') this.#renewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE }));
+    if (nowUs < this.#nextRenewalUs) return;
+    this.#nextRenewalUs = nowUs + RENEW_EVERY_US;
+    if (driver.status().role === 'leader')
+      this.#pendingRenewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE_ID }));
   }
 
   /** Called with the outcome of every read. Renews the lease, or grants it if it does not exist. */
   onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: DriverApi): void {
-    if (!this.#renewals.delete(id) || outcome.type !== 'answer') return;
-    if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE);
-    else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE, ttlSeconds: TTL_SECONDS }));
+    if (!this.#pendingRenewals.delete(id) || outcome.type !== 'answer') return;
+    if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE_ID);
+    else driver.propose(encodeKvRequest({ type: 'leaseGrant', id: HELD_LEASE_ID, ttlSeconds: TTL_SECONDS }));
   }
 
   archive(field: Archive): void {
-    this.#dueUs = field(varint, this.#dueUs);
-    this.#renewals = field(jsonSet(), this.#renewals);
+    this.#nextRenewalUs = field(varint, this.#nextRenewalUs);
+    this.#pendingRenewals = field(jsonSet(), this.#pendingRenewals);
   }
 }
 
 /** Checks each expiry of the held lease against the preceding faults. When in doubt, a member counts as unhealthy. */
-export class LeaseLiveness extends Archived {
+export class LeaseLiveness extends Archivable {
   readonly #context: RunContext;
   /** For each member, the repair types that would end its ongoing faults. Permanent damage is listed as `never`. */
   #ongoingFaults = new Map<number, readonly string[]>();
@@ -90,7 +91,7 @@ export class LeaseLiveness extends Archived {
   onApplied(result: KvResult, configuration: Configuration): void {
     if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;
     const { id, grantedAt } = result.response.lease;
-    if (id !== HELD_LEASE || grantedAt <= this.#lastCheckedGrantIndex) return;
+    if (id !== HELD_LEASE_ID || grantedAt <= this.#lastCheckedGrantIndex) return;
     this.#lastCheckedGrantIndex = grantedAt;
     const isHealthy = (voter: number): boolean =>
       configuration.members.some((each) => each.id === voter && this.#isHealthy(getAddress(each)));

@@ -15,7 +15,7 @@ import { StoreProcess } from './process.ts';
 import { type StoreProtocolDefinition, storeProtocol } from './protocol.ts';
 import { outcomeAfterCrash } from './requests.ts';
 import type { StoreOptions, StoreStatus, StoreTypes } from './types.ts';
-import { WatchHistory } from './watched.ts';
+import { WatchHistory } from './watch-clients.ts';
 
 export const SECOND_US = 1_000_000;
 
@@ -23,7 +23,7 @@ export type ProtocolName = 'raft' | 'paxos';
 
 interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'snapshotEntries'> {
   readonly seed: number;
-  readonly hosts?: number;
+  readonly hostCount?: number;
 }
 
 /**
@@ -39,12 +39,12 @@ export class Hosts {
   readonly #memberLists = new Map<number, readonly number[]>();
   #writeCount = 0;
 
-  constructor(name: ProtocolName, { seed, hosts = 5, ...storeOptions }: HostsOptions) {
+  constructor(name: ProtocolName, { seed, hostCount = 5, ...storeOptions }: HostsOptions) {
     const startedWith = (member: number): readonly number[] => this.#memberLists.get(member) ?? [member];
-    const options = { ...storeOptions, initial: hosts, trailingEntries: 5, startedWith };
+    const options = { ...storeOptions, initial: hostCount, trailingEntries: 5, startedWith };
     const clusters = {
-      raft: () => this.#createUncheckedCluster(seed, hosts, RAFT_DEFINITION, options),
-      paxos: () => this.#createUncheckedCluster(seed, hosts, PAXOS_DEFINITION, options),
+      raft: () => this.#createUncheckedCluster(seed, hostCount, RAFT_DEFINITION, options),
+      paxos: () => this.#createUncheckedCluster(seed, hostCount, PAXOS_DEFINITION, options),
     };
     this.simulation = clusters[name]();
     this.ids = this.simulation.ids;
@@ -54,7 +54,7 @@ export class Hosts {
 
   #createUncheckedCluster<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
     seed: number,
-    hosts: number,
+    hostCount: number,
     definition: StoreProtocolDefinition<Message, Rules, Invariants>,
     options: StoreOptions<Message, Rules>,
   ): StoreCluster<Message> {
@@ -81,7 +81,7 @@ export class Hosts {
       save: () => {},
       load: () => {},
     });
-    const protocol = { ...storeProtocol(definition, hosts, options), begin };
+    const protocol = { ...storeProtocol(definition, hostCount, options), begin };
     return new StoreCluster({ seed, protocol }, definition.protocol.codec);
   }
 
@@ -106,9 +106,9 @@ export class Hosts {
     };
   }
 
-  start(members: readonly number[], list: readonly number[]): void {
+  start(members: readonly number[], memberList: readonly number[]): void {
     for (const member of members) {
-      this.#memberLists.set(member, list);
+      this.#memberLists.set(member, memberList);
       this.simulation.restart(member);
     }
   }
@@ -154,7 +154,7 @@ export class Hosts {
   }
 
   /** Adds a waiting member as a voter to the cluster that `existingMember` belongs to. */
-  add(existingMember: number, member: number): void {
+  addVoter(existingMember: number, member: number): void {
     for (let i = 0; i < 20 && !this.simulation.voters(member).includes(member); i++) {
       const change =
         this.simulation.voters(existingMember).includes(member) || this.#isMember(existingMember, member)

@@ -2,7 +2,7 @@
  * Maps members to simulated hosts. A host keeps its address, but a member that replaces itself gets a new ID
  * (consensus/raft/SPEC.md, "Replacement").
  */
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { type ReplacementNotice, withReplacementStage } from '../../../consensus/replacement.ts';
 import type { ConfiguredMember } from '../../../consensus/replica.ts';
 import { jsonMap } from '../../simulation/json-codecs.ts';
@@ -22,48 +22,49 @@ export interface Identity {
 /** Placeholder for the directory that a host is about to create. */
 const NEXT_DIRECTORY = 0;
 
-export class Identities extends Archived {
-  #byHost = new Map<number, Identity>();
+export class Identities extends Archivable {
+  #identityByHost = new Map<number, Identity>();
   /**
    * The member ID under which each directory last ran. It identifies the sender of frames that are still in flight
    * after a replacement.
    */
-  #byDirectory = new Map<number, number>();
+  #memberByDirectory = new Map<number, number>();
   /** Each host's latest unread replacement notice, from any leader. */
   #notices = new Map<number, ReplacementNotice>();
 
   /** Returns the identity with which a host starts on this directory. */
   onStart(host: number, directory: number): Identity {
-    const previous = this.#byHost.get(host);
-    if (previous?.directory === NEXT_DIRECTORY) this.#byHost.set(host, { ...previous, directory });
-    else if (previous?.directory !== directory) this.#byHost.set(host, { directory, member: host, role: 'founder' });
+    const previous = this.#identityByHost.get(host);
+    if (previous?.directory === NEXT_DIRECTORY) this.#identityByHost.set(host, { ...previous, directory });
+    else if (previous?.directory !== directory)
+      this.#identityByHost.set(host, { directory, member: host, role: 'founder' });
     const identity = this.get(host);
-    this.#byDirectory.set(directory, identity.member);
+    this.#memberByDirectory.set(directory, identity.member);
     return identity;
   }
 
   get(host: number): Identity {
-    return this.#byHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
+    return this.#identityByHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
   }
 
   /** Returns the host on which a member currently runs, or 0. */
   findHost(member: number): number {
-    for (const [host, identity] of this.#byHost)
+    for (const [host, identity] of this.#identityByHost)
       if (identity.member === member && identity.role !== 'applicant') return host;
     return 0;
   }
 
   findSender(directory: number): number | undefined {
-    return this.#byDirectory.get(directory);
+    return this.#memberByDirectory.get(directory);
   }
 
   /** Called when the host has moved its damaged files aside. It will apply for a new ID with its next directory. */
   onFilesQuarantined(host: number): void {
-    this.#byHost.set(host, { ...this.get(host), directory: NEXT_DIRECTORY, role: 'applicant' });
+    this.#identityByHost.set(host, { ...this.get(host), directory: NEXT_DIRECTORY, role: 'applicant' });
   }
 
   onAdmitted(host: number, member: number): void {
-    this.#byHost.set(host, { ...this.get(host), member, role: 'newcomer' });
+    this.#identityByHost.set(host, { ...this.get(host), member, role: 'newcomer' });
   }
 
   /**
@@ -80,8 +81,8 @@ export class Identities extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#byHost = field(jsonMap(), this.#byHost);
-    this.#byDirectory = field(jsonMap(), this.#byDirectory);
+    this.#identityByHost = field(jsonMap(), this.#identityByHost);
+    this.#memberByDirectory = field(jsonMap(), this.#memberByDirectory);
     this.#notices = field(jsonMap(), this.#notices);
   }
 }

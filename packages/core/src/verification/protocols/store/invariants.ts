@@ -1,14 +1,14 @@
-import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';
 import { configurationCodec, wasRemoved } from '../../../consensus/configuration.ts';
 import type { Configuration, Effect, Entry, Recovered, ReplicaStatus } from '../../../consensus/replica.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { RollingHash } from '../../simulation/world/rolling-hash.ts';
 import type { Observer } from './observed.ts';
-import { WatchHistory } from './watched.ts';
+import { WatchHistory } from './watch-clients.ts';
 
 /** The checks shared by all protocols that replicate the store. They observe every member. */
-export abstract class StoreInvariants<Message> extends Archived implements Observer<Message> {
+export abstract class StoreInvariants<Message> extends Archivable implements Observer<Message> {
   /** Checks what watching clients receive. */
   readonly watches: WatchHistory;
   protected readonly violated: RunContext['violated'];
@@ -22,7 +22,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected newest: Configuration | null = null;
   #soleVoters = new Set<number>();
   #membershipChanges = 0;
-  #repairs = 0;
+  #repairCount = 0;
   #acknowledgedIndex = 0;
 
   constructor(violated: RunContext['violated']) {
@@ -33,7 +33,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
 
   abstract onStart(member: number, recovered: Recovered): void;
   abstract onEffect(member: number, effect: Effect<Message>): void;
-  abstract onPersisted(member: number, mark: number): void;
+  abstract onPersisted(member: number, durableWriteSeq: number): void;
   abstract onStatus(member: number, status: ReplicaStatus): void;
   abstract onMembers(member: number, status: ReplicaStatus): void;
   abstract onApplied(member: number, entry: Entry): void;
@@ -78,13 +78,13 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   }
 
   onRepair(member: number): void {
-    this.watches.rotten.delete(member);
-    this.#repairs++;
+    this.watches.corruptedMembers.delete(member);
+    this.#repairCount++;
   }
 
   /** Number of state repairs started. */
   get repairs(): number {
-    return this.#repairs;
+    return this.#repairCount;
   }
 
   /** Number of completed membership changes. */
@@ -129,7 +129,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.newest = field(orNull(configurationCodec), this.newest);
     this.#soleVoters = field(jsonSet(), this.#soleVoters);
     this.#membershipChanges = field(varint, this.#membershipChanges);
-    this.#repairs = field(varint, this.#repairs);
+    this.#repairCount = field(varint, this.#repairCount);
   }
 
   /**

@@ -9,7 +9,7 @@ import { findValue, get, proposeStep, readStep } from './workloads/kv-requests.t
 const LARGE_ONE_IN = 8;
 const COMPACT_ONE_IN = 60;
 /** Revisions that a compaction keeps, so that slow watches still have a history to search. */
-const KEPT_REVISIONS = 45;
+const RETAINED_REVISIONS = 45;
 
 /**
  * Makes some values large: pads numbers in a request's puts and comparisons with spaces, which JSON parsing ignores.
@@ -34,7 +34,7 @@ export function withCompactions(workload: Workload<StoreRequest>): Workload<Stor
     next(intent, answers) {
       if (intent.f !== 'compact') return workload.next(intent, answers);
       if (answers.length === 0) return readStep(get('key-0'));
-      const revision = findValue(answers[0], 'key-0').mod - KEPT_REVISIONS;
+      const revision = findValue(answers[0], 'key-0').mod - RETAINED_REVISIONS;
       return answers.length === 1 && revision > 0 ? proposeStep({ type: 'compact', revision }) : done(null);
     },
   };

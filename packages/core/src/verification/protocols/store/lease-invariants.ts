@@ -2,11 +2,11 @@
  * Checks lease safety against the simulation's true time, which no member knows. A lease must last at least its TTL,
  * counted from when its holder sent the last acknowledged grant or keep-alive.
  */
-import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { HELD_LEASE } from './held-lease.ts';
+import { HELD_LEASE_ID } from './held-lease.ts';
 
 /** Maximum clock drift of a leader, as a fraction. Simulated faults stay below it (rule R10 in zoo/README.md). */
 const MAX_DRIFT = 0.001;
@@ -20,7 +20,7 @@ interface LeaseRecord {
   isGivenUp: boolean;
 }
 
-export class LeaseSafety extends Archived {
+export class LeaseSafety extends Archivable {
   readonly #context: RunContext;
   /** Keyed by lease ID, in decimal. */
   #records = new Map<string, LeaseRecord>();
@@ -54,7 +54,7 @@ export class LeaseSafety extends Archived {
   }
 
   /** Called when the holder receives the response to the request that it sent at `requestedUs`. */
-  onAnswered(result: KvResult, requestedUs: number): void {
+  onResponse(result: KvResult, requestedUs: number): void {
     if (result.type === 'error') return;
     const { response } = result;
     if (response.type !== 'leaseGrant' && response.type !== 'leaseGet') return;
@@ -62,14 +62,14 @@ export class LeaseSafety extends Archived {
     if (response.type === 'leaseGet') this.#keepAliveCount++;
     const record = this.#getOrCreateRecord(id);
     record.untilUs = Math.max(record.untilUs, requestedUs + ttlSeconds * 1_000_000 * (1 - MAX_DRIFT));
-    this.#check(id, record);
+    this.#checkExpiry(id, record);
   }
 
   /** Called for every entry that any member applies. */
   onApplied(result: KvResult): void {
     if (result.type === 'error') return;
     const { response } = result;
-    if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE) return;
+    if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE_ID) return;
     if (response.type === 'leaseGrant' && !this.#records.has(String(response.lease.id))) {
       this.#getOrCreateRecord(response.lease.id);
       this.#liveLeases.add(String(response.lease.id));
@@ -88,10 +88,10 @@ export class LeaseSafety extends Archived {
     const record = this.#getOrCreateRecord(id);
     if (record.isGivenUp) return;
     record.ranOutUs = this.nowUs;
-    this.#check(id, record);
+    this.#checkExpiry(id, record);
   }
 
-  #check(id: bigint, { untilUs, ranOutUs }: LeaseRecord): void {
+  #checkExpiry(id: bigint, { untilUs, ranOutUs }: LeaseRecord): void {
     if (ranOutUs === 0 || ranOutUs >= untilUs) return;
     const earlyMs = Math.ceil((untilUs - ranOutUs) / 1_000);
     this.#context.violated('Lease', `lease ${id} ran out ${earlyMs} ms before the time that its holder was promised`);

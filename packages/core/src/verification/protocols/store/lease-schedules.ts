@@ -95,7 +95,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  return { restart, handOver, lateAnswer: lateResponse };
+  return { restart, handOver, lateResponse };
 }
 
 /** Member 2 leads and acknowledges "new". After that, a read from member 1 must not return "old". */

@@ -38,7 +38,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
 
       hosts.start(oldMembers, allMembers);
       hosts.run();
-      for (const member of newMembers) hosts.add(1, member);
+      for (const member of newMembers) hosts.addVoter(1, member);
       hosts.run();
       for (const member of allMembers)
         expect([hosts.simulation.voters(member), hosts.keys(member)]).toEqual([allMembers, allKeys]);
@@ -100,7 +100,7 @@ describe.each(PROTOCOLS)('%s members restarted with a different member list', (n
     hosts.start(firstIds(3), firstIds(3));
     hosts.run();
     hosts.start([4], []);
-    hosts.add(1, 4);
+    hosts.addVoter(1, 4);
     hosts.writeThreeKeys(1);
     hosts.run();
     const { lastIndex, cluster } = hosts.status(4);

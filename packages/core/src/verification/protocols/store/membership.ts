@@ -31,11 +31,13 @@ export interface Spares {
 
 /** Asks the leader for a random membership change. The details depend on the members at that time. */
 export function membershipChange(): FaultSource {
-  return createFaultSource('membership change', 8, (scene, draw) => {
-    const leader = scene.leader();
+  return createFaultSource('membership change', 8, (context, draw) => {
+    const leader = context.leader();
     const step = STEPS[draw(STEPS.length)] ?? 'grow';
     const pick = draw(1 << 16);
-    return leader === 0 ? [] : planImmediately({ type: 'control', member: leader, command: control(step, pick) });
+    return leader === 0
+      ? []
+      : planImmediately({ type: 'control', member: leader, command: membershipCommand(step, pick) });
   });
 }
 
@@ -44,20 +46,22 @@ export function membershipChange(): FaultSource {
  * to one.
  */
 export function membershipWalk(): FaultSource {
-  return createFaultSource('membership walk', 12, (scene) => {
-    const leader = scene.leader();
-    return leader === 0 ? [] : planImmediately({ type: 'control', member: leader, command: control('walk', 0) });
+  return createFaultSource('membership walk', 12, (context) => {
+    const leader = context.leader();
+    return leader === 0
+      ? []
+      : planImmediately({ type: 'control', member: leader, command: membershipCommand('walk', 0) });
   });
 }
 
-function control(step: MembershipStep, pick: number): Control {
+function membershipCommand(step: MembershipStep, pick: number): Control {
   return { type: 'changeMembership', step, pick };
 }
 
 /** Returns the changes for a step, or none if the step does not apply to this configuration. */
 export function planChanges(configuration: Configuration, command: Control, spares: Spares): MembershipChange[] {
   const step = command['step'] as MembershipStep;
-  const pick = Number(command['pick']);
+  const randomValue = Number(command['pick']);
   switch (step) {
     case 'grow':
       return planGrow(configuration, spares);
@@ -66,11 +70,11 @@ export function planChanges(configuration: Configuration, command: Control, spar
     case 'join':
       return planJoin(configuration, spares);
     case 'exchange':
-      return planExchange(configuration, pick, spares);
+      return planExchange(configuration, randomValue, spares);
     case 'shrink':
-      return planShrink(configuration, pick);
+      return planShrink(configuration, randomValue);
     case 'demote':
-      return planDemote(configuration, pick);
+      return planDemote(configuration, randomValue);
     case 'exactly':
       return String(command['changes'])
         .split(',')
@@ -114,17 +118,17 @@ export function hasClaimedSlot(configuration: Configuration, id: number): boolea
   return member !== undefined && !isUnclaimed(member);
 }
 
-export function voters({ members }: Configuration): number[] {
+export function getVoterIds({ members }: Configuration): number[] {
   return members.filter(({ votes }) => votes).map(({ id }) => id);
 }
 
-function learners({ members }: Configuration): number[] {
+function getLearnerIds({ members }: Configuration): number[] {
   return members.filter(({ votes }) => !votes).map(({ id }) => id);
 }
 
 /** Promotes a learner, or adds one if there is none. */
 function planGrow(configuration: Configuration, spares: Spares): MembershipChange[] {
-  const [learner] = learners(configuration);
+  const [learner] = getLearnerIds(configuration);
   return learner === undefined ? planAdd(configuration, spares) : [{ type: 'promote', id: learner }];
 }
 
@@ -146,10 +150,10 @@ function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares)
 }
 
 /** Promotes every learner and removes as many voters, in one step. */
-function planExchange(configuration: Configuration, pick: number, spares: Spares): MembershipChange[] {
-  const [incoming, ids] = [learners(configuration), voters(configuration)];
+function planExchange(configuration: Configuration, randomValue: number, spares: Spares): MembershipChange[] {
+  const [incoming, ids] = [getLearnerIds(configuration), getVoterIds(configuration)];
   if (incoming.length === 0) return planAdd(configuration, spares);
-  const startIndex = pick % ids.length;
+  const startIndex = randomValue % ids.length;
   const outgoing = [...ids.slice(startIndex), ...ids.slice(0, startIndex)].slice(0, incoming.length);
   return [
     ...incoming.map((id) => ({ type: 'promote', id }) as const),
@@ -157,27 +161,27 @@ function planExchange(configuration: Configuration, pick: number, spares: Spares
   ];
 }
 
-function planShrink(configuration: Configuration, pick: number): MembershipChange[] {
-  return voters(configuration).length > 1 ? planRemove(voters(configuration), pick) : [];
+function planShrink(configuration: Configuration, randomValue: number): MembershipChange[] {
+  return getVoterIds(configuration).length > 1 ? planRemove(getVoterIds(configuration), randomValue) : [];
 }
 
-function planDemote(configuration: Configuration, pick: number): MembershipChange[] {
-  const ids = voters(configuration);
-  const id = ids[pick % ids.length];
+function planDemote(configuration: Configuration, randomValue: number): MembershipChange[] {
+  const ids = getVoterIds(configuration);
+  const id = ids[randomValue % ids.length];
   return ids.length > 1 && id !== undefined ? [{ type: 'demote', id }] : [];
 }
 
-function planRemove(ids: readonly number[], pick: number): MembershipChange[] {
-  const id = ids[pick % ids.length];
+function planRemove(ids: readonly number[], randomValue: number): MembershipChange[] {
+  const id = ids[randomValue % ids.length];
   assert(id !== undefined, 'there is a voter to remove');
   return [{ type: 'remove', id }];
 }
 
 function planWalk(configuration: Configuration, spares: Spares): MembershipChange[] {
-  const ids = voters(configuration);
+  const ids = getVoterIds(configuration);
   const originalVoters = ids.filter((id) => id <= WALK_VOTERS);
   const isGrowing = originalVoters.length > 0 && configuration.nextMember <= WALK_VOTERS;
-  const [learner] = learners(configuration);
+  const [learner] = getLearnerIds(configuration);
   if (isGrowing || (originalVoters.length === ids.length && ids.length < WALK_VOTERS))
     return planGrow(configuration, spares);
   if (originalVoters.length > 0) {
@@ -189,6 +193,6 @@ function planWalk(configuration: Configuration, spares: Spares): MembershipChang
 
 /** Whether the membership walk is complete: one member is left, and it is not one of the first five. */
 export function isWalkComplete(configuration: Configuration): boolean {
-  const ids = voters(configuration);
+  const ids = getVoterIds(configuration);
   return ids.length === 1 && configuration.members.length === 1 && (ids[0] ?? 0) > WALK_VOTERS;
 }

@@ -3,7 +3,7 @@ import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import type { Effect, Entry, Recovered, Replica, ReplicaEvent, ReplicaStatus } from '../../../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage, StateMachine } from '../../../consensus/state-machine.ts';
 import { type DurableKvOptions, DurableKvStateMachine } from '../../../kv/index.ts';
-import type { WatchHistory } from './watched.ts';
+import type { WatchHistory } from './watch-clients.ts';
 
 /** Passes each event of a replica to `step`, which decides what the replica receives. */
 export function intercept<Message>(
@@ -72,7 +72,7 @@ export interface Observer<Message> {
   onStart(member: number, recovered: Recovered): void;
   onEffect(member: number, effect: Effect<Message>): void;
   /** Called when records are durable, even if an injected bug hides this from the replica. */
-  onPersisted(member: number, mark: number): void;
+  onPersisted(member: number, durableWriteSeq: number): void;
   onStatus(member: number, status: ReplicaStatus): void;
   /** Called after a start, and after a snapshot replaced the state. */
   onMembers(member: number, status: ReplicaStatus): void;

@@ -1,6 +1,6 @@
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { type Archive, Archived, archivePart, bytes, orNull, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, archiveObject, bytes, orNull, varint } from '../../../consensus/codecs.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import { REPLACEMENT_RULES } from '../../../consensus/replacement.ts';
 import type { Codec, MembershipChange, Outbox, Replica } from '../../../consensus/replica.ts';
@@ -31,9 +31,9 @@ import { intercept, ObservedDurableKv, ObservedStateMachine, type Observer, obse
 import { StoreRequests } from './requests.ts';
 import { type DiskInterceptor, noSabotage, type Sabotage } from './sabotage.ts';
 import { QUICK, type StoreOptions, type StoreOutcome, type StoreStatus } from './types.ts';
-import { WatchReaders } from './watched.ts';
+import { WatchReaders } from './watch-clients.ts';
 
-const MAINTAIN_EVERY_US = 50_000;
+const MAINTENANCE_INTERVAL_US = 50_000;
 const MAINTENANCE_BATCH_BYTES = 4 * 1024;
 
 /** The invariant checkers of a run. */
@@ -46,7 +46,7 @@ export interface Checkers<Message> {
 }
 
 /** One incarnation of a member, with its driver, replica, state machine and log. */
-export class StoreProcess<Message, Rules> extends Archived implements Process<StoreStatus> {
+export class StoreProcess<Message, Rules> extends Archivable implements Process<StoreStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #options: StoreOptions<Message, Rules>;
   readonly #protocol: LogProtocol<Message, Rules>;
@@ -57,11 +57,11 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #checkers: Checkers<Message>;
   readonly #leaseHolder: LeaseHolder | null;
   readonly #lessor: Lessor;
-  readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
+  readonly #stateMachine: StateMachine<KvResult, KvRequest, KvResult>;
   readonly #disk: DiskInterceptor;
   /** The durable store, or null if the state is in memory. */
   readonly #storage: FileStorage | null;
-  readonly #durable: ObservedDurableKv | null;
+  readonly #durableStore: ObservedDurableKv | null;
   readonly #driver: Driver<Message, KvResult, KvRequest, KvResult>;
   readonly #watchReaders: WatchReaders;
   readonly #requests: StoreRequests;
@@ -97,9 +97,9 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     });
     this.#disk = this.#sabotage.disk({ world: environment.world, onResult: (_, result) => result });
     this.#storage = options.durable === true ? this.#newStorage() : null;
-    this.#durable = this.#storage === null ? null : this.#newDurable(this.#storage);
-    const machine = this.#durable ?? new KvStateMachine(undefined, undefined, this.#supportedRules);
-    this.#machine = this.#sabotage.stateMachine(machine);
+    this.#durableStore = this.#storage === null ? null : this.#newDurableStore(this.#storage);
+    const machine = this.#durableStore ?? new KvStateMachine(undefined, undefined, this.#supportedRules);
+    this.#stateMachine = this.#sabotage.stateMachine(machine);
     const watchRules = { ...WATCH_RULES, ...this.#sabotage.watchRules };
     this.#watchReaders = new WatchReaders(environment.member, machine, invariants.watches, watchRules);
     this.#driver = this.#newDriver();
@@ -144,16 +144,16 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (command.type === 'transferLeadership') this.#driver.transferLeadership(Number(command['to']));
     if (command.type === 'unreachable') this.#driver.onUnreachable(Number(command['peer']));
     if (command.type === 'changeMembership') this.#changeMembership(command);
-    if (command.type === 'storeRot') this.#injectRot(Number(command['pick']));
+    if (command.type === 'storeRot') this.#injectBitRot(Number(command['pick']));
     if (command.type === 'reportDamage')
-      this.#durable?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
+      this.#durableStore?.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
   }
 
-  #injectRot(pick: number): void {
+  #injectBitRot(randomValue: number): void {
     // Data written by an older version has no checksums until they are backfilled, so corruption there is undetectable.
-    if (this.#durable?.openStore?.checksums.state !== 'complete') return;
-    this.#storage?.rot.scheduleCorruption(pick);
-    this.#invariants.watches.rotten.add(this.#environment.member);
+    if (this.#durableStore?.openStore?.checksums.state !== 'complete') return;
+    this.#storage?.rot.scheduleCorruption(randomValue);
+    this.#invariants.watches.corruptedMembers.add(this.#environment.member);
   }
 
   #changeMembership(command: Control): void {
@@ -173,7 +173,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     this.#driver.turn();
     const wasRead = this.#readState(() => {
       this.#watchReaders.poll();
-      this.#maintain(nowUs);
+      this.#runMaintenance(nowUs);
       return true;
     });
     if (wasRead === null) this.#watchReaders.reconnect();
@@ -185,7 +185,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
    */
   #readState<Value>(read: () => Value): Value | null {
     if (this.#options.repairs !== true) return read();
-    if (this.#driver.status().isRepairing || (this.#durable?.damage ?? null) !== null) return null;
+    if (this.#driver.status().isRepairing || (this.#durableStore?.damage ?? null) !== null) return null;
     try {
       return read();
     } catch (error) {
@@ -195,23 +195,23 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   /** Scrubs the store and adds checksums to old data, as a real host does in the background. */
-  #maintain(nowUs: number): void {
-    const store = this.#options.repairs === true ? (this.#durable?.openStore ?? null) : null;
+  #runMaintenance(nowUs: number): void {
+    const store = this.#options.repairs === true ? (this.#durableStore?.openStore ?? null) : null;
     if (store === null || nowUs < this.#nextMaintenanceUs) return;
-    this.#nextMaintenanceUs = nowUs + MAINTAIN_EVERY_US;
+    this.#nextMaintenanceUs = nowUs + MAINTENANCE_INTERVAL_US;
     store.checksums.scrub(MAINTENANCE_BATCH_BYTES);
-    store.addChecksums(MAINTENANCE_BATCH_BYTES);
+    store.planChecksumBackfill(MAINTENANCE_BATCH_BYTES);
   }
 
   status(): StoreStatus {
     const status = this.#driver.status();
     const { member } = this.#environment;
-    const rules = this.#machine.rules?.agreed ?? 0;
+    const rules = this.#stateMachine.rules?.agreed ?? 0;
     return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules };
   }
 
   stateBytes(): Uint8Array | null {
-    return this.#readState(() => encodeToBytes((writer) => this.#machine.save(writer)));
+    return this.#readState(() => encodeToBytes((writer) => this.#stateMachine.save(writer)));
   }
 
   archive(field: Archive): void {
@@ -220,7 +220,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     this.#nextMaintenanceUs = field(varint, this.#nextMaintenanceUs);
     this.#leaseHolder?.archive(field);
     this.#storage?.archive(field);
-    archivePart(field, this.#driver);
+    archiveObject(field, this.#driver);
   }
 
   override load(reader: ByteReader): void {
@@ -231,12 +231,12 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   #newStorage(): FileStorage {
     return new FileStorage({
       submit: (token, operation) => this.#disk.world.disk.submit(token, operation),
-      deliver: (token, result) => this.#driver.onDisk(token, result),
-      transactionsOf: this.#sabotage.transactionsOf,
+      onResult: (token, result) => this.#driver.onDisk(token, result),
+      splitTransaction: this.#sabotage.transactionsOf,
     });
   }
 
-  #newDurable(storage: FileStorage): ObservedDurableKv {
+  #newDurableStore(storage: FileStorage): ObservedDurableKv {
     const { maxOverlayBytes } = this.#options;
     const integrityRules = { ...INTEGRITY_RULES, ...this.#sabotage.integrityRules };
     const optionalSettings = omitUndefined({ maxOverlayBytes, supportedRules: this.#supportedRules });
@@ -254,7 +254,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   #createTimekeeper(): Timekeeper<KvResult, KvRequest, KvResult> {
     const { supportedRules: supportOf } = this.#options;
     if (supportOf === undefined) return this.#lessor;
-    return new RulesUpgrade({ stateMachine: this.#machine, peers: { supportOf }, timekeeper: this.#lessor });
+    return new RulesUpgrade({ stateMachine: this.#stateMachine, peers: { supportOf }, timekeeper: this.#lessor });
   }
 
   #newDriver(): Driver<Message, KvResult, KvRequest, KvResult> {
@@ -282,11 +282,11 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       codec: this.#protocol.codec,
       queryCodec: requestCodec,
       createReplica: (outbox) => this.#newReplica(outbox),
-      stateMachine: new ObservedStateMachine(member, this.#invariants, this.#machine, (result) =>
+      stateMachine: new ObservedStateMachine(member, this.#invariants, this.#stateMachine, (result) =>
         this.#checkers.onResult(result),
       ),
       timekeeper: this.#createTimekeeper(),
-      ...(this.#durable === null ? {} : { durable: this.#durable }),
+      ...(this.#durableStore === null ? {} : { durable: this.#durableStore }),
       checkpoints: this.#options.checkpoints ?? {},
       repairs: this.#options.repairs ?? false,
       isListedAlone: member === 1 && (this.#options.initial ?? this.#environment.members.length) === 1,

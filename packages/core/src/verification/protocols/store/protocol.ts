@@ -6,7 +6,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { ByteReader, equalBytes, text } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { initialConfiguration, votingSets } from '../../../consensus/configuration.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
 import type { Codec, Configuration, Entry } from '../../../consensus/replica.ts';
@@ -30,7 +30,7 @@ import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { withLargeValues } from './large-values.ts';
 import { LeaseSafety } from './lease-invariants.ts';
-import { hasClaimedSlot, isWalkComplete, voters } from './membership.ts';
+import { getVoterIds, hasClaimedSlot, isWalkComplete } from './membership.ts';
 import { StoreProcess } from './process.ts';
 import { chooseRecovery, MAX_MEMBER, ReplacingProcess } from './replacing-process.ts';
 import { answerOf, encodeStoreRequest, outcomeAfterCrash } from './requests.ts';
@@ -63,7 +63,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
     kindOf: (frame) => kindOf(frame) - protocol.firstType,
     encodeRequest: (request) => encodeStoreRequest(options.largeValues === true ? withLargeValues(request) : request),
     answerOf,
-    readable: readableStore(protocol.codec, fields),
+    readable: createStoreFormatter(protocol.codec, fields),
     ...(options.sabotage?.readsDamagedFrames === true ? { damage: flipBit } : {}),
     begin: (context) => new StoreRun(definition, members, options, context),
   };
@@ -71,7 +71,7 @@ export function storeProtocol<Message extends object, Rules, Invariants extends 
 
 /** The state of one run. Its invariants see every member. */
 export class StoreRun<Message extends object, Rules, Invariants extends StoreInvariants<Message>>
-  extends Archived
+  extends Archivable
   implements ProtocolRun<StoreTypes>
 {
   readonly invariants: Invariants;
@@ -109,7 +109,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return this.invariants.configuration ?? this.#initialConfiguration;
   }
 
-  get #replacements(): number {
+  get #replacementCount(): number {
     return this.#configuration.nextMember - this.#initialConfiguration.nextMember;
   }
 
@@ -122,7 +122,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       environment,
       identities: this.#identities,
       rules: options.sabotage?.replacementRules ?? {},
-      create: (memberEnvironment, isJoining) =>
+      createMember: (memberEnvironment, isJoining) =>
         new StoreProcess(
           memberEnvironment,
           this.#protocol,
@@ -139,7 +139,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onAnswered(outcome: StoreOutcome): void {
     if (outcome.type === 'applied') this.invariants.onAcknowledged(outcome.index, outcome.term);
-    if (outcome.type === 'answer' && this.#options.repairs === true) this.invariants.watches.onShown(outcome.answer);
+    if (outcome.type === 'answer' && this.#options.repairs === true)
+      this.invariants.watches.onReadResult(outcome.answer);
   }
 
   onResult(result: KvResult): void {
@@ -181,7 +182,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       leasesRanOut,
       ...(this.#options.initial === undefined ? {} : { membershipChanges, walked }),
       ...(this.#options.repairs === true ? { repairs: this.invariants.repairs } : {}),
-      ...(this.#options.autoReplace === true ? { replacements: this.#replacements } : {}),
+      ...(this.#options.autoReplace === true ? { replacements: this.#replacementCount } : {}),
       ...this.invariants.counts(),
     };
   }
@@ -249,13 +250,13 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   /** Describes how many voters are missing compared to the initial configuration, or returns null if none are. */
   #describeMissingVoters(running: readonly StoreStatus[]): string | null {
-    const wanted = this.#initialConfiguration.members.length;
-    const runningVoters = voters(this.#configuration).filter((id) =>
+    const expectedCount = this.#initialConfiguration.members.length;
+    const runningVoters = getVoterIds(this.#configuration).filter((id) =>
       running.some(({ member, ready }) => member === id && ready),
     );
-    return runningVoters.length === wanted
+    return runningVoters.length === expectedCount
       ? null
-      : `the cluster is not back at full strength: ${runningVoters.length} of ${wanted} voters run`;
+      : `the cluster is not back at full strength: ${runningVoters.length} of ${expectedCount} voters run`;
   }
 
   stateOf(process: Process<StoreStatus>): Uint8Array | null {
@@ -295,12 +296,12 @@ function kindOf(frame: Uint8Array): number {
   return reader.u8();
 }
 
-const MAX_ENTRIES = 3;
+const MAX_SHOWN_ENTRIES = 3;
 /** For values longer than this, reports show only the size. */
-const MAX_VALUE_BYTES = 100;
+const MAX_SHOWN_VALUE_BYTES = 100;
 
 /** Human-readable summaries of messages and states. `fields` lists the message fields to show besides the entries. */
-function readableStore<Message extends object>(
+function createStoreFormatter<Message extends object>(
   codec: Codec<Message>,
   fields: readonly string[],
 ): Readable<StoreStatus> {
@@ -321,8 +322,8 @@ function readableStore<Message extends object>(
 }
 
 function describeEntries(entries: readonly Entry[]): Json {
-  const shown = entries.slice(0, MAX_ENTRIES).map((entry) => `${entry.index}: ${describeCommand(entry)}`);
-  return entries.length > MAX_ENTRIES ? [...shown, `${entries.length - MAX_ENTRIES} more`] : shown;
+  const shown = entries.slice(0, MAX_SHOWN_ENTRIES).map((entry) => `${entry.index}: ${describeCommand(entry)}`);
+  return entries.length > MAX_SHOWN_ENTRIES ? [...shown, `${entries.length - MAX_SHOWN_ENTRIES} more`] : shown;
 }
 
 function describeCommand({ origin, command }: Entry): string {
@@ -331,7 +332,7 @@ function describeCommand({ origin, command }: Entry): string {
 }
 
 function describeValue(value: Uint8Array): string {
-  return value.length > MAX_VALUE_BYTES ? `(${value.length} bytes)` : text(value);
+  return value.length > MAX_SHOWN_VALUE_BYTES ? `(${value.length} bytes)` : text(value);
 }
 
 function describeRequest(request: KvRequest | RequestOp): string {

@@ -5,7 +5,7 @@
 import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { loadingFrom, savingTo } from '../../../consensus/codecs.ts';
+import { createLoadArchive, createSaveArchive } from '../../../consensus/codecs.ts';
 import { interpretNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
 import type { MembershipChange } from '../../../consensus/replica.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
@@ -20,7 +20,7 @@ export const MAX_MEMBER = 30;
  * to reach `MAX_MEMBER`.
  */
 const REPLACEMENT_INTERVAL_US = 500_000;
-const CHECK_EVERY_US = 25_000;
+const CHECK_INTERVAL_US = 25_000;
 
 /**
  * Errors that make a directory permanently unusable. `Removed` is one of them, because an empty directory starts under
@@ -48,24 +48,24 @@ export interface ReplacingOptions {
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
   /** Creates the member. Its environment uses member IDs where the simulation uses hosts. */
-  readonly create: (environment: Environment<StoreOutcome>, isJoining: boolean) => ReplaceableMember;
+  readonly createMember: (environment: Environment<StoreOutcome>, isJoining: boolean) => ReplaceableMember;
 }
 
 export class ReplacingProcess implements Process<StoreStatus> {
   readonly #environment: Environment<StoreOutcome>;
   readonly #identities: Identities;
-  readonly #create: ReplacingOptions['create'];
+  readonly #createMember: ReplacingOptions['createMember'];
   readonly #replacements: Replacements;
   #identity: Identity;
   #member: ReplaceableMember;
   #nextCheckUs = 0;
 
-  constructor({ environment, identities, rules, create }: ReplacingOptions) {
+  constructor({ environment, identities, rules, createMember }: ReplacingOptions) {
     this.#environment = environment;
     this.#identities = identities;
     this.#identity = identities.onStart(environment.member, environment.directory);
     this.#replacements = new Replacements({ intervalUs: REPLACEMENT_INTERVAL_US, rules });
-    this.#create = create;
+    this.#createMember = createMember;
     this.#member = this.#newMember();
   }
 
@@ -99,7 +99,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   turn(): void {
     const nowUs = this.#environment.world.clock.monotonicUs();
-    if (nowUs >= this.#nextCheckUs) this.#check(nowUs);
+    if (nowUs >= this.#nextCheckUs) this.#checkReplacements(nowUs);
     this.#member.turn();
   }
 
@@ -115,7 +115,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
   save(writer: ByteWriter): void {
     writer.string(JSON.stringify(this.#identity));
     writer.varint(this.#nextCheckUs);
-    this.#replacements.archive(savingTo(writer));
+    this.#replacements.archive(createSaveArchive(writer));
     this.#member.save(writer);
   }
 
@@ -124,7 +124,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
     this.#identity = JSON.parse(reader.string());
     this.#member = this.#newMember();
     this.#nextCheckUs = reader.varint();
-    this.#replacements.archive(loadingFrom(reader));
+    this.#replacements.archive(createLoadArchive(reader));
     this.#member.load(reader);
   }
 
@@ -134,7 +134,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
 
   #newMember(): ReplaceableMember {
     const { member, role } = this.#identity;
-    return this.#create({ ...this.#environment, member, world: this.#newWorld() }, role !== 'founder');
+    return this.#createMember({ ...this.#environment, member, world: this.#newWorld() }, role !== 'founder');
   }
 
   #newWorld(): World {
@@ -149,8 +149,8 @@ export class ReplacingProcess implements Process<StoreStatus> {
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }
 
-  #check(nowUs: number): void {
-    this.#nextCheckUs = nowUs + CHECK_EVERY_US;
+  #checkReplacements(nowUs: number): void {
+    this.#nextCheckUs = nowUs + CHECK_INTERVAL_US;
     const status = this.#member.status();
     if (status.phase !== 'running') return;
     this.#replacements.observe(nowUs, status);
@@ -163,7 +163,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
    * configuration.
    */
   #checkAsLeader(nowUs: number, status: StoreStatus): void {
-    let changes = this.#replacements.nextSteps(nowUs, status).slice(0, 1);
+    let changes = this.#replacements.nextChanges(nowUs, status).slice(0, 1);
     for (const formerMember of status.configuration.members) {
       const host = getAddress(formerMember);
       const notice = this.#replacements.noticeFor(status, formerMember.id);

@@ -1,6 +1,6 @@
 /** Encodes clients' requests, interprets the responses, and reports lease grants to the invariants. */
 import { ByteWriter, text } from '../../../base/bytes.ts';
-import { type Archive, Archived, map, record, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, map, record, varint } from '../../../consensus/codecs.ts';
 import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
 import type { Answer, Environment, Json } from '../../simulation/protocol.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
@@ -54,10 +54,10 @@ export function outcomeAfterCrash(request: Uint8Array): StoreOutcome {
 interface PendingRequest {
   /** The simulation's ID of the request. */
   readonly id: number;
-  readonly atUs: number;
+  readonly requestedAtUs: number;
 }
 
-const PENDING_REQUEST = record<PendingRequest>({ id: varint, atUs: varint });
+const PENDING_REQUEST = record<PendingRequest>({ id: varint, requestedAtUs: varint });
 
 export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
@@ -67,10 +67,10 @@ export interface StoreRequestsOptions {
   readonly mutateOutcome?: (outcome: StoreOutcome) => StoreOutcome;
 }
 
-export class StoreRequests extends Archived {
+export class StoreRequests extends Archivable {
   readonly #options: StoreRequestsOptions;
   /** Pending requests by the driver's ID. Proposals and reads share one ID sequence. */
-  #pending = new Map<number, PendingRequest>();
+  #pendingRequests = new Map<number, PendingRequest>();
 
   constructor(options: StoreRequestsOptions) {
     super();
@@ -81,18 +81,18 @@ export class StoreRequests extends Archived {
   submit(id: number, request: KvRequest, send: () => number): void {
     const { leaseSafety } = this.#options;
     leaseSafety.onRequest(request);
-    this.#pending.set(send(), { id, atUs: leaseSafety.nowUs });
+    this.#pendingRequests.set(send(), { id, requestedAtUs: leaseSafety.nowUs });
   }
 
   respond(driverId: number, outcome: StoreOutcome): void {
     const { environment, leaseSafety, mutateOutcome = (original) => original } = this.#options;
-    const pending = this.#pending.get(driverId);
+    const pending = this.#pendingRequests.get(driverId);
     // The client may already have been told that the outcome is unknown.
     if (pending === undefined) return;
-    this.#pending.delete(driverId);
+    this.#pendingRequests.delete(driverId);
     const clientOutcome = mutateOutcome(this.#renewIfKeepAlive(outcome));
-    if (clientOutcome.type === 'applied') leaseSafety.onAnswered(clientOutcome.result, pending.atUs);
-    if (clientOutcome.type === 'answer') leaseSafety.onAnswered(clientOutcome.answer, pending.atUs);
+    if (clientOutcome.type === 'applied') leaseSafety.onResponse(clientOutcome.result, pending.requestedAtUs);
+    if (clientOutcome.type === 'answer') leaseSafety.onResponse(clientOutcome.answer, pending.requestedAtUs);
     environment.answer(pending.id, clientOutcome);
   }
 
@@ -110,6 +110,6 @@ export class StoreRequests extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
+    this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);
   }
 }

@@ -6,16 +6,16 @@ import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
 import { PaxosCluster } from '../paxos/protocol.ts';
 import { SimulatedCluster } from '../raft/protocol.ts';
-import { SMALL } from './types.ts';
+import { SMALL_LOG_OPTIONS } from './types.ts';
 
 const SEEDS = [1, 2, 3];
 const PROTOCOLS = { raft: SimulatedCluster, paxos: PaxosCluster };
 
-function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
+function startCluster(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
   /** The rules version that each member's binary supports. */
   const supportedVersions = new Map<number, number>();
   const cluster = new PROTOCOLS[protocol]({
-    ...SMALL,
+    ...SMALL_LOG_OPTIONS,
     seed,
     members,
     durable: seed % 2 === 0,
@@ -54,18 +54,18 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, replace: restartWithVersion, agreedVersions, settle };
+  return { cluster, write, restartWithVersion, agreedVersions, settle };
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state machine’s rules version', (protocol) => {
   it('takes effect once every member supports it, at the same log index on all members (K20)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreedVersions, settle } = start(protocol, seed);
+      const { cluster, write, restartWithVersion, agreedVersions, settle } = startCluster(protocol, seed);
       write(5);
       for (const member of [1, 2, 3]) {
         expect(agreedVersions(), `seed ${seed}`).toEqual([0, 0, 0]);
         // Except with seed 1, the member is down long enough to need a snapshot.
-        replace(member, 1, seed === 1 ? 10 : 80);
+        restartWithVersion(member, 1, seed === 1 ? 10 : 80);
         write(5);
       }
       const isUpgraded = () => agreedVersions().every((version) => version === 1);
@@ -78,18 +78,18 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
 
   it('stops only a member that is downgraded to the old binary (K21)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreedVersions, settle } = start(protocol, seed);
+      const { cluster, write, restartWithVersion, agreedVersions, settle } = startCluster(protocol, seed);
       for (const member of [1, 2, 3]) {
         write(5);
         settle();
-        replace(member, 1);
+        restartWithVersion(member, 1);
       }
       expect(
         cluster.runUntil(() => agreedVersions().every((version) => version === 1), 10_000_000),
         `seed ${seed}`,
       ).toBe(true);
       write(5);
-      replace(2, 0);
+      restartWithVersion(2, 0);
       expect(
         cluster.runUntil(() => cluster.stopped.has(2), 10_000_000),
         `seed ${seed}`,
@@ -100,9 +100,9 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the state mach
   });
 
   it('takes effect in a single-member cluster (K20)', () => {
-    const { cluster, write, replace, agreedVersions } = start(protocol, 1, 1);
+    const { cluster, write, restartWithVersion, agreedVersions } = startCluster(protocol, 1, 1);
     write(5);
-    replace(1, 1);
+    restartWithVersion(1, 1);
     expect(cluster.runUntil(() => agreedVersions()[0] === 1, 10_000_000)).toBe(true);
     write(5);
   });

@@ -40,7 +40,7 @@ const SPARE_MEMBERS = 6;
  */
 const EDITION = 2;
 /** The edition with which the detection statistics in zoo/README.md were measured. */
-export const ZOO_SEARCH = { edition: 1 } as const;
+export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
 type SeededOptions = Pick<
   StoreOptions<never, never>,
@@ -56,14 +56,15 @@ export type ProtocolFactory = (members: number, seededOptions: SeededOptions) =>
 /** Returns the general campaign of a protocol, which uses all fault types. */
 export function generalSearch(
   name: string,
-  create: ProtocolFactory,
+  createProtocol: ProtocolFactory,
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
 ): Scenario<StoreTypes> {
   const { edition = EDITION } = settings;
   const workload = withLeases(kv.registers({ keys: 3 }));
   return scenario<StoreTypes>({
     name,
-    replicas: (seed, members, recordedEdition = edition) => clusterForSeed(create, seed, members, recordedEdition),
+    replicas: (seed, members, recordedEdition = edition) =>
+      clusterForSeed(createProtocol, seed, members, recordedEdition),
     clients: 5,
     ...settings,
     edition,
@@ -90,7 +91,7 @@ export function generalSearch(
  * rules, write large values and, if their membership is fixed, enable self-replacement.
  */
 function clusterForSeed(
-  create: ProtocolFactory,
+  createProtocol: ProtocolFactory,
   seed: number,
   members: number | undefined,
   edition: number,
@@ -103,18 +104,18 @@ function clusterForSeed(
     holdsLease: edition > 1,
     ...(isNewest ? NEWEST_RELEASE_OPTIONS : {}),
   };
-  if (kind < 2) return create(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
+  if (kind < 2) return createProtocol(members ?? (kind === 0 ? 3 : 5), { ...seededOptions, autoReplace: isNewest });
   const initial = 1 + ((seed >> 2) % 5);
   const size = members ?? initial + SPARE_MEMBERS;
-  return create(size, { initial: Math.min(initial, size), ...seededOptions });
+  return createProtocol(size, { initial: Math.min(initial, size), ...seededOptions });
 }
 
 /**
  * Returns a campaign in which members constantly join and leave, several at a time, while leaders crash and are
  * partitioned away.
  */
-export function membershipStorm(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (_: number, members = 11): Protocol<StoreTypes> => create(members, { initial: 3 });
+export function membershipStorm(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
+  const replicas = (_: number, members = 11): Protocol<StoreTypes> => createProtocol(members, { initial: 3 });
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), leaderChurn(), leaderReturns(), membershipChange())
@@ -127,8 +128,8 @@ export function membershipStorm(name: string, create: ProtocolFactory): Scenario
  * Returns a campaign that grows a cluster from one member to five, replaces all five, and shrinks it to one, while the
  * network and processes fail. The leader decides each step by the current membership.
  */
-export function membershipWalkScenario(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (_: number, members = 10): Protocol<StoreTypes> => create(members, { initial: 1 });
+export function membershipWalkScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
+  const replicas = (_: number, members = 10): Protocol<StoreTypes> => createProtocol(members, { initial: 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), pause(), leaderChurn(), clock.drift(500), membershipWalk())
@@ -142,9 +143,9 @@ export function membershipWalkScenario(name: string, create: ProtocolFactory): S
  * Returns a campaign in which all members stop simultaneously and restart while new members join. Clients must never
  * see the state go backwards.
  */
-export function restarts(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
+export function restartsScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>
-    create(members, { initial: 3, durable: seed % 2 === 1 });
+    createProtocol(members, { initial: 3, durable: seed % 2 === 1 });
   return scenario<StoreTypes>({ name, replicas, clients: 4 })
     .workload(kv.registers({ keys: 3 }))
     .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow())
@@ -158,13 +159,18 @@ export function restarts(name: string, create: ProtocolFactory): Scenario<StoreT
  * Returns a campaign in which disks hang, are corrupted or are lost, while processes and links fail. The cluster must
  * restore all its members without an operator.
  */
-export function badDisks(name: string, create: ProtocolFactory): Scenario<StoreTypes> {
+export function badDisksScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
-    create(members, { ...NEWEST_RELEASE_OPTIONS, durable: seed % 8 !== 0, holdsLease: true, autoReplace: true });
-  const disks = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
+    createProtocol(members, {
+      ...NEWEST_RELEASE_OPTIONS,
+      durable: seed % 8 !== 0,
+      holdsLease: true,
+      autoReplace: true,
+    });
+  const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot()].map((each) => ({ ...each, weight: 4 }));
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
-    .faults(swarm(...disks, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
+    .faults(swarm(...diskFaults, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
     .sometimes('a disk hangs', ({ faults }) => (faults.diskStall ?? 0) > 0)
     .sometimes('a store is repaired', counted('repairs'))
     .sometimes('a member replaces itself', counted('replacements'))

@@ -3,13 +3,13 @@
  * the one written.
  */
 import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
-import { type Archive, Archived, orNull, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, orNull, varint } from '../../../consensus/codecs.ts';
 import type { Change, Engine, NewTransaction, Transaction } from '../../../kv/engine.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
 
 /** Corrupts the next transaction, so that the damage is durable, as on a real disk. */
-export class StoreRot extends Archived {
+export class StoreRot extends Archivable {
   /** A random value that selects the record and the bit to flip, or null if no corruption is pending. */
   #selector: number | null = null;
 
@@ -18,7 +18,7 @@ export class StoreRot extends Archived {
   }
 
   /** Returns the transaction to commit, which is unchanged unless a corruption is planned. */
-  damage(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
+  maybeCorrupt(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
     const selector = this.#selector;
     if (selector === null) return transaction;
     const changes = new Map([...transaction.changes].map(([name, list]) => [name, [...list]]));
@@ -40,13 +40,13 @@ export class StoreRot extends Archived {
 export class RottingEngine extends MemoryEngine {
   readonly #rot: StoreRot;
 
-  constructor(rot: StoreRot, begin: (token: number, transaction: Transaction) => void) {
-    super(begin);
+  constructor(rot: StoreRot, onCommit: (token: number, transaction: Transaction) => void) {
+    super(onCommit);
     this.#rot = rot;
   }
 
   override commit(token: number, transaction: NewTransaction): void {
-    super.commit(token, this.#rot.damage(this, transaction));
+    super.commit(token, this.#rot.maybeCorrupt(this, transaction));
   }
 }
 

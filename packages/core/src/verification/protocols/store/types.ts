@@ -86,7 +86,7 @@ export const QUICK: Partial<Timing> = {
 };
 
 /** Small snapshots and segments, so that members fall behind the log within seconds, and logs are compacted. */
-export const SMALL = {
+export const SMALL_LOG_OPTIONS = {
   snapshotEntries: 60,
   trailingEntries: 20,
   snapshotChunkBytes: 512,

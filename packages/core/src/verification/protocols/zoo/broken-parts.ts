@@ -23,8 +23,8 @@ export function withHalfQuorum<Purpose>(
 
 /** Returns functions that change what a member receives or sends, for one protocol's messages. */
 export function createWrappers<Message extends { readonly type: string }>() {
-  type Parts = StoreSabotage<Message, never>;
-  type OneOf<T extends Message['type']> = Extract<Message, { type: T }>;
+  type Hooks = StoreSabotage<Message, never>;
+  type MessageOfType<T extends Message['type']> = Extract<Message, { type: T }>;
   type Send = Extract<Effect<Message>, { type: 'send' }>;
   type EventRewriter = (
     event: ReplicaEvent<Message>,
@@ -34,7 +34,7 @@ export function createWrappers<Message extends { readonly type: string }>() {
 
   /** Transforms each effect of the replica. `change` returns null to drop the effect. */
   const mapEffects =
-    (change: (effect: Effect<Message>) => Effect<Message> | null): Parts['outbox'] =>
+    (change: (effect: Effect<Message>) => Effect<Message> | null): Hooks['outbox'] =>
     (outbox) => ({
       put: (effect) => {
         const changedEffect = change(effect);
@@ -45,18 +45,20 @@ export function createWrappers<Message extends { readonly type: string }>() {
   /** Transforms outgoing messages of one type. `change` returns null to drop a message. */
   const mapOutgoing = <T extends Message['type']>(
     type: T,
-    change: (message: OneOf<T>, effect: Send) => Effect<Message> | null,
-  ): Parts['outbox'] =>
+    change: (message: MessageOfType<T>, effect: Send) => Effect<Message> | null,
+  ): Hooks['outbox'] =>
     mapEffects((effect) =>
-      effect.type === 'send' && effect.message.type === type ? change(effect.message as OneOf<T>, effect) : effect,
+      effect.type === 'send' && effect.message.type === type
+        ? change(effect.message as MessageOfType<T>, effect)
+        : effect,
     );
 
   /** Sends messages of one type immediately, instead of waiting until the preceding writes are durable. */
-  const sendBeforeDurable = (type: Message['type']): Parts['outbox'] =>
+  const sendBeforeDurable = (type: Message['type']): Hooks['outbox'] =>
     mapOutgoing(type, (_, effect) => ({ ...effect, after: 0 }));
 
   const rewriteEvents =
-    (createRewrite: () => EventRewriter): Parts['replica'] =>
+    (createRewrite: () => EventRewriter): Hooks['replica'] =>
     (replica, _, self) => {
       const rewrite = createRewrite();
       return intercept(replica, (event, pass) => rewrite(event, replica.status(), self).forEach(pass));
@@ -65,32 +67,26 @@ export function createWrappers<Message extends { readonly type: string }>() {
   /** Transforms incoming messages of one type. `change` returns null to drop a message. */
   const mapIncoming = <T extends Message['type']>(
     type: T,
-    change: (message: OneOf<T>, status: ReplicaStatus) => Message | null,
-  ): Parts['replica'] =>
+    change: (message: MessageOfType<T>, status: ReplicaStatus) => Message | null,
+  ): Hooks['replica'] =>
     rewriteEvents(() => (event, status) => {
       if (event.type !== 'receive' || event.message.type !== type) return [event];
-      const message = change(event.message as OneOf<T>, status);
+      const message = change(event.message as MessageOfType<T>, status);
       return message === null ? [] : [{ ...event, message }];
     });
 
   return {
-    effects: mapEffects,
-    sent: mapOutgoing,
-    withoutMark: sendBeforeDurable,
-    events: rewriteEvents,
-    received: mapIncoming,
+    mapEffects,
+    mapOutgoing,
+    sendBeforeDurable,
+    rewriteEvents,
+    mapIncoming,
   };
 }
 
-export const {
-  effects: mapEffects,
-  sent: mapOutgoing,
-  withoutMark: sendBeforeDurable,
-  events: rewriteEvents,
-  received: mapIncoming,
-} = createWrappers<RaftMessage>();
+export const { mapEffects, mapOutgoing, sendBeforeDurable, rewriteEvents, mapIncoming } = createWrappers<RaftMessage>();
 
-export type Rewrite = (
+export type RaftEventRewriter = (
   event: ReplicaEvent<RaftMessage>,
   status: ReplicaStatus,
   self: SabotagedMember,

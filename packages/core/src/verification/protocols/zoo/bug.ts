@@ -92,37 +92,37 @@ export function defineBugs<Change, BuggyConfig, Types extends ProtocolTypes>(
 ): readonly (Bug & { readonly change: Change })[] {
   return Object.entries(table).map(([id, { also = [], breaks, source, change, needs }]) => {
     const buggyConfig = breakWith(change);
-    const { seeds, reproduction } =
+    const { runSeed, reproduction } =
       needs !== undefined && 'schedule' in needs
         ? scheduleRunner((seed, recording) => needs.schedule(buggyConfig, seed, recording))
         : searchRunner((needs?.search ?? search)(buggyConfig));
     const caughtBy: Bug['caughtBy'] =
-      needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
+      needs === undefined ? { type: 'general', seeds: runSeed } : { type: 'directed', why: needs.why, seeds: runSeed };
     return { id, pitfalls: parseRuleIds(id, also), breaks, source, change, caughtBy, reproduction };
   });
 }
 
-export function parseRuleIds(id: string, also: readonly string[]): readonly string[] {
+export function parseRuleIds(id: string, extraRules: readonly string[]): readonly string[] {
   const [rule] = /^[a-z]\d+(?=-)/.exec(id) ?? [];
-  return rule === undefined ? also : [rule.toUpperCase(), ...also];
+  return rule === undefined ? extraRules : [rule.toUpperCase(), ...extraRules];
 }
 
 interface Runner {
-  readonly seeds: SeedRunner;
+  readonly runSeed: SeedRunner;
   readonly reproduction: Reproduction;
 }
 
 function searchRunner<Types extends ProtocolTypes>(scenario: Scenario<Types>): Runner {
   return {
-    seeds: (seed) => runOnce(scenario.spec, seed).violation,
+    runSeed: (seed) => runOnce(scenario.spec, seed).violation,
     reproduction: { type: 'search', scenario: scenario as unknown as Scenario<ProtocolTypes> },
   };
 }
 
-function scheduleRunner(play: (seed: number, recording?: Recording) => void): Runner {
+function scheduleRunner(runSchedule: (seed: number, recording?: Recording) => void): Runner {
   const findViolation = (seed: number, recording?: Recording): TracedViolation | null => {
     try {
-      play(seed, recording);
+      runSchedule(seed, recording);
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       return { rule: error.rule, sentence: error.sentence, atUs: error.atUs };
@@ -134,7 +134,7 @@ function scheduleRunner(play: (seed: number, recording?: Recording) => void): Ru
     const violation = findViolation(seed, recording);
     return violation === null ? [] : recording.finish(violation);
   };
-  return { seeds: (seed) => findViolation(seed), reproduction: { type: 'schedule', tell } };
+  return { runSeed: (seed) => findViolation(seed), reproduction: { type: 'schedule', tell } };
 }
 
 /** Turns a schedule that returns a description of a violation, or null, into one that throws. */

@@ -13,7 +13,7 @@ export class Recording {
   /** Records the effects of the event that a violation interrupted. */
   flush: () => void = () => {};
   /** The last state of each member, in its readable form. */
-  readonly #states = new Map<number, Json>();
+  readonly #lastStates = new Map<number, Json>();
 
   /** Adds a step and returns its ID. `cause` is the ID of the step that led to it, or -1. */
   add(atUs: number, member: number, event: StoryEvent, cause = -1): number {
@@ -25,8 +25,8 @@ export class Recording {
 
   /** Adds a step if the member's state has changed since the previous call. */
   addState(atUs: number, member: number, state: Json, cause: number): void {
-    const previousState = this.#states.get(member);
-    this.#states.set(member, state);
+    const previousState = this.#lastStates.get(member);
+    this.#lastStates.set(member, state);
     const changes = previousState === undefined ? [] : diffStates(previousState, state);
     if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
   }
@@ -40,7 +40,7 @@ export class Recording {
 }
 
 /** A message that takes longer than this was held back or queued. The normal latency is below a millisecond. */
-const LATE_US = 5_000;
+const LATE_THRESHOLD_US = 5_000;
 /**
  * Number of final deliveries to keep before a violation, because a schedule may detect a violation from messages alone.
  */
@@ -70,7 +70,8 @@ function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
     if (event.type === 'sent') {
       if (event.arrivesUs.length === 0 && isFirstOfKind(member, event.to, event.message, 'lost')) keptIds.add(id);
     } else if (event.type === 'received') {
-      if (atUs - event.sentUs > LATE_US && isFirstOfKind(event.from, member, event.message, 'late')) keepDelivery(step);
+      if (atUs - event.sentUs > LATE_THRESHOLD_US && isFirstOfKind(event.from, member, event.message, 'late'))
+        keepDelivery(step);
     } else if (event.type !== 'missed') {
       if (['fault', 'asked', 'leads'].includes(event.type)) seenSignatures.clear();
       keptIds.add(id);

@@ -83,7 +83,7 @@ class ScheduleClients {
   readonly history: HistoryEvent[] = [];
   readonly #cluster: Cluster;
   readonly #inFlight = new Map<number, { readonly process: number; readonly intent: Intent }>();
-  readonly #members: number[] = [];
+  readonly #memberByProcess: number[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -95,7 +95,7 @@ class ScheduleClients {
   }
 
   memberOf(process: number): number {
-    return this.#members[process] ?? 0;
+    return this.#memberByProcess[process] ?? 0;
   }
 
   /** Records the invocation of a request. `id` is 0 if the member is down. */
@@ -104,7 +104,7 @@ class ScheduleClients {
     let process = 0;
     while (busyClients.has(process)) process++;
     const intent = toIntent(request);
-    this.#members[process] = member;
+    this.#memberByProcess[process] = member;
     this.#add('invoke', process, intent);
     if (id === 0) this.#add('fail', process, intent);
     else this.#inFlight.set(id, { process, intent });
@@ -129,7 +129,7 @@ class ScheduleClients {
 }
 
 /** Values longer than this are just filler for messages and snapshots, so reports show only their size. */
-const MAX_VALUE_BYTES = 16;
+const MAX_SHOWN_VALUE_BYTES = 16;
 
 function toIntent({ request }: StoreRequest): Intent {
   if (request.type === 'range') return { f: 'read', key: text(request.key), value: null };
@@ -137,5 +137,9 @@ function toIntent({ request }: StoreRequest): Intent {
   if (request.type === 'leaseGrant') return { f: 'grant', key: `lease ${request.id}`, value: null };
   if (request.type !== 'put') return { f: request.type, key: '', value: null };
   const { key, value = new Uint8Array() } = request;
-  return { f: 'write', key: text(key), value: value.length > MAX_VALUE_BYTES ? `${value.length} bytes` : text(value) };
+  return {
+    f: 'write',
+    key: text(key),
+    value: value.length > MAX_SHOWN_VALUE_BYTES ? `${value.length} bytes` : text(value),
+  };
 }

@@ -43,12 +43,12 @@ function busyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTy
 }
 
 /** Crashes a member whenever it reaches this crash point. */
-function crashAtEach(moment: CrashPoint): FaultSource {
+function crashAtEach(crashPoint: CrashPoint): FaultSource {
   const steps = [
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },
     { afterUs: 2 * MS, act: { type: 'restart', member: 0 } },
   ] as const;
-  return createFaultSource(moment, 1, () => planImmediately({ type: 'await', moment, steps }));
+  return createFaultSource(crashPoint, 1, () => planImmediately({ type: 'await', moment: crashPoint, steps }));
 }
 
 /** Returns the state of each crashed member just before its crash. */
@@ -72,8 +72,8 @@ describe('a fault that waits for a crash point', () => {
     ['stored', ({ unsaved }) => unsaved > 0],
     ['answered', ({ unsaved }) => unsaved > 0],
     ['elected', ({ leads }) => leads],
-  ])('is injected at the crash point "%s"', (moment, isExpected) => {
-    const crashes = collectCrashes(crashAtEach(moment));
+  ])('is injected at the crash point "%s"', (crashPoint, isExpected) => {
+    const crashes = collectCrashes(crashAtEach(crashPoint));
     expect(crashes.length).toBeGreaterThan(10);
     expect(crashes.every(isExpected)).toBe(true);
   });

@@ -2,7 +2,7 @@
  * Detects crash points: the moments at which a crash is most likely to expose a bug. Randomly timed faults rarely hit
  * them, because a write is in flight for less than a millisecond.
  */
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { json } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
@@ -28,10 +28,10 @@ interface MemberSnapshot {
 }
 
 /** Planned steps that wait for a crash point. */
-export class CrashPoints<Types extends ProtocolTypes> extends Archived {
+export class CrashPoints<Types extends ProtocolTypes> extends Archivable {
   readonly #simulation: Simulation<Types>;
   readonly #onReached: (steps: readonly PlannedStep[]) => void;
-  #pending: PendingPlan[] = [];
+  #pendingPlans: PendingPlan[] = [];
   #snapshots: MemberSnapshot[];
   /** The last receiver of each kind of message that was sent in this turn. */
   readonly #receiverByKind = new Map<number, number>();
@@ -57,33 +57,33 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
     const available = [...sendPoints, ...nonSendPoints].filter(
       ({ moment, kind }) =>
         (requested === 'any' || requested === moment) &&
-        !this.#pending.some((each) => each.moment === moment && each.kind === kind),
+        !this.#pendingPlans.some((each) => each.moment === moment && each.kind === kind),
     );
     const chosen = available[draw(Math.max(1, available.length))];
     if (chosen === undefined) return;
-    if (this.#pending.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
-    this.#pending.push({ ...chosen, steps });
+    if (this.#pendingPlans.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
+    this.#pendingPlans.push({ ...chosen, steps });
     this.#updateHooks();
   }
 
   stop(): void {
-    this.#pending = [];
+    this.#pendingPlans = [];
     this.#updateHooks();
   }
 
   onOutcome(outcome: Types['outcome']): void {
-    if (this.#pending.length === 0) return;
+    if (this.#pendingPlans.length === 0) return;
     this.#hasResponded ||= this.#simulation.protocol.answerOf(outcome).completion === 'ok';
   }
 
   archive(field: Archive): void {
-    this.#pending = field(json(), this.#pending);
+    this.#pendingPlans = field(json(), this.#pendingPlans);
     this.#snapshots = field(json(), this.#snapshots);
     this.#updateHooks();
   }
 
   #updateHooks(): void {
-    const isWaiting = this.#pending.length > 0;
+    const isWaiting = this.#pendingPlans.length > 0;
     this.#simulation.onTurn = isWaiting ? (member) => this.#onTurn(member) : null;
     this.#simulation.network.onKind = isWaiting ? (kind, to) => this.#receiverByKind.set(kind, to) : null;
   }
@@ -99,14 +99,14 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
       elected: after.leads && !before.leads,
       restarted: after.incarnation !== before.incarnation,
     };
-    const triggeredPlan = this.#pending.find(
+    const triggeredPlan = this.#pendingPlans.find(
       ({ moment, kind }) => isReached[moment] && (moment !== 'sent' || this.#receiverByKind.has(kind)),
     );
     const peer = triggeredPlan?.moment === 'sent' ? (this.#receiverByKind.get(triggeredPlan.kind) ?? 0) : 0;
     this.#receiverByKind.clear();
     this.#hasResponded = false;
     if (triggeredPlan === undefined) return;
-    this.#pending = this.#pending.filter((each) => each !== triggeredPlan);
+    this.#pendingPlans = this.#pendingPlans.filter((each) => each !== triggeredPlan);
     this.#updateHooks();
     this.#onReached(triggeredPlan.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }

@@ -30,29 +30,29 @@ export const disk = {
       ['syncDirectory', 'EIO'],
       ['read', 'EIO'],
     ];
-    return createFaultSource('disk error', 1, (scene, draw) => {
+    return createFaultSource('disk error', 1, (context, draw) => {
       const [operation, code] = kinds[draw(kinds.length)] as [DiskOperation['type'], string];
-      return planImmediately({ type: 'diskError', member: pickRandom(scene.ids, draw), operation, code });
+      return planImmediately({ type: 'diskError', member: pickRandom(context.ids, draw), operation, code });
     });
   },
 
   /** The disk is full for a while. */
   full(): FaultSource {
-    return createFaultSource('disk full', 1, (scene, draw) => {
-      const member = pickRandom(scene.ids, draw);
+    return createFaultSource('disk full', 1, (context, draw) => {
+      const member = pickRandom(context.ids, draw);
       return [
         { afterUs: 0, act: { type: 'diskFull', member, full: true } },
-        { afterUs: draw(scene.paceUs * 10), act: { type: 'diskFull', member, full: false } },
+        { afterUs: draw(context.paceUs * 10), act: { type: 'diskFull', member, full: false } },
       ];
     });
   },
 
   /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
-    return createFaultSource('disk slow', 1, (scene, draw) => {
-      const slowMembers = draw(2) === 0 ? [pickRandom(scene.ids, draw)] : scene.ids;
+    return createFaultSource('disk slow', 1, (context, draw) => {
+      const slowMembers = draw(2) === 0 ? [pickRandom(context.ids, draw)] : context.ids;
       const times = 2 + draw(200);
-      const untilUs = scene.paceUs + draw(scene.paceUs * 15);
+      const untilUs = context.paceUs + draw(context.paceUs * 15);
       return slowMembers.flatMap((member) => [
         { afterUs: 0, act: { type: 'diskSlow', member, times } },
         { afterUs: untilUs, act: { type: 'diskSlow', member, times: 1 } },
@@ -65,25 +65,28 @@ export const disk = {
    * disk. A third affect only the file of Polder's store, if the member has that file.
    */
   stall(): FaultSource {
-    return createFaultSource('disk stall', 1, (scene, draw) => {
+    return createFaultSource('disk stall', 1, (context, draw) => {
       // Stalls are long. If they usually overlapped, no healthy majority would be left and liveness could not be
       // checked.
-      if (scene.ids.some((id) => scene.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
-      const leader = scene.leader();
-      const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
-      const prefix = draw(3) === 0 && hasStore(scene, member) ? STORE_PREFIX : '';
+      if (context.ids.some((id) => context.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
+      const leader = context.leader();
+      const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
+      const prefix = draw(3) === 0 && hasStore(context, member) ? STORE_PREFIX : '';
       return [
         { afterUs: 0, act: { type: 'diskStall', member, stalled: true, prefix } },
-        { afterUs: scene.paceUs + draw(scene.paceUs * 25), act: { type: 'diskStall', member, stalled: false, prefix } },
+        {
+          afterUs: context.paceUs + draw(context.paceUs * 25),
+          act: { type: 'diskStall', member, stalled: false, prefix },
+        },
       ];
     });
   },
 
   /** A bit flips in a record of Polder's store, where only the record's own checksum can detect it. */
   storeRot(): FaultSource {
-    return createFaultSource('store rot', 1, (scene, draw) => {
-      const member = pickRandom(scene.ids, draw);
-      return hasStore(scene, member) ? planImmediately({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
+    return createFaultSource('store rot', 1, (context, draw) => {
+      const member = pickRandom(context.ids, draw);
+      return hasStore(context, member) ? planImmediately({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
     });
   },
 
@@ -92,20 +95,20 @@ export const disk = {
    * only while all members are ready, because a cluster that is still forming tolerates fewer losses.
    */
   lost(): FaultSource {
-    return createFaultSource('disk lost', 1, (scene, draw) => {
-      const member = pickRandom(scene.ids, draw);
-      if (!scene.ids.every((id) => scene.isReady(id))) return [];
+    return createFaultSource('disk lost', 1, (context, draw) => {
+      const member = pickRandom(context.ids, draw);
+      if (!context.ids.every((id) => context.isReady(id))) return [];
       return [
         { afterUs: 0, act: { type: 'wipe', member } },
-        { afterUs: draw(scene.paceUs * 2), act: { type: 'restart', member } },
+        { afterUs: draw(context.paceUs * 2), act: { type: 'restart', member } },
       ];
     });
   },
 
   /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
-    return createFaultSource('bit rot', 1, (scene, draw) => {
-      const location = pickDurableByte(scene, draw);
+    return createFaultSource('bit rot', 1, (context, draw) => {
+      const location = pickDurableByte(context, draw);
       return location === null ? [] : planImmediately({ type: 'rot', ...location, bit: draw(8) });
     });
   },
@@ -116,10 +119,10 @@ export const disk = {
    * members have all the data.
    */
   truncated(): FaultSource {
-    return createFaultSource('lost end', 1, (scene, draw) => {
-      const leader = scene.leader();
-      const member = scene.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
-      const segments = [...scene.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
+    return createFaultSource('lost end', 1, (context, draw) => {
+      const leader = context.leader();
+      const member = context.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(context.ids, draw);
+      const segments = [...context.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
       const newestSegment = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
       if (newestSegment === undefined) return [];
       const [file, size] = newestSegment;
@@ -133,20 +136,20 @@ export const disk = {
 
   /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
-    return createFaultSource('misdirected write', 1, (scene, draw) => {
-      const location = pickDurableByte(scene, draw);
+    return createFaultSource('misdirected write', 1, (context, draw) => {
+      const location = pickDurableByte(context, draw);
       return location === null ? [] : planImmediately({ type: 'misdirect', ...location });
     });
   },
 };
 
-function hasStore(scene: FaultContext, member: number): boolean {
-  return [...scene.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
+function hasStore(context: FaultContext, member: number): boolean {
+  return [...context.durableSizes(member).keys()].some((file) => file.startsWith(STORE_PREFIX));
 }
 
-function pickDurableByte(scene: FaultContext, draw: Draw): { member: number; file: string; offset: number } | null {
-  const member = pickRandom(scene.ids, draw);
-  const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
+function pickDurableByte(context: FaultContext, draw: Draw): { member: number; file: string; offset: number } | null {
+  const member = pickRandom(context.ids, draw);
+  const files = [...context.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
   const chosenFile = files[draw(Math.max(1, files.length))];
   return chosenFile === undefined ? null : { member, file: chosenFile[0], offset: draw(chosenFile[1] >> 2) };
 }
@@ -156,8 +159,8 @@ export const clock = {
   /** A member's clocks drift by up to `ppm` parts per million, in either direction. */
   drift(ppm: number): FaultSource {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
-    return createFaultSource('clock drift', 1, (scene, draw) => {
-      const member = pickRandom(scene.ids, draw);
+    return createFaultSource('clock drift', 1, (context, draw) => {
+      const member = pickRandom(context.ids, draw);
       return planImmediately({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
     });
   },
@@ -165,10 +168,10 @@ export const clock = {
   /** A member's wall clock jumps by up to `ms` milliseconds, forward or back. */
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
-    return createFaultSource('clock jump', 1, (scene, draw) =>
+    return createFaultSource('clock jump', 1, (context, draw) =>
       planImmediately({
         type: 'clock',
-        member: pickRandom(scene.ids, draw),
+        member: pickRandom(context.ids, draw),
         driftPpm: 0,
         stepMs: draw(2 * ms + 1) - ms,
       }),

@@ -4,7 +4,7 @@
  */
 
 import { assert, defined } from '../../../base/assert.ts';
-import { type Archive, Archived, bool, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bool, varint } from '../../../consensus/codecs.ts';
 import { jsonMap, jsonSet } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Actor, Simulation } from '../simulation.ts';
@@ -31,7 +31,7 @@ export interface NemesisOptions {
 const ROUND_TOKEN = 0;
 
 /** Injects random faults from the scenario's sources, within the fault budget. The name comes from Jepsen. */
-export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
+export class Nemesis<Types extends ProtocolTypes> extends Archivable implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: NemesisOptions;
   readonly #actorId: number;

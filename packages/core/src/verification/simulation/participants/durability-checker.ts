@@ -2,14 +2,14 @@
  * Checks durability: after a crash, a member's state must still be consistent with the messages and responses that it
  * sent. See `ParticipantsOptions.remembers`.
  */
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 import type { Completion, Json, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
 import type { MemberOutput, Message, Participant, ParticipantsOptions, Self } from './participant.ts';
 
-export class DurabilityChecker<M extends Message, State> extends Archived {
+export class DurabilityChecker<M extends Message, State> extends Archivable {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
   /** The current or most recent incarnation of each member. */

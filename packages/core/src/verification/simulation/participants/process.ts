@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
-import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, varint } from '../../../consensus/codecs.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { isPromise, rejectReturnValue, requireBoolean, requirePlainJson, ScenarioError } from '../errors.ts';
 import { deepCopy, json, jsonMap } from '../json-codecs.ts';
@@ -25,7 +25,7 @@ const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Complet
  * One incarnation of a participant (a user-defined protocol member). It decodes frames into messages, multiplexes
  * timers onto one wake-up, and keeps stored values in a file.
  */
-export class ParticipantProcess<M extends Message, State> extends Archived implements Process<ParticipantStatus> {
+export class ParticipantProcess<M extends Message, State> extends Archivable implements Process<ParticipantStatus> {
   readonly #environment: Environment<Answer>;
   readonly #options: ParticipantsOptions<M, State>;
   readonly #participant: Participant<M>;

@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter, text } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
 import { PolderError } from '../../../base/error.ts';
-import { type Archive, Archived, bool } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bool } from '../../../consensus/codecs.ts';
 import type { DiskOperation, DiskResult } from '../../../world/world.ts';
 import { json } from '../json-codecs.ts';
 import type { Json } from '../protocol.ts';
@@ -30,7 +30,7 @@ export interface StorageHooks {
  * Reads and writes the file. Disk operations complete in the order in which they were submitted, so a queue is enough
  * to match their results.
  */
-export class Storage extends Archived {
+export class Storage extends Archivable {
   readonly #hooks: StorageHooks;
   #phase: Phase = 'listing';
   #recoveredValues: [string, Json][] = [];

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../../base/assert.ts';
-import { type Archive, Archived, bool, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bool, varint } from '../../../consensus/codecs.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { json } from '../json-codecs.ts';
 import type { Completion, Json, ProtocolTypes } from '../protocol.ts';
@@ -62,7 +62,7 @@ const FIRST_PROBE_VALUE = 1_000_000_000;
  * unknown outcome, a client continues under a new process number, because a process in a history has only one operation
  * in flight.
  */
-export class Clients<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
+export class Clients<Types extends ProtocolTypes> extends Archivable implements Actor<Types['outcome']> {
   readonly #simulation: Simulation<Types>;
   readonly #options: ClientsOptions<Types['request']>;
   readonly #actorId: number;

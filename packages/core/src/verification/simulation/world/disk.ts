@@ -6,8 +6,8 @@
 
 import { assert, defined, unreachable } from '../../../base/assert.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
   bool,
   bytes,
   list,
@@ -69,7 +69,7 @@ const CHANGE = messages<Change>(['truncate', 'write', 'overwrite'], {
 export type RandomBelow = (bound: number) => number;
 
 /** A simulated disk, which faults can damage. */
-export class SimulatedDisk extends Archived {
+export class SimulatedDisk extends Archivable {
   #names = new Map<string, Content>();
   #durableNames = new Map<string, Content>();
   #nameChanges: NameChange[] = [];
@@ -353,7 +353,7 @@ function notFoundError(file: string): DiskResult {
 }
 
 /** The bytes of a file, independent of its names. */
-class Content extends Archived {
+class Content extends Archivable {
   readonly visible = new GrowableBytes();
   readonly #durable = new GrowableBytes();
   #changes: Change[] = [];
@@ -461,7 +461,7 @@ class Content extends Archived {
   }
 }
 
-class GrowableBytes extends Archived {
+class GrowableBytes extends Archivable {
   #bytes = new Uint8Array(0);
   #length = 0;
 

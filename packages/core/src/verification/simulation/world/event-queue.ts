@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { type Archive, Archived, bytes, list, messages, record, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, bytes, list, messages, record, varint } from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
 
 /**
@@ -67,7 +67,7 @@ const queuedEventCodec = record<QueuedEvent>({ timeUs: varint, sequence: varint,
  * A binary heap of events, ordered by time. Ties go to timers, then to the lower sequence number. Timers have a
  * separate counter, so that replaying the decisions of clients and faults does not change the order of member events.
  */
-export class EventQueue extends Archived {
+export class EventQueue extends Archivable {
   #heap: QueuedEvent[] = [];
   #sequence = 0;
   #timerSequence = 0;

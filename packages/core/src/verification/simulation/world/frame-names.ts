@@ -2,7 +2,7 @@
  * A trace identifies a frame by its *name*: its link, its kind, and its index among such frames, counted from a time
  * shortly before the frame was sent. This name stays valid when a change adds or removes earlier frames.
  */
-import { type Archive, Archived } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 
 /** Identifies a frame among those of the same kind on the same link. */
@@ -27,7 +27,7 @@ interface LatestFrame extends Required<FrameName> {
 }
 
 /** Names frames while a run is recorded. A stream is the ID of a combination of link and frame kind. */
-export class FrameNames extends Archived {
+export class FrameNames extends Archivable {
   #latest = new Map<number, LatestFrame>();
   #stepUs = 0;
 
@@ -82,7 +82,7 @@ interface PlannedStream {
 }
 
 /** Matches the frames listed in a trace to the frames sent during its replay. */
-export class PlannedFrames extends Archived {
+export class PlannedFrames extends Archivable {
   readonly #overrides: readonly FrameOverride[];
   readonly #getStream: (override: FrameOverride) => number;
   #frames: readonly PlannedFrame[];

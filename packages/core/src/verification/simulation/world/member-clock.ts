@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { type Archive, Archived, signed, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, signedVarint, varint } from '../../../consensus/codecs.ts';
 
 /** The wall-clock time at which every simulated world starts, in milliseconds: 2024-01-01T00:00:00Z. */
 const EPOCH_MS = 1_704_067_200_000;
@@ -10,7 +10,7 @@ const MILLION = 1_000_000;
  * A member's clocks. The monotonic clock runs fast or slow by `driftPpm` and never jumps. The wall clock adds an
  * offset, which may jump forward and back.
  */
-export class MemberClock extends Archived {
+export class MemberClock extends Archivable {
   #anchorUs = 0;
   #anchorLocalUs = 0;
   #driftPpm = 0;
@@ -61,7 +61,7 @@ export class MemberClock extends Archived {
   archive(field: Archive): void {
     this.#anchorUs = field(varint, this.#anchorUs);
     this.#anchorLocalUs = field(varint, this.#anchorLocalUs);
-    this.#driftPpm = field(signed, this.#driftPpm);
-    this.#skewMs = field(signed, this.#skewMs);
+    this.#driftPpm = field(signedVarint, this.#driftPpm);
+    this.#skewMs = field(signedVarint, this.#skewMs);
   }
 }

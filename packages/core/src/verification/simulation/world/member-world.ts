@@ -1,8 +1,8 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Random } from '../../../base/random.ts';
 import {
+  Archivable,
   type Archive,
-  Archived,
   bytes,
   list,
   messages,
@@ -57,7 +57,7 @@ const operationCodec = messages<DiskOperation>(
 const IN_FLIGHT = record<InFlight>({ token: varint, operation: operationCodec });
 
 /** One member's world: its clock, its network connection, and a disk that survives its crashes. */
-export class MemberWorld extends Archived implements World {
+export class MemberWorld extends Archivable implements World {
   readonly clock: Clock;
   readonly network: Network;
   readonly disk: Disk;

@@ -5,7 +5,16 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { scaled } from '../../../base/random.ts';
-import { type Archive, Archived, archivePart, bytes, list, map, record, varint } from '../../../consensus/codecs.ts';
+import {
+  Archivable,
+  type Archive,
+  archiveObject,
+  bytes,
+  list,
+  map,
+  record,
+  varint,
+} from '../../../consensus/codecs.ts';
 import { FrameReader, MAX_FRAME_BYTES, wrapFrame } from '../../../driver/frame.ts';
 import { json } from '../json-codecs.ts';
 import type { EventQueue, QueuedFrame } from './event-queue.ts';
@@ -83,7 +92,7 @@ interface HeldFrame {
 const HELD = record<HeldFrame>({ from: varint, to: varint, frame: bytes });
 
 /** The network between simulated members. */
-export class SimulatedNetwork extends Archived {
+export class SimulatedNetwork extends Archivable {
   readonly #members: number;
   readonly #queue: EventQueue;
   readonly #random: RandomStreams;
@@ -222,8 +231,8 @@ export class SimulatedNetwork extends Archived {
     this.#lost = field(varint, this.#lost);
     this.#duplicated = field(varint, this.#duplicated);
     this.#damaged = field(varint, this.#damaged);
-    archivePart(field, this.names);
-    if (this.#planned !== null) archivePart(field, this.#planned);
+    archiveObject(field, this.names);
+    if (this.#planned !== null) archiveObject(field, this.#planned);
   }
 
   #transmit(nowUs: number, from: number, to: number, frame: Uint8Array): void {

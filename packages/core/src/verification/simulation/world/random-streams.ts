@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { draw, type Random, scaled } from '../../../base/random.ts';
-import { type Archive, Archived, sortedMap, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, sortedMap, varint } from '../../../consensus/codecs.ts';
 
 /** IDs of the simulation's own random streams, one per purpose ("concern"). The replicas' streams have IDs below 1,000. */
 export const CONCERN = {
@@ -30,7 +30,7 @@ const KEY_LIMIT = 0x100000;
  * Random numbers in independent streams. Each pair of stream ID and key has its own counter, so taking an extra value
  * from one stream does not change another (rule D1 in zoo/README.md).
  */
-export class RandomStreams extends Archived {
+export class RandomStreams extends Archivable {
   readonly #seed: number;
   #counters = new Map<number, number>();
   #draws = 0;

@@ -98,7 +98,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   /** Tracks the state-machine version, which is needed even while no state is open. */
   #rules: RulesVersion;
   /** Quarantines the corrupt state. Defined only for a self-checking state machine. */
-  readonly setAside?: (token: number) => void;
+  readonly quarantine?: (token: number) => void;
 
   constructor(options: DiskMachineOptions<Command, Result, View>) {
     this.#options = options;
@@ -106,7 +106,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       throw new Error('the state is not open');
     };
     this.#rules = new Execution<Result>({ ...options, run }).rules;
-    if (options.isSelfChecking === true) this.setAside = (token) => this.#setAside(token);
+    if (options.isSelfChecking === true) this.quarantine = (token) => this.#setAside(token);
   }
 
   #asSelfChecking(

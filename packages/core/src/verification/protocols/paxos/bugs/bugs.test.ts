@@ -9,7 +9,7 @@ import {
   gapBeforeLastEntry,
   lastVoterLeaves,
   lateAccepts,
-  leases,
+  paxosLeaseSchedules,
   readBeforeLeaderRecovery,
   readFromPartitionedLeader,
   wipedAcceptor,
@@ -52,9 +52,9 @@ describe('injected bugs in Paxos', () => {
     ['M9', lateAccepts],
     ['R14', campaignWithOldVoters],
     ['R16', lastVoterLeaves],
-    ['R10', leases.lateAnswer],
-    ['R25', leases.restart],
-    ['R25', leases.handOver],
+    ['R10', paxosLeaseSchedules.lateResponse],
+    ['R25', paxosLeaseSchedules.restart],
+    ['R25', paxosLeaseSchedules.handOver],
   ])('the schedule for %s passes without an injected bug', (_, schedule) => {
     for (const seed of [1, 2, 3]) schedule(noSabotage(), seed);
   });

@@ -5,7 +5,7 @@
  */
 import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/index.ts';
 import { noSabotage } from '../../store/sabotage.ts';
-import { ZOO_SEARCH } from '../../store/searches.ts';
+import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { createWrappers, withHalfQuorum } from '../../zoo/broken-parts.ts';
 import { defineBugs } from '../../zoo/bug.ts';
@@ -18,40 +18,40 @@ import {
   gapBeforeLastEntry,
   lastVoterLeaves,
   lateAccepts,
-  leases,
+  paxosLeaseSchedules,
   readBeforeLeaderRecovery,
   readFromPartitionedLeader,
   wipedAcceptor,
 } from './schedules.ts';
 
-const { received, withoutMark: withoutDurabilityBarrier } = createWrappers<PaxosMessage>();
+const { mapIncoming, sendBeforeDurable } = createWrappers<PaxosMessage>();
 
-const MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
-const RECONFIGURING = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
+const PAXOS_MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
+const RECONFIGURATION_PAPER = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
 const MASTER_LEASES = 'Chandra, Griesemer and Redstone, "Paxos Made Live" (2007), §5.2: master leases';
 
 export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, StoreTypes>(
   {
     breakWith: (change) => ({ ...noSabotage(), ...change }),
-    search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH),
+    search: (sabotage) => generalPaxos({ sabotage }, ZOO_SEARCH_SETTINGS),
   },
   {
     'm1-promise-omits-the-chosen': {
       breaks: 'a promise reports only entries that are not known to be chosen',
-      source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2, phase 1 (b)`,
       // This rule decides whether a promise reports the entry at this index.
       change: { rules: { tells: (index, commitIndex) => index > commitIndex } },
     },
     'm1-promise-omits-the-compacted': {
       breaks: 'a member promises although it has compacted entries that it should report',
-      source: `${MADE_SIMPLE}, §2.2, phase 1 (b)`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2, phase 1 (b)`,
       change: { rules: { canTell: () => true } },
     },
     'm2-gaps-stay-open': {
       breaks: 'a new leader leaves gaps in the log open',
-      source: `${MADE_SIMPLE}, §3`,
+      source: `${PAXOS_MADE_SIMPLE}, §3`,
       change: {
-        replica: received('accept', (message) => {
+        replica: mapIncoming('accept', (message) => {
           const hasGapFiller = message.entries.some(({ term }) => term === 0);
           return hasGapFiller ? { ...message, entries: message.entries.filter(({ term }) => term > 0) } : message;
         }),
@@ -63,17 +63,17 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'm3-promise-before-it-is-durable': {
       breaks: 'a promise is sent before it is durable',
-      source: `${MADE_SIMPLE}, §2.4`,
-      change: { outbox: withoutDurabilityBarrier('promise') },
+      source: `${PAXOS_MADE_SIMPLE}, §2.4`,
+      change: { outbox: sendBeforeDurable('promise') },
     },
     'm3-acceptance-before-it-is-durable': {
       breaks: 'an acceptance is reported before it is durable',
-      source: `${MADE_SIMPLE}, §2.4`,
-      change: { outbox: withoutDurabilityBarrier('accepted') },
+      source: `${PAXOS_MADE_SIMPLE}, §2.4`,
+      change: { outbox: sendBeforeDurable('accepted') },
     },
     'm4-last-answer-wins': {
       breaks: 'a new leader proposes the value reported last, not that of the highest ballot',
-      source: `${MADE_SIMPLE}, §2.2, P2c`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2, P2c`,
       change: {
         // This rule decides whether a reported proposal supersedes the one reported before.
         rules: { binds: () => true },
@@ -85,7 +85,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'm5-accepted-for-promised': {
       breaks: 'an acceptor compares a ballot with the one that it accepted last, not with the one that it promised',
-      source: `${MADE_SIMPLE}, §2.2, P1a`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2, P1a`,
       change: { rules: { mayAccept: (ballot, _, accepted) => ballot >= accepted } },
     },
     'm6-wiped-member-accepts': {
@@ -98,7 +98,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'm7-duel': {
       breaks: 'a pre-empted candidate retries within a millisecond, without backoff',
-      source: `${MADE_SIMPLE}, §2.4; van Renesse and Altinbuken, "Paxos Made Moderately Complex", §3`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.4; van Renesse and Altinbuken, "Paxos Made Moderately Complex", §3`,
       change: {
         rules: { backOffUs: () => 1_000 },
       },
@@ -117,7 +117,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'm8-reads-before-the-opening': {
       breaks: 'a new leader answers reads before it knows every chosen entry',
-      source: `${MADE_SIMPLE}, §3: a new leader first learns what was chosen`,
+      source: `${PAXOS_MADE_SIMPLE}, §3: a new leader first learns what was chosen`,
       change: {
         rules: { mayServeReads: () => true },
       },
@@ -125,10 +125,10 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'm9-chosen-is-overwritten': {
       breaks: 'a member forgets its promises for chosen entries, and overwrites them',
-      source: `${MADE_SIMPLE}, §2.2, P2`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2, P2`,
       change: {
         rules: { mayReplace: () => true },
-        replica: received('accept', (message, { term, commitIndex }) => {
+        replica: mapIncoming('accept', (message, { term, commitIndex }) => {
           const isChosen = message.entries.some(({ index }) => index <= commitIndex);
           return isChosen && message.ballot < term ? { ...message, ballot: term } : message;
         }),
@@ -141,11 +141,14 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
       },
-      needs: { why: 'the last response must be delayed by about one lease duration', schedule: leases.lateAnswer },
+      needs: {
+        why: 'the last response must be delayed by about one lease duration',
+        schedule: paxosLeaseSchedules.lateResponse,
+      },
     },
     'r13-paxos-changes-on-a-guess': {
       breaks: 'a new leader changes the members before it knows whether an earlier change was chosen',
-      source: RECONFIGURING,
+      source: RECONFIGURATION_PAPER,
       change: { rules: { mayChangeMembership: () => true } },
       needs: {
         why: 'a leader must die in the middle of a change, and its successor begin the next one at once',
@@ -154,7 +157,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'r14-paxos-asks-only-known-voters': {
       breaks: 'a candidate does not contact voters that it learns of from promises',
-      source: RECONFIGURING,
+      source: RECONFIGURATION_PAPER,
       change: { rules: { asksToldVoters: () => false } },
       needs: {
         why: 'the candidate must have accepted the change and not know that it was chosen',
@@ -163,7 +166,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
     },
     'r16-paxos-old-voters-leave-early': {
       breaks: 'old voters leave before the new ones know that they are voters',
-      source: RECONFIGURING,
+      source: RECONFIGURATION_PAPER,
       change: {
         rules: { mayLeave: () => true },
       },
@@ -180,7 +183,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
       needs: {
         why: 'a restart and an election must both happen within the remainder of one lease',
-        schedule: leases.restart,
+        schedule: paxosLeaseSchedules.restart,
       },
     },
     'r25-paxos-lease-survives-a-hand-over': {
@@ -189,11 +192,14 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { keepsLeaseInHandover: () => true },
       },
-      needs: { why: 'the leader must be cut off before it hears of the election', schedule: leases.handOver },
+      needs: {
+        why: 'the leader must be cut off before it hears of the election',
+        schedule: paxosLeaseSchedules.handOver,
+      },
     },
     's1-half-chooses': {
       breaks: 'an entry counts as chosen when half of the members have accepted it',
-      source: `${MADE_SIMPLE}, §2.2`,
+      source: `${PAXOS_MADE_SIMPLE}, §2.2`,
       change: { rules: withHalfQuorum(PAXOS_RULES, 'choose') },
     },
     'paxos-late-entries-apply': {

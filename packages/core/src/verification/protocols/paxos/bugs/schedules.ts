@@ -28,7 +28,7 @@ export function elect(cluster: PaxosCluster, candidate: number, voters: readonly
 }
 
 /** Retries a write until it succeeds. After `withinUs`, throws a `Violation` whose message ends with `context`. */
-function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why: string): void {
+function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, context: string): void {
   let id = cluster.propose(member, put('through'));
   const succeeded = (): boolean => {
     const { type } = cluster.outcome(id);
@@ -36,7 +36,7 @@ function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why:
     return type === 'applied';
   };
   if (cluster.runUntil(succeeded, withinUs)) return;
-  throw new Violation('Liveness', `no write succeeded within ${withinUs / 1_000_000} s, ${why}`, cluster.nowUs);
+  throw new Violation('Liveness', `no write succeeded within ${withinUs / 1_000_000} s, ${context}`, cluster.nowUs);
 }
 
 /**
@@ -46,9 +46,10 @@ export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => 
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
-  const gap = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
+  const gapIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, _, message) => {
-    const carriesEntry = from === 1 && message.type === 'accept' && message.entries.some(({ index }) => index === gap);
+    const carriesEntry =
+      from === 1 && message.type === 'accept' && message.entries.some(({ index }) => index === gapIndex);
     return carriesEntry || (message.type === 'prepare' && from !== 2) ? 'drop' : 'deliver';
   };
   for (const value of ['lost', 'kept']) {
@@ -151,7 +152,7 @@ export const readFromPartitionedLeader: PaxosSchedule = (sabotage, seed, recordi
   cluster.partition([1], [2, 3]);
   cluster.runUntil(() => [2, 3].some((id) => cluster.member(id).status()?.role === 'leader'), 3_000_000);
   write(cluster, cluster.leader(), 'new');
-  mustRead(cluster, 1, 'new');
+  assertNoStaleRead(cluster, 1, 'new');
 };
 
 /**
@@ -173,7 +174,7 @@ export const readBeforeLeaderRecovery: PaxosSchedule = (sabotage, seed, recordin
     return carriesEntry(message) ? 'drop' : 'deliver';
   };
   cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 3_000_000);
-  mustRead(cluster, 2, 'new');
+  assertNoStaleRead(cluster, 2, 'new');
 };
 
 export function write(cluster: PaxosCluster, member: number, value: string): void {
@@ -183,14 +184,14 @@ export function write(cluster: PaxosCluster, member: number, value: string): voi
 }
 
 /** Reads from the member. The member need not respond, but must not return a value older than `latestValue`. */
-export function mustRead(cluster: PaxosCluster, member: number, newest: string): void {
+export function assertNoStaleRead(cluster: PaxosCluster, member: number, latestValue: string): void {
   const id = cluster.read(member, { type: 'range', key: utf8('k') });
   cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 1_000_000);
   const outcome = cluster.outcome(id);
   if (outcome.type !== 'answer' || outcome.answer.type !== 'ok' || outcome.answer.response.type !== 'range') return;
   const value = text(outcome.answer.response.kvs[0]?.value ?? utf8(''));
-  if (value === newest) return;
-  const sentence = `member ${member} answers a read with "${value}" after "${newest}" was acknowledged`;
+  if (value === latestValue) return;
+  const sentence = `member ${member} answers a read with "${value}" after "${latestValue}" was acknowledged`;
   throw new Violation('Linearizability', sentence, cluster.nowUs);
 }
 
@@ -198,7 +199,7 @@ export function mustRead(cluster: PaxosCluster, member: number, newest: string):
  * Returns a cluster of size `members`, led by member 1. The first `initial` members are voters and the rest are
  * learners.
  */
-function withLearners(
+function newClusterWithLearners(
   sabotage: PaxosSabotage,
   seed: number,
   initial: number,
@@ -230,7 +231,7 @@ const carriesEntry = (message: PaxosMessage, index: number): boolean =>
  * writes once more with member 5, and dies. Then member 2 campaigns.
  */
 export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = withLearners(sabotage, seed, 3, 5, recording);
+  const cluster = newClusterWithLearners(sabotage, seed, 3, 5, recording);
   const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, to, message) => {
     if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
@@ -251,7 +252,7 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) 
  * leaves permanently.
  */
 export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
-  const cluster = withLearners(sabotage, seed, 1, 2, recording);
+  const cluster = newClusterWithLearners(sabotage, seed, 1, 2, recording);
   const changeIndex = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (_, to, message) => (to === 2 && carriesEntry(message, changeIndex) ? 'drop' : 'deliver');
   cluster.changeMembership(1, 'promote 2', 'remove 1');
@@ -273,7 +274,7 @@ export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
 };
 
 /** Schedules that expose bugs in read leases. */
-export const leases = leaseSchedules<PaxosMessage, PaxosSabotage>({
+export const paxosLeaseSchedules = leaseSchedules<PaxosMessage, PaxosSabotage>({
   newCluster: (sabotage, seed) => new PaxosCluster({ seed, members: 3, leaseReads: true, sabotage }),
   voteRequestType: 'prepare',
   responseType: 'accepted',

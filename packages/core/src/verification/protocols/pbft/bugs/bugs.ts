@@ -6,77 +6,77 @@
 
 import { skipDiskOperations } from '../../zoo/broken-parts.ts';
 import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
-import { generalPbft, pbftFarApart } from '../searches.ts';
+import { generalPbft, pbftHighLatency } from '../searches.ts';
 import type { PbftSimulationOptions, PbftTypes } from '../types.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
-const PBFT = 'Castro and Liskov, "Practical Byzantine fault tolerance" (OSDI 1999)';
+const PBFT_PAPER = 'Castro and Liskov, "Practical Byzantine fault tolerance" (OSDI 1999)';
 export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions, PbftTypes>(
   { breakWith: (change) => change, search: generalPbft },
   {
     'b1-accepts-a-second-proposal': {
       breaks: 'a member accepts several batches for one sequence number',
-      source: `${PBFT}, §4.2`,
+      source: `${PBFT_PAPER}, §4.2`,
       change: { rules: { mayAccept: () => true } },
     },
     'b1-two-thirds-are-a-quorum': {
       also: ['B4'],
       breaks: '2f of 3f + 1 members are a quorum, so two quorums may share only faulty members',
-      source: `${PBFT}, §3`,
+      source: `${PBFT_PAPER}, §3`,
       change: { rules: { quorum: (_, faults) => 2 * faults } },
     },
     'b2-believes-the-new-view': {
       breaks: "a member trusts the primary's summary of a new view instead of computing it",
-      source: `${PBFT}, §4.4`,
+      source: `${PBFT_PAPER}, §4.4`,
       change: { rules: { checksNewView: () => false } },
     },
     'b3-believes-view-changes': {
       breaks: 'signed view changes are accepted without checking their proofs',
-      source: `${PBFT}, §4.4`,
+      source: `${PBFT_PAPER}, §4.4`,
       change: { rules: { checksProofs: () => false } },
     },
     'b4-counts-messages': {
       breaks: 'a quorum counts votes, even if one member sent them all',
-      source: `${PBFT}, §4.2`,
+      source: `${PBFT_PAPER}, §4.2`,
       change: { rules: { voters: (members) => members.length } },
     },
     'b5-numbers-without-end': {
       breaks: 'a primary may use any sequence number: there is no high watermark',
-      source: `${PBFT}, §4.2`,
+      source: `${PBFT_PAPER}, §4.2`,
       change: { rules: { isWithin: (sequence, stable) => sequence > stable } },
     },
     'b6-one-makes-it-stable': {
       breaks: 'a checkpoint is stable as soon as one member says so',
-      source: `${PBFT}, §4.3`,
+      source: `${PBFT_PAPER}, §4.3`,
       change: { rules: { stableQuorum: () => 1 } },
     },
     'b6-no-state-transfer': {
       breaks: 'a member that missed a stable checkpoint waits for batches that are gone',
-      source: `${PBFT}, §4.6`,
+      source: `${PBFT_PAPER}, §4.6`,
       change: { rules: { transfersState: () => false } },
     },
     'b7-executes-repeats': {
       breaks: 'a duplicate request is executed again',
-      source: `${PBFT}, §4.1`,
+      source: `${PBFT_PAPER}, §4.1`,
       change: { rules: { isNew: () => true } },
     },
     'b7-replies-outside-the-checkpoint': {
       breaks: 'the last replies are not part of the checkpoint, so a member that fetched its state executes duplicates',
-      source: `${PBFT}, §4.3`,
+      source: `${PBFT_PAPER}, §4.3`,
       change: { rules: { keepsReplies: () => false } },
     },
     'b8-time-out-stays': {
       breaks: 'the timeout does not grow from view to view',
-      source: `${PBFT}, §4.4: liveness`,
+      source: `${PBFT_PAPER}, §4.4: liveness`,
       change: { rules: { timeoutUs: (viewTimeoutUs) => viewTimeoutUs } },
       needs: {
         why: 'in the general campaign the first timeout is enough once the faults have ended',
-        search: pbftFarApart,
+        search: pbftHighLatency,
       },
     },
     'b8-joins-nobody': {
       breaks: 'a member leaves a view only on its own timeout, however many others have left',
-      source: `${PBFT}, §4.4: liveness`,
+      source: `${PBFT_PAPER}, §4.4: liveness`,
       change: { rules: { joins: () => false } },
       needs: {
         why: 'every member eventually hears of a request, so leaving late only costs time',
@@ -85,7 +85,7 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
     },
     'b9-believes-the-first-reply': {
       breaks: 'a client trusts the first reply',
-      source: `${PBFT}, §4.1`,
+      source: `${PBFT_PAPER}, §4.1`,
       change: { rules: { replies: () => 1 } },
     },
     'b10-any-progress-will-do': {

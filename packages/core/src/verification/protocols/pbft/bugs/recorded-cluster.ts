@@ -5,7 +5,7 @@ import { describeMessage } from '../protocol.ts';
 import { decodeOperation } from '../register-store.ts';
 
 /** Returns a cluster of four with a Byzantine primary. The steps of the correct members are added to `recording`. */
-export function withByzantinePrimary(rules: Partial<PbftRules>, recording: Recording | undefined): PbftCluster {
+export function clusterWithByzantinePrimary(rules: Partial<PbftRules>, recording: Recording | undefined): PbftCluster {
   const cluster = new PbftCluster(4, { rules, byzantine: [1] });
   if (recording === undefined) return cluster;
   const recordState = (member: number, cause: number): void => {

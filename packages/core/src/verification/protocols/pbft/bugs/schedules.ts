@@ -7,11 +7,11 @@ import type { Vote } from '../../../../consensus/pbft/index.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { CLIENT, MS } from '../manual-cluster.ts';
 import type { PbftSimulationOptions } from '../types.ts';
-import { withByzantinePrimary } from './recorded-cluster.ts';
+import { clusterWithByzantinePrimary } from './recorded-cluster.ts';
 
 /** A faulty primary serves one client and ignores another. */
 export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
-  const cluster = withByzantinePrimary(rules, recording);
+  const cluster = clusterWithByzantinePrimary(rules, recording);
   const proofs = cluster.proofs(1);
   cluster.broadcast(cluster.request(CLIENT, 1, 'starved', 1));
   for (let sequence = 1; cluster.status(2).view === 0 && sequence <= 60; sequence++) {
@@ -31,7 +31,7 @@ export function starvedClient({ rules = {} }: PbftSimulationOptions, recording?:
  * correct member, which never saw the request, for a quorum.
  */
 export function unawareMember({ rules = {} }: PbftSimulationOptions, recording?: Recording): string | null {
-  const cluster = withByzantinePrimary(rules, recording);
+  const cluster = clusterWithByzantinePrimary(rules, recording);
   cluster.broadcast(cluster.request(CLIENT, 1, 'x', 1), [2, 3]);
   cluster.run(600 * MS);
   if (cluster.countRepliesByResult(CLIENT, 1).size > 0) return null;

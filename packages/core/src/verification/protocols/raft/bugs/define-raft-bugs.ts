@@ -1,5 +1,5 @@
 import { noSabotage } from '../../store/sabotage.ts';
-import { ZOO_SEARCH } from '../../store/searches.ts';
+import { ZOO_SEARCH_SETTINGS } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
 import { type Bug, type BugDefinition, defineBugs } from '../../zoo/bug.ts';
 import type { RaftSabotage } from '../protocol.ts';
@@ -12,7 +12,7 @@ export function defineRaftBugs(
   table: Readonly<Record<string, BugDefinition<Change, RaftSabotage, StoreTypes>>>,
 ): readonly Bug[] {
   const breakWith = (change: Change): RaftSabotage => ({ ...noSabotage(), ...change });
-  const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH);
+  const search = (sabotage: RaftSabotage) => generalRaft({ sabotage }, ZOO_SEARCH_SETTINGS);
   return defineBugs({ breakWith, search }, table).map(({ change, caughtBy, ...otherFields }) => ({
     ...otherFields,
     change,

@@ -3,9 +3,15 @@
  * `breaks` describes the bug, `change` injects it, and `needs` names the special scenario required to expose it.
  */
 import { RAFT_RULES } from '../../../../consensus/raft/index.ts';
-import { mapIncoming, type Rewrite, rewriteEvents, sendBeforeDurable, withHalfQuorum } from '../../zoo/broken-parts.ts';
+import {
+  mapIncoming,
+  type RaftEventRewriter,
+  rewriteEvents,
+  sendBeforeDurable,
+  withHalfQuorum,
+} from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
-import { lateVotes, leases, oldLeaderReturns } from './schedules.ts';
+import { lateVotes, oldLeaderReturns, raftLeaseSchedules } from './schedules.ts';
 
 export const ELECTION_BUGS = defineRaftBugs({
   's1-half-elects': {
@@ -127,7 +133,10 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { leaseFromUs: (_, confirmedUs) => confirmedUs },
     },
-    needs: { why: 'the last response must be delayed by about one lease duration', schedule: leases.lateAnswer },
+    needs: {
+      why: 'the last response must be delayed by about one lease duration',
+      schedule: raftLeaseSchedules.lateResponse,
+    },
   },
   'r25-votes-inside-a-lease': {
     breaks: 'a restarted member votes at once, although its leader may hold a read lease',
@@ -135,7 +144,10 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: {
       rules: { waitsOutLeases: () => false },
     },
-    needs: { why: 'a restart and an election must happen in the remainder of one lease', schedule: leases.restart },
+    needs: {
+      why: 'a restart and an election must happen in the remainder of one lease',
+      schedule: raftLeaseSchedules.restart,
+    },
   },
   'r25-lease-survives-a-transfer': {
     breaks: 'a leader keeps its read lease after it asked another member to take over',
@@ -143,13 +155,13 @@ export const ELECTION_BUGS = defineRaftBugs({
     change: { rules: { keepsLeaseInTransfer: () => true } },
     needs: {
       why: 'the leader must be cut off between its request and the election, and immediately serve a read',
-      schedule: leases.handOver,
+      schedule: raftLeaseSchedules.handOver,
     },
   },
 });
 
 /** Counts a duplicated vote as the vote of another member. */
-export function countDuplicateVotes(): Rewrite {
+export function countDuplicateVotes(): RaftEventRewriter {
   const seenVotes = new Set<string>();
   const directories = new Map<number, number>();
   return (event, _, self) => {

@@ -71,7 +71,7 @@ class NeverResettingLessor extends Lessor {
   }
 }
 
-function unconfirmedReads(members: number, purpose: QuorumPurpose): number {
+function quorumWithUnconfirmedReads(members: number, purpose: QuorumPurpose): number {
   return purpose === 'read' ? 1 : RAFT_RULES.majority(members, purpose);
 }
 
@@ -120,12 +120,12 @@ export const lateRevocation: Schedule = (sabotage, seed, recording) => {
  */
 export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
   const { cluster, oldLeader, others } = createLeasedCluster(sabotage, seed, recording);
-  const [next = 0] = others;
+  const [successor = 0] = others;
   cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === oldLeader ? 'drop' : 'deliver');
-  cluster.transferLeadership(oldLeader, next);
-  cluster.runUntil(() => cluster.member(next).status()?.role === 'candidate', ELECTION_TIMEOUT_US);
+  cluster.transferLeadership(oldLeader, successor);
+  cluster.runUntil(() => cluster.member(successor).status()?.role === 'candidate', ELECTION_TIMEOUT_US);
   cluster.partition([oldLeader], others);
-  cluster.runUntil(() => cluster.member(next).status()?.role === 'leader', ELECTION_TIMEOUT_US);
+  cluster.runUntil(() => cluster.member(successor).status()?.role === 'leader', ELECTION_TIMEOUT_US);
   cluster.run(ELECTION_TIMEOUT_US / 4);
   cluster.read(oldLeader, { type: 'leaseGet', id: LEASE_ID });
   cluster.run(2 * TTL_US);
@@ -154,7 +154,7 @@ export const LEASE_BUGS = defineRaftBugs({
     breaks: 'a leader answers a keep-alive without confirming that it still leads',
     source: 'etcd issue 15247',
     change: {
-      rules: { majority: unconfirmedReads },
+      rules: { majority: quorumWithUnconfirmedReads },
     },
     needs: {
       why: 'the keep-alive must reach the old leader just after its successor is elected',

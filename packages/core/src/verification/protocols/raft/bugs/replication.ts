@@ -187,25 +187,25 @@ export const REPLICATION_BUGS = defineRaftBugs({
  */
 function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
   const codec = map(varint, raftCodec);
-  let held = new Map<number, RaftMessage>();
+  let delayedAppends = new Map<number, RaftMessage>();
   let isHeartbeat = false;
   const put = outbox.put.bind(outbox);
   outbox.put = (effect) => {
     if (effect.type !== 'send' || effect.message.type !== 'append') return put(effect);
-    const message = mergeAppends(held.get(effect.to), effect.message);
-    held.delete(effect.to);
+    const message = mergeAppends(delayedAppends.get(effect.to), effect.message);
+    delayedAppends.delete(effect.to);
     if (isHeartbeat || message.entries.every(({ origin }) => origin === null)) put({ ...effect, message });
-    else held.set(effect.to, message);
+    else delayedAppends.set(effect.to, message);
   };
   // The browser lab can rewind a run, so the delayed messages must be part of the saved state.
   const [save, load] = [replica.save.bind(replica), replica.load.bind(replica)];
   replica.save = (writer) => {
     save(writer);
-    codec.encode(writer, held);
+    codec.encode(writer, delayedAppends);
   };
   replica.load = (reader) => {
     load(reader);
-    held = codec.decode(reader);
+    delayedAppends = codec.decode(reader);
   };
   return intercept(replica, (event, pass) => {
     isHeartbeat = event.type === 'tick';
@@ -231,9 +231,9 @@ function sendOnce(outbox: Parameters<ReturnType<typeof mapEffects>>[0]): ReturnT
       if (effect.type !== 'send' || effect.message.type !== 'append') return outbox.put(effect);
       const lastSentIndex = sentThrough.get(effect.to) ?? 0;
       const entries = effect.message.entries.filter((entry) => entry.index > lastSentIndex);
-      const last = entries.at(-1)?.index;
-      if (effect.message.entries.length > 0 && last === undefined) return;
-      if (last !== undefined) sentThrough.set(effect.to, last);
+      const lastNewIndex = entries.at(-1)?.index;
+      if (effect.message.entries.length > 0 && lastNewIndex === undefined) return;
+      if (lastNewIndex !== undefined) sentThrough.set(effect.to, lastNewIndex);
       outbox.put(effect);
     },
   };

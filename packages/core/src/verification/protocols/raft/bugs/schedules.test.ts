@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { noSabotage } from '../../store/sabotage.ts';
 import { keepAliveAtDeposedLeader, lateRevocation } from './leases.ts';
-import { leases } from './schedules.ts';
+import { raftLeaseSchedules } from './schedules.ts';
 
 it.each([
-  ['an old leader serves no stale read after a late response', leases.lateAnswer],
-  ['an old leader serves no stale read after a follower restarts', leases.restart],
-  ['an old leader serves no stale read after a leadership transfer', leases.handOver],
+  ['an old leader serves no stale read after a late response', raftLeaseSchedules.lateResponse],
+  ['an old leader serves no stale read after a follower restarts', raftLeaseSchedules.restart],
+  ['an old leader serves no stale read after a leadership transfer', raftLeaseSchedules.handOver],
   ['a late revocation does not shorten a lease', lateRevocation],
   ['a keep-alive sent to a deposed leader does not cause an early expiry', keepAliveAtDeposedLeader],
 ])('%s (R10, R25, LE9)', (_, schedule) => {

@@ -165,17 +165,17 @@ export const longAbsence: Schedule = (sabotage, seed, recording) => {
   cluster.run(500_000);
   const leader = cluster.leader();
   const term = cluster.member(leader).status()?.term ?? 0;
-  const absent = cluster.ids.find((id) => id !== leader) ?? 0;
+  const absentMember = cluster.ids.find((id) => id !== leader) ?? 0;
   cluster.partition(
-    [absent],
-    cluster.ids.filter((id) => id !== absent),
+    [absentMember],
+    cluster.ids.filter((id) => id !== absentMember),
   );
   cluster.run(3_000_000);
   cluster.heal();
   cluster.run(1_000_000);
   const currentTerm = cluster.member(cluster.leader()).status()?.term ?? 0;
   if (cluster.leader() === leader && currentTerm === term) return;
-  const sentence = `member ${absent} came back after 3 s, and the term rose from ${term} to ${currentTerm} though the leader was healthy`;
+  const sentence = `member ${absentMember} came back after 3 s, and the term rose from ${term} to ${currentTerm} though the leader was healthy`;
   throw new Violation('Stability', sentence, cluster.nowUs);
 };
 
@@ -206,8 +206,8 @@ export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording
   const cluster = newCluster(5, sabotage, seed, recording, 3);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
-  for (const learner of ['add 4', 'add 5']) {
-    cluster.changeMembership(1, learner);
+  for (const change of ['add 4', 'add 5']) {
+    cluster.changeMembership(1, change);
     cluster.run(100_000);
   }
   cluster.partition([1, 4, 5], [2, 3]);
@@ -226,8 +226,8 @@ export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
   elect(cluster, 1, [2]);
   cluster.run(100_000);
   cluster.filter = (_, to, message) => {
-    const joint = cluster.member(1).status()?.configuration.joint === true;
-    return to === 2 && message.type === 'append' && message.entries.length > 0 && !joint ? 'drop' : 'deliver';
+    const isJoint = cluster.member(1).status()?.configuration.joint === true;
+    return to === 2 && message.type === 'append' && message.entries.length > 0 && !isJoint ? 'drop' : 'deliver';
   };
   cluster.changeMembership(1, 'remove 1');
   cluster.runUntil(() => cluster.member(1).status()?.configuration.members.length === 1, 1_000_000);
@@ -261,7 +261,7 @@ export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) =>
 };
 
 /** Schedules that expose bugs in read leases. */
-export const leases = leaseSchedules<RaftMessage, RaftSabotage>({
+export const raftLeaseSchedules = leaseSchedules<RaftMessage, RaftSabotage>({
   newCluster: (sabotage, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, sabotage }),
   voteRequestType: 'requestVote',
   startsCampaign: (message) => message.type === 'requestVote' && message.preVote,

@@ -24,7 +24,7 @@ const put = (key: number, bytes: number) =>
  */
 function createLaggingCluster(
   options: Omit<ClusterOptions, 'members'>,
-  keys: number,
+  keyCount: number,
   valueBytes: number,
   recording?: Recording,
 ): SimulatedCluster {
@@ -41,14 +41,14 @@ function createLaggingCluster(
   cluster.crash(3);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   for (let i = 0; i < 50; i++) {
-    cluster.propose(cluster.leader(), put(i % keys, valueBytes));
+    cluster.propose(cluster.leader(), put(i % keyCount, valueBytes));
     cluster.run(3_000);
   }
   cluster.restart(3);
   return cluster;
 }
 
-function isBehind(cluster: SimulatedCluster): boolean {
+function hasLaggingMember(cluster: SimulatedCluster): boolean {
   const applied = cluster.invariants.appliedIndex;
   return cluster.status().some((status) => status === null || status.appliedIndex !== applied);
 }
@@ -98,7 +98,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
     cluster.restart(leader);
   }
   maxChunks = Number.POSITIVE_INFINITY;
-  cluster.runUntil(() => rejectedIndex > 0 || !isBehind(cluster), 10_000_000);
+  cluster.runUntil(() => rejectedIndex > 0 || !hasLaggingMember(cluster), 10_000_000);
   if (rejectedIndex === 0) return;
   const sentence = `member 3 received the snapshot at index ${rejectedIndex} completely, on a healthy disk, but it failed verification`;
   throw new Violation('Snapshot transfer', sentence, cluster.nowUs);

@@ -17,16 +17,17 @@ import {
   effectBeforeCause,
   lateAckFromLostDisk,
   lateCopyOfADeletedValue,
-  lostDiskThenMajority,
   oldContextAfterCollection,
+  readAfterLostDisk,
   readWithOldMembership,
   retryAfterOverwrite,
   tagFromTheFuture,
   weakerWriteDuringRead,
 } from './schedules.ts';
 
-const DVVS = 'Almeida and others, "Scalable and accurate causality tracking for eventually consistent stores" (2014)';
-const ABD = 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)';
+const DVV_PAPER =
+  'Almeida and others, "Scalable and accurate causality tracking for eventually consistent stores" (2014)';
+const ABD_PAPER = 'Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems" (1995)';
 
 export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<RegisterRules>, RegistersTypes>(
   { breakWith: (change) => change, search: (rules) => generalRegisters({ rules }) },
@@ -34,12 +35,12 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     'g1-counts-only-the-reached': {
       also: ['S1'],
       breaks: 'the majority is computed over the members that responded, so a single member is a majority',
-      source: ABD,
+      source: ABD_PAPER,
       change: { majority: (_configured, reached) => Math.floor(reached / 2) + 1 },
     },
     'g1-half-is-a-majority': {
       breaks: 'half of the members is a quorum, so two quorums need not overlap',
-      source: ABD,
+      source: ABD_PAPER,
       change: { majority: (configured) => Math.floor(configured / 2) },
     },
     'g1-counts-hints': {
@@ -50,7 +51,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     'g2-reads-without-write-back': {
       also: ['S5'],
       breaks: 'a strong read does not write the newest version back',
-      source: ABD,
+      source: ABD_PAPER,
       change: { writesBack: false },
     },
     'g3-writes-without-asking': {
@@ -65,7 +66,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     },
     'g4-writes-back-once': {
       breaks: 'a strong read returns although its write-back found a newer version',
-      source: `${ABD}, with weaker writes on the same keys`,
+      source: `${ABD_PAPER}, with weaker writes on the same keys`,
       change: {
         confirms: false,
       },
@@ -99,7 +100,7 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       },
       needs: {
         why: 'the only other copy must be out of reach right after a disk is lost',
-        schedule: throwingSchedule('Registers', lostDiskThenMajority),
+        schedule: throwingSchedule('Registers', readAfterLostDisk),
       },
     },
     'g6-believes-gone-directories': {
@@ -125,12 +126,12 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     },
     'g9-replaces-the-unseen': {
       breaks: 'a write also replaces siblings that its client has not seen',
-      source: DVVS,
+      source: DVV_PAPER,
       change: { replacesOnlySeen: false },
     },
     'g9-one-dot-for-two-values': {
       breaks: 'two writes in one sync get the same dot, and one value disappears',
-      source: DVVS,
+      source: DVV_PAPER,
       change: { givesDotsOnce: false },
     },
     'g6-dots-of-a-lost-disk': {
@@ -165,12 +166,12 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
     'g2-ranges-without-write-back': {
       also: ['S5'],
       breaks: 'a strong range does not write the newest versions back',
-      source: ABD,
+      source: ABD_PAPER,
       change: { confirmsRanges: false },
     },
     'g1-pages-without-end': {
       breaks: "a strong range mistakes the end of one member's page for the end of all keys",
-      source: `${ABD}, for every key of a range`,
+      source: `${ABD_PAPER}, for every key of a range`,
       change: { pagesEnd: false },
     },
     'g8-collects-initial-tombstones': {

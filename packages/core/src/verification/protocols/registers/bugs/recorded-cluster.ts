@@ -22,14 +22,14 @@ class RecordingTracer implements RegistersTracer {
   readonly #cluster: RegistersCluster;
   readonly #recording: Recording;
   /** Pending requests by ID, which also serves as the client number. */
-  readonly #pending = new Map<number, Intent>();
+  readonly #pendingRequests = new Map<number, Intent>();
   /**
    * For each member, the recorded step in which it last received a version. The member's state changes only once that
    * version is durable.
    */
   readonly #lastVersionSteps = new Map<number, number>();
   /** Each member's wall clock minus the virtual time. */
-  readonly #offsetsMs = new Map<number, number>();
+  readonly #clockOffsetsMs = new Map<number, number>();
 
   constructor(cluster: RegistersCluster, recording: Recording) {
     this.#cluster = cluster;
@@ -56,10 +56,10 @@ class RecordingTracer implements RegistersTracer {
     const cause = this.#noteEvent(member, event, sentUs);
     step();
     this.#noteState(member, cause);
-    for (const [client, operation] of this.#pending) {
+    for (const [client, operation] of this.#pendingRequests) {
       const outcome = this.#cluster.outcomes.get(client);
       if (outcome === undefined) continue;
-      this.#pending.delete(client);
+      this.#pendingRequests.delete(client);
       const completion = outcome.type === 'NotApplied' ? 'fail' : outcome.type === 'Unknown' ? 'info' : 'ok';
       const answered = {
         type: 'answered',
@@ -82,7 +82,7 @@ class RecordingTracer implements RegistersTracer {
     }
     if (event.type === 'request') {
       const operation = toIntent(event.request);
-      this.#pending.set(event.id, operation);
+      this.#pendingRequests.set(event.id, operation);
       this.#lastVersionSteps.delete(member);
       return this.#recording.add(nowUs, member, { type: 'asked', client: event.id, operation });
     }
@@ -105,8 +105,8 @@ class RecordingTracer implements RegistersTracer {
 
   #noteClock(member: number): void {
     const offsetMs = this.#cluster.member(member).wallMs - this.#cluster.nowUs / MS;
-    const stepMs = Math.round(offsetMs - (this.#offsetsMs.get(member) ?? offsetMs));
-    this.#offsetsMs.set(member, offsetMs);
+    const stepMs = Math.round(offsetMs - (this.#clockOffsetsMs.get(member) ?? offsetMs));
+    this.#clockOffsetsMs.set(member, offsetMs);
     if (stepMs !== 0) this.onFault(member, { type: 'clock', member, driftPpm: 0, stepMs });
   }
 }

@@ -36,12 +36,12 @@ export function weakerWriteDuringRead(rules: Partial<RegisterRules>, recording?:
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'weaker', 'eventual'), MS);
   cluster.shouldHold = () => false;
   cluster.heldMessages = heldResponses;
-  cluster.release();
+  cluster.releaseHeld();
   cluster.run(100 * MS);
-  const next =
+  const nextRead =
     cluster.describeOutcome(read) === 'strong' ? null : cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'), MS);
-  return next === 'strong'
-    ? `a strong read returned ${cluster.describeOutcome(read)}, and the next one ${next} again`
+  return nextRead === 'strong'
+    ? `a strong read returned ${cluster.describeOutcome(read)}, and the next one ${nextRead} again`
     : null;
 }
 
@@ -72,7 +72,7 @@ export function retryAfterOverwrite(rules: Partial<RegisterRules>, recording?: R
 }
 
 /** Two members hold a strong write. One of them loses its disk, and the other is partitioned away. */
-export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+export function readAfterLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
   cluster.shouldDrop = (from, to) => from === 3 || to === 3;
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'));
@@ -80,8 +80,8 @@ export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: 
   cluster.shouldDrop = (from, to) => from === 1 || to === 1;
   cluster.start(2);
   cluster.run(5 * SECOND);
-  const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
-  return found === 'absent' ? 'a strong write that a majority acknowledged was lost with a single disk' : null;
+  const readResult = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
+  return readResult === 'absent' ? 'a strong write that a majority acknowledged was lost with a single disk' : null;
 }
 
 /** A member responds and then loses its disk. The late response completes a quorum. */
@@ -98,7 +98,7 @@ export function lateAckFromLostDisk(rules: Partial<RegisterRules>, recording?: R
   cluster.start(2);
   cluster.run(10 * SECOND);
   cluster.heldMessages = heldAcks;
-  cluster.release();
+  cluster.releaseHeld();
   if (cluster.describeOutcome(write) !== 'written at strong') return null;
   return 'only one member holds an acknowledged strong write: its other copy was on the lost disk';
 }
@@ -117,8 +117,8 @@ export function readWithOldMembership(rules: Partial<RegisterRules>, recording?:
   cluster.shouldDrop = (from, to, message) =>
     ((to === 2 || to === 3) && carriesVersions(message)) || (from === 3 && to === 1);
   if (cluster.runAndGetOutcome(cluster.write(4, 'x', 'new', 'strong'), 100 * MS) !== 'written at strong') return null;
-  const found = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
-  return found === 'old' ? 'a strong read returned a value that a strong write had already overwritten' : null;
+  const readResult = cluster.runAndGetOutcome(cluster.read(3, 'x', 'strong'));
+  return readResult === 'old' ? 'a strong read returned a value that a strong write had already overwritten' : null;
 }
 
 /** The wall clock of one member is a minute ahead of all others while the member writes. */
@@ -179,7 +179,7 @@ const SIBLING_BUCKETS = [{ prefix: 's/', admits: 'siblings' }] as const;
 export function oldContextAfterCollection(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
   cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'a'));
-  const { context } = cluster.siblings(1, 's/x');
+  const { context } = cluster.readSiblings(1, 's/x');
   cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', null, { context }));
   cluster.run(30 * SECOND);
   if (cluster.replica(1).status().records > 0) return null;
@@ -188,7 +188,7 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>, recordi
   cluster.run(SECOND);
   return describeMismatch(
     'the siblings after a write with a stale context',
-    cluster.siblings(3, 's/x').values.join(),
+    cluster.readSiblings(3, 's/x').values.join(),
     'c,b',
   );
 }
@@ -197,7 +197,7 @@ export function oldContextAfterCollection(rules: Partial<RegisterRules>, recordi
 export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS, limits: { siblings: 8 } }, recording);
   for (let i = 0; i < 20; i++) cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', `${i}`), MS);
-  const { length } = cluster.siblings(1, 's/x').values;
+  const { length } = cluster.readSiblings(1, 's/x').values;
   return length > 8 ? `a key has ${length} siblings, because its writer never reads` : null;
 }
 
@@ -212,7 +212,7 @@ export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Re
   cluster.run(MS);
   cluster.writeSibling(2, 's/x', 'other');
   cluster.run(MS);
-  const seen = cluster.siblings(3, 's/x', 'causal').values;
+  const seen = cluster.readSiblings(3, 's/x', 'causal').values;
   if (!seen.includes('effect') || cluster.describeOutcome(cluster.read(3, 'cause', 'causal')) === 'a') return null;
   return 'a causal read showed a sibling at a member that does not have its cause';
 }
@@ -227,7 +227,7 @@ export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording
   cluster.runAndGetOutcome(cluster.write(2, 'x', null, 'eventual'));
   cluster.run(30 * SECOND);
   cluster.heldMessages = delayedMessages;
-  cluster.release();
+  cluster.releaseHeld();
   cluster.run(30 * SECOND);
   return describeMismatch(
     'a deleted key, after a late copy has arrived',

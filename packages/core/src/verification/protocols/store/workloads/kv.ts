@@ -19,8 +19,8 @@ import {
   succeeded,
 } from './kv-requests.ts';
 
-const KEYS = { keys: POSITIVE, hot: FLAG };
-const KEY_OPTIONS = fields<KeyOptions>(KEYS);
+const KEY_FIELDS = { keys: POSITIVE, hot: FLAG };
+const KEY_OPTIONS = fields<KeyOptions>(KEY_FIELDS);
 const MIX = fields<Mix>({ reads: NON_NEGATIVE, writes: NON_NEGATIVE }, 'reads', 'writes');
 
 type KvWorkload = Workload<StoreRequest>;
@@ -55,7 +55,12 @@ function chooseKey(options: KeyOptions, { draw }: Choice): string {
 export const kv = {
   /** Reads, writes of unique values, and compare-and-sets: `read`, `write v`, `cas [old, new]`. */
   registers(options: KeyOptions & { readonly mix?: Mix } = {}): KvWorkload {
-    checkArgument(fields({ ...KEYS, mix: MIX }), options, 'options', 'kv.registers({ keys: 3, mix: READ_HEAVY })');
+    checkArgument(
+      fields({ ...KEY_FIELDS, mix: MIX }),
+      options,
+      'options',
+      'kv.registers({ keys: 3, mix: READ_HEAVY })',
+    );
     const { reads, writes } = options.mix ?? BALANCED;
     return {
       name: 'registers',

@@ -8,7 +8,7 @@ import { raft } from '../../raft/protocol.ts';
 import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
 
-const OPERATIONS = 400;
+const OPERATION_COUNT = 400;
 const { answerOf } = raft(1);
 
 class Store {
@@ -87,7 +87,7 @@ class Clients {
 
 function runSequentially(workload: Workload<StoreRequest>, seed = 1): readonly CompletedOperation[] {
   const clients = new Clients(workload, seed);
-  for (let i = 0; i < OPERATIONS; i++) clients.perform(i % 3);
+  for (let i = 0; i < OPERATION_COUNT; i++) clients.perform(i % 3);
   return clients.history;
 }
 
@@ -238,7 +238,7 @@ describe('an operation interleaved with another', () => {
   ];
 
   it.each(WORKLOADS)('either fails without effect or is atomic in the %s workload', (_, workload) => {
-    let failed = 0;
+    let failureCount = 0;
     for (let seed = 1; seed <= 60; seed++) {
       const clients = new Clients(workload, seed);
       for (let i = 0; i < 6; i++) clients.perform(i % 3);
@@ -251,14 +251,14 @@ describe('an operation interleaved with another', () => {
       clients.perform(1);
       const before = dumpState(clients.store);
       const { completion } = clients.perform(0, intent, answers);
-      const changed = dumpState(clients.store) !== before;
-      if (completion === 'fail') expect(changed, `seed ${seed}`).toBe(false);
-      if (completion === 'fail') failed++;
+      const hasChanged = dumpState(clients.store) !== before;
+      if (completion === 'fail') expect(hasChanged, `seed ${seed}`).toBe(false);
+      if (completion === 'fail') failureCount++;
       if (workload.name !== 'bank') continue;
       const { value: balances } = finish(workload, clients.store, { f: 'read', key: 'bank', value: null });
       expect((balances as number[]).reduce((sum, balance) => sum + balance, 0)).toBe(30);
     }
-    expect(failed).toBeGreaterThan(3);
+    expect(failureCount).toBeGreaterThan(3);
   });
 });
 

@@ -5,10 +5,10 @@
 import type { ParticipantTypes } from '../../../simulation/participants/index.ts';
 import type { Scenario } from '../../../simulation/search/scenario.ts';
 import { type Bug, type BugDefinition, defineBugs } from '../bug.ts';
-import { seedRaft, seedStore } from './scenarios.ts';
-import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
+import { naiveRaftScenario, naiveStoreScenario } from './scenarios.ts';
+import { type BugSwitches, NO_BUGS } from './switches.ts';
 
-type Change = Partial<SeedBugSwitches>;
+type Change = Partial<BugSwitches>;
 
 const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
@@ -26,7 +26,7 @@ function defineSeedBugs(
   }));
 }
 
-const STORE_BUGS = defineSeedBugs(seedStore, {
+const STORE_BUGS = defineSeedBugs(naiveStoreScenario, {
   's1-seed-counts-only-the-reachable': {
     breaks: 'the majority is computed over the reachable members, so an isolated node is a majority',
     source: 'Gifford, "Weighted voting for replicated data" (1979)',
@@ -71,7 +71,7 @@ const STORE_BUGS = defineSeedBugs(seedStore, {
   },
 });
 
-const RAFT_BUGS = defineSeedBugs(seedRaft, {
+const RAFT_BUGS = defineSeedBugs(naiveRaftScenario, {
   's8-seed-keeps-nothing': {
     breaks: 'term, vote and log are lost at a restart',
     source: 'Raft paper, Figure 2: currentTerm, votedFor and log[] are persistent',

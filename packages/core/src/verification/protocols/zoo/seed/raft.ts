@@ -5,7 +5,7 @@
 import type { Participant, Self, StateInvariant } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedBugSwitches } from './switches.ts';
+import type { BugSwitches } from './switches.ts';
 
 interface Entry extends Intent {
   readonly term: number;
@@ -51,17 +51,17 @@ export interface RaftState {
   outbox: { after: number; to: number; message: RaftMessage }[];
 }
 
-const LOOP_US = 10_000;
+const TICK_US = 10_000;
 const HEARTBEAT_US = 40_000;
 /** The shortest election timeout; the longest is twice as long. */
-export const ELECTION_US = 150_000;
+export const ELECTION_TIMEOUT_US = 150_000;
 
-export class SeedRaft implements Participant<RaftMessage> {
+export class NaiveRaft implements Participant<RaftMessage> {
   state: RaftState;
   readonly #self: Self<RaftMessage>;
-  readonly #bugs: SeedBugSwitches;
+  readonly #bugs: BugSwitches;
 
-  constructor(self: Self<RaftMessage>, bugs: SeedBugSwitches) {
+  constructor(self: Self<RaftMessage>, bugs: BugSwitches) {
     this.#self = self;
     this.#bugs = bugs;
     const initialIndex = bugs.skipsFirstEntry ? 1 : 0;
@@ -107,52 +107,52 @@ export class SeedRaft implements Participant<RaftMessage> {
       if (state.role === 'leader' && this.#bugs.neverStepsDown) return;
       this.#becomeFollower(message.term);
     }
-    const isCurrent = message.term === state.term;
+    const isCurrentTerm = message.term === state.term;
     switch (message.type) {
       case 'requestVote':
-        return this.#onRequestVote(from, message, isCurrent);
+        return this.#onRequestVote(from, message, isCurrentTerm);
       case 'vote':
-        if (!isCurrent || !message.granted || state.role !== 'candidate' || state.votes.includes(from)) return;
+        if (!isCurrentTerm || !message.granted || state.role !== 'candidate' || state.votes.includes(from)) return;
         state.votes.push(from);
         if (state.votes.length > this.#self.members.length / 2) this.#becomeLeader();
         return;
       case 'append':
-        return this.#onAppend(from, message, isCurrent);
+        return this.#onAppend(from, message, isCurrentTerm);
       case 'appended':
-        if (isCurrent && state.role === 'leader') this.#onAppended(from, message.success, message.matched);
+        if (isCurrentTerm && state.role === 'leader') this.#onAppended(from, message.success, message.matched);
     }
   }
 
-  #onRequestVote(from: number, message: Extract<RaftMessage, { type: 'requestVote' }>, isCurrent: boolean): void {
+  #onRequestVote(from: number, message: Extract<RaftMessage, { type: 'requestVote' }>, isCurrentTerm: boolean): void {
     const { state } = this;
     const lastTerm = state.log.at(-1)?.term ?? 0;
     const upToDate =
       message.lastTerm > lastTerm || (message.lastTerm === lastTerm && message.length >= state.log.length);
     const canVote = state.role === 'follower' && (state.votedFor === 0 || state.votedFor === from);
     const granted = this.#bugs.votesRandomly ? this.#self.draw(10) < 7 : canVote && upToDate;
-    if (isCurrent && granted) {
+    if (isCurrentTerm && granted) {
       state.votedFor = from;
       this.#persist();
       this.#resetElectionTimer();
     }
-    this.#sendAfterSync(from, { type: 'vote', term: state.term, granted: isCurrent && granted });
+    this.#sendAfterSync(from, { type: 'vote', term: state.term, granted: isCurrentTerm && granted });
   }
 
-  #onAppend(from: number, message: Extract<RaftMessage, { type: 'append' }>, isCurrent: boolean): void {
+  #onAppend(from: number, message: Extract<RaftMessage, { type: 'append' }>, isCurrentTerm: boolean): void {
     const { state } = this;
     const { after, afterTerm, entries, committed } = message;
-    if (isCurrent && state.role !== 'leader') {
+    if (isCurrentTerm && state.role !== 'leader') {
       state.role = 'follower';
       this.#resetElectionTimer();
     }
     const logMatches = after === 0 || state.log[after - 1]?.term === afterTerm;
-    if (!isCurrent || state.role === 'leader' || !logMatches) {
+    if (!isCurrentTerm || state.role === 'leader' || !logMatches) {
       const matched = Math.min(after - 1, state.log.length);
       return this.#sendAfterSync(from, { type: 'appended', term: state.term, success: false, matched });
     }
-    const conflict = entries.findIndex(({ term }, i) => state.log[after + i]?.term !== term);
-    if (conflict >= 0) {
-      state.log.splice(after + conflict, state.log.length, ...entries.slice(conflict));
+    const conflictOffset = entries.findIndex(({ term }, i) => state.log[after + i]?.term !== term);
+    if (conflictOffset >= 0) {
+      state.log.splice(after + conflictOffset, state.log.length, ...entries.slice(conflictOffset));
       this.#persist();
     }
     const matched = after + entries.length;
@@ -205,16 +205,16 @@ export class SeedRaft implements Participant<RaftMessage> {
     const { term, log } = state;
     this.#sendAfterSync(this.#self.member, { type: 'vote', term, granted: true });
     const request: RaftMessage = { type: 'requestVote', term, lastTerm: log.at(-1)?.term ?? 0, length: log.length };
-    for (const peer of this.#others()) this.#sendAfterSync(peer, request);
+    for (const peer of this.#getPeers()) this.#sendAfterSync(peer, request);
     this.#resetElectionTimer();
-    if (this.#bugs.incrementsTermEveryTick) this.#self.setTimer('election', LOOP_US);
+    if (this.#bugs.incrementsTermEveryTick) this.#self.setTimer('election', TICK_US);
   }
 
   #becomeLeader(): void {
     const { state } = this;
     state.role = 'leader';
     state.matched = {};
-    state.next = Object.fromEntries(this.#others().map((peer) => [peer, state.log.length]));
+    state.next = Object.fromEntries(this.#getPeers().map((peer) => [peer, state.log.length]));
     this.#self.cancelTimer('election');
     this.#replicate();
   }
@@ -231,7 +231,7 @@ export class SeedRaft implements Participant<RaftMessage> {
   #replicate(): void {
     const { term, log } = this.state;
     this.#self.setTimer('heartbeat', HEARTBEAT_US);
-    for (const peer of this.#others()) this.#sendEntries(peer);
+    for (const peer of this.#getPeers()) this.#sendEntries(peer);
     this.#sendAfterSync(this.#self.member, { type: 'appended', term, success: true, matched: log.length });
   }
 
@@ -245,7 +245,7 @@ export class SeedRaft implements Participant<RaftMessage> {
   }
 
   #resetElectionTimer(): void {
-    this.#self.setTimer('election', ELECTION_US + this.#self.draw(ELECTION_US));
+    this.#self.setTimer('election', ELECTION_TIMEOUT_US + this.#self.draw(ELECTION_TIMEOUT_US));
   }
 
   #persist(): void {
@@ -266,7 +266,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     else this.#self.send(to, message);
   }
 
-  #others(): number[] {
+  #getPeers(): number[] {
     return this.#self.members.filter((member) => member !== this.#self.member);
   }
 }
@@ -275,8 +275,8 @@ export class SeedRaft implements Participant<RaftMessage> {
 export const electionSafety: StateInvariant<RaftState> = {
   name: 'Election Safety',
   holds: (states) => {
-    const leaders = states.filter((state) => state?.role === 'leader').map((state) => state?.term);
-    const duplicateTerm = leaders.find((term, i) => leaders.indexOf(term) !== i);
+    const leaderTerms = states.filter((state) => state?.role === 'leader').map((state) => state?.term);
+    const duplicateTerm = leaderTerms.find((term, i) => leaderTerms.indexOf(term) !== i);
     return duplicateTerm === undefined ? true : `two members lead in term ${duplicateTerm}`;
   },
 };
@@ -304,7 +304,7 @@ export const stateMachineSafety: StateInvariant<RaftState> = {
  * not be fully committed: a new leader appends no no-op entry (section 8), so old entries wait for the next write.
  */
 export function describeLag(states: readonly RaftState[]): string | null {
-  const leaders = states.filter(({ role }) => role === 'leader').length;
-  if (leaders !== 1) return `${leaders} members lead`;
+  const leaderCount = states.filter(({ role }) => role === 'leader').length;
+  if (leaderCount !== 1) return `${leaderCount} members lead`;
   return new Set(states.map(({ log }) => JSON.stringify(log))).size === 1 ? null : 'the members have different logs';
 }

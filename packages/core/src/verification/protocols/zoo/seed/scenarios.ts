@@ -8,24 +8,24 @@ import { milliseconds, seconds } from '../../../simulation/search/spec.ts';
 import { type Choice, direct, type Intent } from '../../../simulation/workloads/index.ts';
 import {
   describeLag,
-  ELECTION_US,
+  ELECTION_TIMEOUT_US,
   electionSafety,
+  NaiveRaft,
   type RaftMessage,
   type RaftState,
-  SeedRaft,
   stateMachineSafety,
 } from './raft.ts';
-import { describeDivergence, SeedStore, type StoreMessage, type StoreState } from './store.ts';
-import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
+import { describeDivergence, NaiveStore, type StoreMessage, type StoreState } from './store.ts';
+import { type BugSwitches, NO_BUGS } from './switches.ts';
 
-const MEMBERS = 3;
+const MEMBER_COUNT = 3;
 const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
 
 /**
  * The naive store under faults. Each consistency level has different guarantees and therefore its own keys. Only
  * `strong` keys are checked for linearizability.
  */
-export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+export function naiveStoreScenario(bugs: Partial<BugSwitches> = {}): Scenario<ParticipantTypes> {
   const switches = { ...NO_BUGS, ...bugs };
   const strongKeysCheck = check('Linearizability', (history) => {
     const { result, violation, reason } = checkLinearizable(history.filter(({ key }) => key.startsWith('strong')));
@@ -34,9 +34,9 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
   return scenario({
     replicas: participants<StoreMessage, StoreState>({
       name: 'seed-store',
-      members: MEMBERS,
+      members: MEMBER_COUNT,
       messages: ['ping', 'ask', 'answer', 'write', 'written'],
-      create: (self) => new SeedStore(self, switches),
+      create: (self) => new NaiveStore(self, switches),
       settled: (states) => describeDivergence(states.filter((state) => state !== null)),
     }),
     clients: 8,
@@ -55,14 +55,14 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
 }
 
 /** The naive Raft under faults. */
-export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+export function naiveRaftScenario(bugs: Partial<BugSwitches> = {}): Scenario<ParticipantTypes> {
   const switches = { ...NO_BUGS, ...bugs };
   return scenario({
     replicas: participants<RaftMessage, RaftState>({
       name: 'seed-raft',
-      members: MEMBERS,
+      members: MEMBER_COUNT,
       messages: ['requestVote', 'vote', 'append', 'appended'],
-      create: (self) => new SeedRaft(self, switches),
+      create: (self) => new NaiveRaft(self, switches),
       always: [electionSafety, stateMachineSafety],
       settled: (states) => describeLag(states.filter((state) => state !== null)),
       leads: ({ role }) => role === 'leader',
@@ -78,7 +78,7 @@ export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<Particip
       name: 'Terms take time',
       holds: ({ simulation }) => {
         const terms = simulation.status().map((status) => (status?.state as RaftState | undefined)?.term ?? 0);
-        const maxTerm = (MEMBERS * simulation.nowUs) / ELECTION_US;
+        const maxTerm = (MEMBER_COUNT * simulation.nowUs) / ELECTION_TIMEOUT_US;
         const term = Math.max(...terms);
         return term <= maxTerm ? true : `term ${term} was reached in less than ${term} election timeouts`;
       },

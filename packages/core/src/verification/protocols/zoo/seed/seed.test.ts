@@ -3,7 +3,7 @@ import { Run, runOnce } from '../../../simulation/search/run.ts';
 import { unreachedConditions } from '../../../simulation/search/search.ts';
 import { detect } from '../bug.ts';
 import { SEED_BUGS } from './bugs.ts';
-import { seedRaft, seedStore } from './scenarios.ts';
+import { naiveRaftScenario, naiveStoreScenario } from './scenarios.ts';
 import { NO_BUGS } from './switches.ts';
 
 const SEEDS = 25;
@@ -17,12 +17,15 @@ function findViolatedRule(id: string): string {
 }
 
 describe('the naive store and the naive Raft', () => {
-  it.each([seedStore(), seedRaft()])('$name keeps its guarantees without injected bugs', (scenario) => {
-    const report = scenario.run({ seeds: SEEDS });
-    expect(report.violations).toEqual([]);
-    expect(report.undecided).toBe(0);
-    expect(unreachedConditions(report)).toEqual([]);
-  });
+  it.each([naiveStoreScenario(), naiveRaftScenario()])(
+    '$name keeps its guarantees without injected bugs',
+    (scenario) => {
+      const report = scenario.run({ seeds: SEEDS });
+      expect(report.violations).toEqual([]);
+      expect(report.undecided).toBe(0);
+      expect(unreachedConditions(report)).toEqual([]);
+    },
+  );
 
   it('a violation is found if a majority is counted over the reachable members (S1)', () => {
     expect(['Linearizability']).toContain(findViolatedRule('s1-seed-counts-only-the-reachable'));
@@ -87,7 +90,10 @@ describe('the naive store and the naive Raft', () => {
   });
 
   it('the bugs appear only under faults: the same seeds pass in fault-free runs (S14)', () => {
-    for (const buggyScenario of [seedStore({ countsOnlyReachable: true }), seedRaft({ persistsNothing: true })]) {
+    for (const buggyScenario of [
+      naiveStoreScenario({ countsOnlyReachable: true }),
+      naiveRaftScenario({ persistsNothing: true }),
+    ]) {
       expect(buggyScenario.run({ seeds: 10 }).violations).not.toEqual([]);
       expect(buggyScenario.faults().run({ seeds: 10 }).violations).toEqual([]);
     }
@@ -96,7 +102,7 @@ describe('the naive store and the naive Raft', () => {
   it('a crashed member restarts and then has the same log as the others (S14)', () => {
     let crashes = 0;
     for (let seed = 1; seed <= 10; seed++) {
-      const run = new Run(seedRaft().spec, seed);
+      const run = new Run(naiveRaftScenario().spec, seed);
       const { faults, violation } = run.play();
       expect(violation).toBeNull();
       crashes += faults.crash ?? 0;
@@ -106,7 +112,7 @@ describe('the naive store and the naive Raft', () => {
   });
 
   it('the same seed reproduces a run, event by event (S14)', () => {
-    for (const scenario of [seedStore(), seedRaft()]) {
+    for (const scenario of [naiveStoreScenario(), naiveRaftScenario()]) {
       const [firstRun, secondRun] = [runOnce(scenario.spec, 7), runOnce(scenario.spec, 7)];
       expect(secondRun.hash).toBe(firstRun.hash);
       expect(secondRun.history).toEqual(firstRun.history);

@@ -7,7 +7,7 @@
 import type { Participant, Self } from '../../../simulation/participants/index.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { Intent } from '../../../simulation/workloads/index.ts';
-import type { SeedBugSwitches } from './switches.ts';
+import type { BugSwitches } from './switches.ts';
 
 export interface DataRecord {
   readonly value: Json;
@@ -53,18 +53,18 @@ const PEER_TIMEOUT_US = 200_000;
 /** How long a strong operation waits for a majority. */
 const TIMEOUT_US = 400_000;
 
-export class SeedStore implements Participant<StoreMessage> {
+export class NaiveStore implements Participant<StoreMessage> {
   state: StoreState = { data: {}, operations: [], owed: {}, reached: [], queue: [] };
   readonly #self: Self<StoreMessage>;
-  readonly #bugs: SeedBugSwitches;
+  readonly #bugs: BugSwitches;
 
-  constructor(self: Self<StoreMessage>, bugs: SeedBugSwitches) {
+  constructor(self: Self<StoreMessage>, bugs: BugSwitches) {
     this.#self = self;
     this.#bugs = bugs;
   }
 
   onStart(): void {
-    this.state.reached = this.#others();
+    this.state.reached = this.#getPeers();
     for (const peer of this.state.reached) this.#self.setTimer(`silence ${peer}`, PEER_TIMEOUT_US);
     this.#self.setTimer('tick', TICK_US);
   }
@@ -79,14 +79,14 @@ export class SeedStore implements Participant<StoreMessage> {
 
   onOperation(id: number, intent: Intent): void {
     if (this.#isLocked()) this.state.queue.push({ id, intent });
-    else this.#begin(id, intent);
+    else this.#startOperation(id, intent);
   }
 
   onTimer(name: string): void {
     if (name === 'tick') return this.#tick();
-    const [timerKind, number] = name.split(' ');
-    if (timerKind === 'silence') return this.#markUnreachable(Number(number));
-    const operation = this.state.operations.find(({ id }) => id === Number(number));
+    const [timerKind, timerArgument] = name.split(' ');
+    if (timerKind === 'silence') return this.#markUnreachable(Number(timerArgument));
+    const operation = this.state.operations.find(({ id }) => id === Number(timerArgument));
     if (operation !== undefined) this.#onTimeout(operation);
   }
 
@@ -114,7 +114,7 @@ export class SeedStore implements Participant<StoreMessage> {
     }
   }
 
-  #begin(id: number, intent: Intent): void {
+  #startOperation(id: number, intent: Intent): void {
     const { f, key, value } = intent;
     if (!key.startsWith('strong')) {
       if (f === 'read') return this.#self.ok(id, this.#get(key)?.value ?? null);
@@ -127,7 +127,7 @@ export class SeedStore implements Participant<StoreMessage> {
     const operation: Operation = { id, intent, required, heard: [], newest: null, writes: null };
     this.state.operations.push(operation);
     if (!this.#bugs.locksWhileWaiting) this.#self.setTimer(`operation ${id}`, TIMEOUT_US);
-    if (f === 'write' && this.#bugs.ordersByWallClock) return this.#write(operation);
+    if (f === 'write' && this.#bugs.ordersByWallClock) return this.#startWritePhase(operation);
     for (const peer of this.#recipients()) this.#self.send(peer, { type: 'ask', id, key });
     this.#onResponse(operation, this.#self.member, this.#get(key));
   }
@@ -141,7 +141,7 @@ export class SeedStore implements Participant<StoreMessage> {
     if (!operation.heard.includes(from)) operation.heard.push(from);
     if (operation.heard.length < operation.required) return;
     const isDone = f === 'read' && (this.#bugs.countsOnlyMembersWithKey || operation.newest === null);
-    if (isQuerying && !isDone) return this.#write(operation);
+    if (isQuerying && !isDone) return this.#startWritePhase(operation);
     this.#self.ok(operation.id, f === 'read' ? (operation.newest?.value ?? null) : operation.intent.value);
     this.#finish(operation);
   }
@@ -150,7 +150,7 @@ export class SeedStore implements Participant<StoreMessage> {
    * Starts the write phase. A write gets a version above all reported versions, and a read writes back the value it
    * found.
    */
-  #write(operation: Operation): void {
+  #startWritePhase(operation: Operation): void {
     const { f, key, value } = operation.intent;
     const localRecord = this.#get(key);
     const newestRecord = this.#isNewer(localRecord, operation.newest) ? localRecord : operation.newest;
@@ -182,7 +182,7 @@ export class SeedStore implements Participant<StoreMessage> {
     while (!this.#isLocked()) {
       const next = state.queue.shift();
       if (next === undefined) return;
-      if ('id' in next) this.#begin(next.id, next.intent);
+      if ('id' in next) this.#startOperation(next.id, next.intent);
       else this.onMessage(next.from, next.message);
     }
   }
@@ -244,12 +244,12 @@ export class SeedStore implements Participant<StoreMessage> {
     return this.state.data[key] ?? null;
   }
 
-  #others(): number[] {
+  #getPeers(): number[] {
     return this.#self.members.filter((member) => member !== this.#self.member);
   }
 
   #recipients(): readonly number[] {
-    return this.#bugs.skipsSyncAfterPartition ? this.state.reached : this.#others();
+    return this.#bugs.skipsSyncAfterPartition ? this.state.reached : this.#getPeers();
   }
 
   #isLocked(): boolean {

@@ -1,5 +1,5 @@
 /** The bugs of a naive store (S1 to S7) and a naive Raft (S8 and S9), with one switch for each. */
-export interface SeedBugSwitches {
+export interface BugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
   /** S2: unreachable members are sent nothing, not even after they are reachable again. */
@@ -28,7 +28,7 @@ export interface SeedBugSwitches {
   readonly skipsFirstEntry: boolean;
 }
 
-export const NO_BUGS: SeedBugSwitches = {
+export const NO_BUGS: BugSwitches = {
   countsOnlyReachable: false,
   skipsSyncAfterPartition: false,
   rollsBackByDeleting: false,

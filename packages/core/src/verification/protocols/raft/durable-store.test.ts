@@ -77,9 +77,9 @@ describe('members with a durable store', () => {
     const { files } = cluster.member(victim).world;
     const sizeOfStore = (): number => files.contents('store-0-0')?.length ?? 0;
     const checkpoint = (value: string): void => {
-      const before = sizeOfStore();
+      const sizeBefore = sizeOfStore();
       cluster.propose(cluster.leader(), { type: 'put', key: utf8('new'), value: utf8(value) });
-      expect(cluster.runUntil(() => sizeOfStore() !== before, 1_000_000)).toBe(true);
+      expect(cluster.runUntil(() => sizeOfStore() !== sizeBefore, 1_000_000)).toBe(true);
       cluster.run(20_000);
     };
     cluster.run(200_000);
@@ -115,19 +115,19 @@ describe('members with a durable store', () => {
   it('writes that were waiting for disk space when a snapshot was installed end as Unknown (R23, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, maxOverlayBytes: 2_000, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
-    const fullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
-    const others = cluster.ids.filter((id) => id !== fullMember);
-    const status = () => cluster.member(fullMember).status();
+    const diskFullMember = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
+    const others = cluster.ids.filter((id) => id !== diskFullMember);
+    const status = () => cluster.member(diskFullMember).status();
     cluster.runUntil(() => status()?.appliedIndex === cluster.invariants.appliedIndex, 500_000);
     // The log is fully written, so the next append is the store's.
-    cluster.member(fullMember).world.files.failNext('append', 'ENOSPC');
+    cluster.member(diskFullMember).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
     const writeIds = ['a', 'b'].map((key) =>
-      cluster.propose(fullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }),
+      cluster.propose(diskFullMember, { ...put('x'.repeat(2_000)), key: utf8(key) }),
     );
     const hasUnappliedCommits = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
     expect(cluster.runUntil(hasUnappliedCommits, 500_000)).toBe(true);
-    cluster.partition([fullMember], others);
+    cluster.partition([diskFullMember], others);
     for (let i = 0; i < 40; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.heal();
     expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 900_000)).toBe(true);

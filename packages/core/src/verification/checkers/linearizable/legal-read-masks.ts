@@ -5,7 +5,7 @@ import type { Machine } from './machine.ts';
  * Caches, for each model state, a bit mask of the pending reads that are legal in it. The search visits the same state
  * many times.
  */
-export class UnchangedMasks {
+export class LegalReadMasks {
   masks = new Int32Array(64);
   #cachedGenerations = new Int32Array(64);
   #generation = 0;

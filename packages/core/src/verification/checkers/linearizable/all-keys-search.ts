@@ -1,7 +1,7 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Model } from '../models/model.ts';
 import { initialRegisterValue, isRegister } from '../models/registers.ts';
-import type { Columns } from './columns.ts';
+import type { ColumnarHistory } from './columns.ts';
 import { KeyHistory } from './key-history.ts';
 import type { KeySearch } from './key-search.ts';
 import { Zones } from './zones.ts';
@@ -32,32 +32,32 @@ export class AllKeysSearch {
   /** The earliest violation found: its key, and the operation that cannot be linearized. */
   violation: { readonly key: number; readonly operation: number } | null = null;
   /** Keys without a result, and the resource that their searches ran out of. */
-  readonly undecided: { readonly key: number; readonly exhausted: 'states' | 'memory' }[] = [];
+  readonly undecidedSearches: { readonly key: number; readonly exhausted: 'states' | 'memory' }[] = [];
   /** Number of search states explored. */
   states = 0;
   readonly #history: readonly HistoryEvent[];
-  readonly #columns: Columns;
+  readonly #columns: ColumnarHistory;
   readonly #getModel: (key: string) => Model;
   /** Searches that reached a limit or were abandoned. */
   readonly #abandoned: UnfinishedSearch[] = [];
   #stateLimit = Number.POSITIVE_INFINITY;
 
-  constructor(history: readonly HistoryEvent[], columns: Columns, getModel: (key: string) => Model) {
+  constructor(history: readonly HistoryEvent[], columns: ColumnarHistory, getModel: (key: string) => Model) {
     this.#history = history;
     this.#columns = columns;
     this.#getModel = getModel;
   }
 
   run(getMaxStates: (events: Int32Array) => number): void {
-    let clusters: Int32Array | null = null;
+    let clusterBuffer: Int32Array | null = null;
     let unfinished: UnfinishedSearch[] = [];
-    for (const [key, events] of this.#columns.events.entries()) {
+    for (const [key, events] of this.#columns.eventsByKey.entries()) {
       const model = this.#getModel(this.#columns.keys[key] as string);
-      if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operationCount);
+      if (isRegister(model)) clusterBuffer ??= new Int32Array(this.#columns.operationCount);
       const zones =
-        clusters === null
+        clusterBuffer === null
           ? null
-          : Zones.tryCreate(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
+          : Zones.tryCreate(this.#history, this.#columns, events, clusterBuffer, initialRegisterValue(model));
       if (zones !== null) {
         const operation = zones.findFirstViolation();
         if (operation >= 0) this.#recordViolation(key, operation);
@@ -77,7 +77,7 @@ export class AllKeysSearch {
   }
 
   /** Returns the keys that may have a violation before the one that was found. */
-  unprovenKeys(): number[] {
+  incompletelyCheckedKeys(): number[] {
     const violationPosition = this.#getViolationPosition();
     return this.#abandoned.filter(({ search }) => !search.hasExplained(violationPosition)).map(({ key }) => key);
   }
@@ -93,7 +93,7 @@ export class AllKeysSearch {
     if (result?.type === 'invalid') result = history.findFirstViolation(result.operation);
     if (result?.type === 'invalid') this.#recordViolation(key, result.operation);
     else if (result?.type !== 'valid') {
-      this.undecided.push({ key, exhausted: result === null ? 'states' : 'memory' });
+      this.undecidedSearches.push({ key, exhausted: result === null ? 'states' : 'memory' });
       this.#abandoned.push(unfinished);
     }
     return true;

@@ -5,7 +5,7 @@ import type { Configurations } from './configurations.ts';
 import type { Machine } from './machine.ts';
 import { UsedSets } from './used-sets.ts';
 
-interface UnknownKind {
+interface IndeterminateKind {
   readonly call: Call;
   readonly action: number;
   /** The caller's ids of these operations, in invocation order. Each may be used once. */
@@ -13,18 +13,18 @@ interface UnknownKind {
 }
 
 /** Operations of unknown outcome. Those with the same action are interchangeable and count as one kind. */
-export class UnknownKinds {
-  #kinds: UnknownKind[] = [];
+export class IndeterminateKinds {
+  #kinds: IndeterminateKind[] = [];
   readonly #kindByAction = new Map<number, number>();
-  readonly #byTopic = new Map<number, number[]>();
+  readonly #producersByTopic = new Map<number, number[]>();
   /** Kinds whose produced topics are unknown. */
-  readonly #unclassified: number[] = [];
+  readonly #kindsWithUnknownTopics: number[] = [];
 
   get size(): number {
     return this.#kinds.length;
   }
 
-  getKind(kind: number): UnknownKind {
+  getKind(kind: number): IndeterminateKind {
     return defined(this.#kinds[kind], 'the kind has been registered');
   }
 
@@ -42,8 +42,8 @@ export class UnknownKinds {
     this.#kinds.push({ call, action, operations });
     this.#kindByAction.set(action, kind);
     const topics = machine.producedTopics(action);
-    if (topics === null) this.#unclassified.push(kind);
-    for (const topic of topics ?? []) addTo(this.#byTopic, topic, kind);
+    if (topics === null) this.#kindsWithUnknownTopics.push(kind);
+    for (const topic of topics ?? []) addTo(this.#producersByTopic, topic, kind);
     return kind;
   }
 
@@ -56,7 +56,7 @@ export class UnknownKinds {
    * Returns the nth operation of a kind, from 0. It does not matter which of them is used, but each may be used only
    * once.
    */
-  operation(kind: number, n: number): number {
+  nthOperation(kind: number, n: number): number {
     return defined(this.getKind(kind).operations[n], 'a kind is used no more often than it was invoked');
   }
 
@@ -66,17 +66,17 @@ export class UnknownKinds {
    */
   compact(
     liveConfigurations: Iterable<Configurations>,
-    used: UsedSets,
+    usedSets: UsedSets,
     machine: Machine,
-  ): { kinds: UnknownKinds; used: UsedSets; translate: (set: number) => number } {
+  ): { kinds: IndeterminateKinds; used: UsedSets; translate: (set: number) => number } {
     const sets = new Set<number>();
     for (const each of liveConfigurations) each.collectUsedSets(sets);
-    const kinds = new UnknownKinds();
+    const kinds = new IndeterminateKinds();
     const commonUseCounts: number[] = [];
     const newKindIds: number[] = [];
     for (const [kind, { call, operations }] of this.#kinds.entries()) {
       let commonUseCount = operations.length;
-      for (const set of sets) commonUseCount = Math.min(commonUseCount, used.count(set, kind));
+      for (const set of sets) commonUseCount = Math.min(commonUseCount, usedSets.countUses(set, kind));
       commonUseCounts.push(commonUseCount);
       const remaining = operations.slice(commonUseCount);
       newKindIds.push(remaining.length > 0 ? kinds.#addKind(call, machine.internAction(call), remaining, machine) : -1);
@@ -85,7 +85,7 @@ export class UnknownKinds {
     const translate = (set: number): number => {
       const remaining = [...commonUseCounts];
       const translatedKinds: number[] = [];
-      for (const kind of used.kinds(set)) {
+      for (const kind of usedSets.kinds(set)) {
         if ((remaining[kind] as number) > 0) remaining[kind] = (remaining[kind] as number) - 1;
         else translatedKinds.push(newKindIds[kind] as number);
       }
@@ -95,10 +95,10 @@ export class UnknownKinds {
   }
 
   producersOf(topic: number): readonly number[] {
-    return this.#byTopic.get(topic) ?? [];
+    return this.#producersByTopic.get(topic) ?? [];
   }
 
-  get unclassified(): readonly number[] {
-    return this.#unclassified;
+  get kindsWithUnknownTopics(): readonly number[] {
+    return this.#kindsWithUnknownTopics;
   }
 }

@@ -5,7 +5,7 @@
 
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
 import { crc32c } from '../../../base/crc32c.ts';
-import { type Archive, Archived, part, varint } from '../../../consensus/codecs.ts';
+import { Archivable, type Archive, objectCodec, varint } from '../../../consensus/codecs.ts';
 import type { Entry } from '../../../consensus/replica.ts';
 import { successor } from '../../../kv/bounds.ts';
 import {
@@ -31,10 +31,10 @@ const READERS = ['keen', 'slow'] as const;
 type Reader = (typeof READERS)[number] | 'new';
 const SLOW_READER_LAG = 40;
 /** Interval, in revisions, at which the `new` client reopens its watch. */
-const NEW_WATCH_REVISIONS = 16;
+const REOPEN_INTERVAL = 16;
 /** Every this many revisions, a client reads at a revision that is up to `MAX_HISTORICAL_AGE` revisions old. */
-const PAST_EVERY = 4;
-const PAST_REVISIONS = 50;
+const HISTORICAL_READ_INTERVAL = 4;
+const MAX_HISTORICAL_AGE = 50;
 
 /** Limits so small that readers fall behind within seconds. */
 const LIMITS: WatchLimits = {
@@ -45,15 +45,15 @@ const LIMITS: WatchLimits = {
 const ALL_KEYS = { from: Uint8Array.of(0), to: null };
 
 /** The reference watch, which receives the log's changes before any member can report them. */
-const LOG = 'log';
+const REFERENCE_WATCH = 'log';
 
 /**
  * Checks what clients receive. It derives each revision's changes by diffing all keys after each entry, so it is
  * independent of the watch code.
  */
-export class WatchHistory extends Archived {
+export class WatchHistory extends Archivable {
   readonly #reportViolation: (rule: string, sentence: string) => void;
-  #machine = new KvStateMachine();
+  #referenceMachine = new KvStateMachine();
   /**
    * The newest version of each existing key. Versions are immutable, so a different object means that the key changed.
    */
@@ -61,23 +61,30 @@ export class WatchHistory extends Archived {
   #checker: ToldRevisions;
   /** For each member, the newest revision known anywhere when it started. */
   #revisionAtStart = new Map<number, number>();
-  #events = 0;
+  #eventCount = 0;
   /**
    * Members whose store may have undetected corruption. Their watch clients pause: these clients are not saved with the
    * run, so they must not affect when the corruption is detected.
    */
-  rotten = new Set<number>();
+  corruptedMembers = new Set<number>();
 
-  constructor(violated: (rule: string, sentence: string) => void) {
+  constructor(reportViolation: (rule: string, sentence: string) => void) {
     super();
-    this.#reportViolation = violated;
-    this.#checker = new ToldRevisions(violated);
-    this.#checker.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
+    this.#reportViolation = reportViolation;
+    this.#checker = new ToldRevisions(reportViolation);
+    this.#checker.add({
+      type: 'watch',
+      watch: REFERENCE_WATCH,
+      member: 'the log',
+      atLeast: 0,
+      from: null,
+      revision: 1,
+    });
   }
 
   /** Number of changes that watches have received. */
   get events(): number {
-    return this.#events;
+    return this.#eventCount;
   }
 
   /** The checker for everything that was reported to clients. */
@@ -87,13 +94,13 @@ export class WatchHistory extends Archived {
 
   /** Called once for each index, in order. */
   onApplied(entry: Entry): void {
-    const previousRevision = this.#machine.revision();
-    this.#machine.apply(entry);
-    const revision = this.#machine.revision();
+    const previousRevision = this.#referenceMachine.revision();
+    this.#referenceMachine.apply(entry);
+    const revision = this.#referenceMachine.revision();
     if (revision === previousRevision) return;
     const versions = this.#readAllVersions();
     const changes = changesBetween(this.#versions, versions, revision);
-    this.#checker.add({ type: 'changes', watch: LOG, changes, through: revision });
+    this.#checker.add({ type: 'changes', watch: REFERENCE_WATCH, changes, through: revision });
     this.#versions = versions;
   }
 
@@ -129,14 +136,14 @@ export class WatchHistory extends Archived {
         `member ${member} notifies a watch of revision ${nonexistent.revision}, which does not exist`,
       );
     // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
-    if (watch !== getNames(member).new) this.#events += changes.length;
+    if (watch !== getNames(member).new) this.#eventCount += changes.length;
     this.#checker.add({ type: 'changes', watch, changes, through: notification.through });
   }
 
   /** Checks that no client sees corrupt data: each key-value pair in a response must have been written by the log. */
-  onShown(result: KvResult): void {
+  onReadResult(result: KvResult): void {
     if (result.type === 'error' || result.response.type !== 'range') return;
-    const { versions } = this.#machine;
+    const { versions } = this.#referenceMachine;
     for (const { key, value, modRevision } of result.response.kvs) {
       if (modRevision < versions.compacted) continue;
       const found = versions.range(key, successor(key), Math.min(modRevision, versions.revision), 0).versions[0];
@@ -150,30 +157,33 @@ export class WatchHistory extends Archived {
 
   /** Called when all members are idle. */
   onSettled(member: number): void {
-    const notified = this.notifiedThrough(getNames(member).keen);
-    if (notified >= this.#checker.known || this.rotten.has(member)) return;
-    this.#reportViolation('Watch', `member ${member} is silent after revision ${notified} of ${this.#checker.known}`);
+    const notifiedRevision = this.notifiedThrough(getNames(member).keen);
+    if (notifiedRevision >= this.#checker.known || this.corruptedMembers.has(member)) return;
+    this.#reportViolation(
+      'Watch',
+      `member ${member} is silent after revision ${notifiedRevision} of ${this.#checker.known}`,
+    );
   }
 
   archive(field: Archive): void {
     const machine = field(
-      part(() => new KvStateMachine()),
-      this.#machine,
+      objectCodec(() => new KvStateMachine()),
+      this.#referenceMachine,
     );
-    if (machine !== this.#machine) {
-      this.#machine = machine;
+    if (machine !== this.#referenceMachine) {
+      this.#referenceMachine = machine;
       this.#versions = this.#readAllVersions();
     }
     const { state } = this.#checker;
     const archivedState = field(json<RevisionCheckerState>(), state);
     if (archivedState !== state) this.#checker = new ToldRevisions(this.#reportViolation, archivedState);
     this.#revisionAtStart = field(jsonMap(), this.#revisionAtStart);
-    this.rotten = field(jsonSet(), this.rotten);
-    this.#events = field(varint, this.#events);
+    this.corruptedMembers = field(jsonSet(), this.corruptedMembers);
+    this.#eventCount = field(varint, this.#eventCount);
   }
 
   #readAllVersions(): readonly Version[] {
-    const { versions } = this.#machine;
+    const { versions } = this.#referenceMachine;
     return versions.range(ALL_KEYS.from, ALL_KEYS.to, versions.revision, 0).versions;
   }
 }
@@ -202,7 +212,7 @@ export class WatchReaders {
   readonly #history: WatchHistory;
   readonly #watches: Watches;
   readonly #openWatches = new Map<Reader, Watch>();
-  readonly #notified = new Set<Reader>();
+  readonly #notifiedReaders = new Set<Reader>();
   /** The store and revision up to which the readers are caught up, or null if one of them must connect. */
   #caughtUpTo: { readonly store: VersionedStore; readonly revision: number } | null = null;
 
@@ -225,14 +235,14 @@ export class WatchReaders {
     const { revision } = store;
     const isUnchanged = this.#caughtUpTo?.revision === revision && this.#caughtUpTo.store === store;
     // A store that is not open yet is empty.
-    if (revision === 1 || isUnchanged || this.#history.rotten.has(this.#member)) return;
+    if (revision === 1 || isUnchanged || this.#history.corruptedMembers.has(this.#member)) return;
     this.#caughtUpTo = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {
       const next = this.#history.told.next(getNames(this.#member)[reader]);
       const watch = this.#openWatches.get(reader) ?? this.#connect(reader, next);
       const shouldRead = reader === 'keen' || next + SLOW_READER_LAG <= revision;
-      if (shouldRead && this.#notified.delete(reader)) this.#read(reader, watch);
+      if (shouldRead && this.#notifiedReaders.delete(reader)) this.#read(reader, watch);
     }
     if (this.#history.serves(this.#member, revision)) this.#issueReads(store);
   }
@@ -241,7 +251,7 @@ export class WatchReaders {
   reconnect(): void {
     for (const watch of this.#openWatches.values()) watch.close();
     this.#openWatches.clear();
-    this.#notified.clear();
+    this.#notifiedReaders.clear();
     this.#caughtUpTo = null;
   }
 
@@ -251,17 +261,19 @@ export class WatchReaders {
     const { member } = getNames(this.#member);
     const atLeast = told.newest(member);
     told.add({ type: 'watch', watch: getNames(this.#member)[reader], member, atLeast, from, revision });
-    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#notified.add(reader));
+    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () =>
+      this.#notifiedReaders.add(reader),
+    );
     this.#openWatches.set(reader, watch);
-    this.#notified.add(reader);
+    this.#notifiedReaders.add(reader);
     return watch;
   }
 
   #read(reader: Reader, watch: Watch): void {
-    for (let more = true; more; ) {
+    for (let hasMore = true; hasMore; ) {
       const notification = watch.read();
       this.#history.onTold(this.#member, getNames(this.#member)[reader], notification);
-      more = notification.type === 'events' && notification.more;
+      hasMore = notification.type === 'events' && notification.more;
       if (notification.type !== 'compacted') continue;
       this.#openWatches.delete(reader);
       if (reader !== 'new') this.#caughtUpTo = null;
@@ -271,14 +283,15 @@ export class WatchReaders {
   /** Reads the most recently changed key, and sometimes an earlier one at its historical revision. */
   #issueReads(store: VersionedStore): void {
     const { revision } = store;
-    if (revision % NEW_WATCH_REVISIONS === 0) {
+    if (revision % REOPEN_INTERVAL === 0) {
       this.#openWatches.get('new')?.close();
       this.#openWatches.delete('new');
     }
     const watch = this.#openWatches.get('new') ?? this.#connect('new', null);
-    if (this.#notified.delete('new')) this.#read('new', watch);
+    if (this.#notifiedReaders.delete('new')) this.#read('new', watch);
     this.#readKey(store, revision);
-    if (revision % PAST_EVERY === 0) this.#readKey(store, revision - ((revision * 7) % PAST_REVISIONS));
+    if (revision % HISTORICAL_READ_INTERVAL === 0)
+      this.#readKey(store, revision - ((revision * 7) % MAX_HISTORICAL_AGE));
   }
 
   #readKey(store: VersionedStore, revision: number): void {
