@@ -542,3 +542,12 @@ test('services stay listed during an outage, and until they have had time to reg
   await clock.sleep(10 * SECOND);
   expect([observedLists.at(-1), isOld]).toEqual(['01', false]);
 });
+
+test('a value stays current after another value of the same key is closed', async () => {
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
+  const openValue = () => store.value('limit', { parse: Number, initial: 1 });
+  const [first, second] = [await openValue(), await openValue()];
+  first.close();
+  await clock.sleep(HOUR);
+  expect(second.isCurrent).toBe(true);
+});

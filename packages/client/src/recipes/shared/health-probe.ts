@@ -17,7 +17,8 @@ const RECOVERY_MS = 10_000;
  */
 export class HealthProbe {
   readonly #context: RecipeContext;
-  readonly #keys = new Set<string>();
+  /** The reference count of each key, because several values may watch the same one. */
+  readonly #keys = new Map<string, number>();
   #lastResponse: Moment;
   /** When the last outage ended. */
   #recoveredAt: Moment | null = null;
@@ -43,12 +44,14 @@ export class HealthProbe {
   /** Starts probing if necessary. The program must have permission to read `key`. */
   addKey(key: string): void {
     this.#lastResponse = new Moment(this.#context.clock);
-    this.#keys.add(key);
+    this.#keys.set(key, (this.#keys.get(key) ?? 0) + 1);
     if (!this.#isRunning) void this.#run();
   }
 
   removeKey(key: string): void {
-    this.#keys.delete(key);
+    const remaining = (this.#keys.get(key) ?? 0) - 1;
+    if (remaining > 0) this.#keys.set(key, remaining);
+    else this.#keys.delete(key);
   }
 
   async #run(): Promise<void> {
@@ -56,7 +59,7 @@ export class HealthProbe {
     this.#isRunning = true;
     for (;;) {
       await clock.sleep(PROBE_INTERVAL_MS, closing, true);
-      const [key] = this.#keys;
+      const [key] = this.#keys.keys();
       if (key === undefined || closing.aborted) break;
       const sentAt = new Moment(clock);
       try {
