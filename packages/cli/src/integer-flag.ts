@@ -1,3 +1,4 @@
+import { parseDuration } from '@polder/resilience/duration';
 import { InvalidArgumentError } from 'commander';
 
 /** Returns a parser for a flag that accepts only digits, within these bounds. */
@@ -6,5 +7,13 @@ export function integer(minimum: number, maximum: number): (text: string) => num
     const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
     if (Number.isSafeInteger(value) && value >= minimum && value <= maximum) return value;
     throw new InvalidArgumentError(`It must be an integer from ${minimum} to ${maximum}.`);
+  };
+}
+
+/** Extends a parser for a number of seconds to durations such as `1h30m`. */
+export function orDuration(parseSeconds: (text: string) => number): (text: string) => number {
+  return (text) => {
+    const durationMs = Math.round(parseDuration(text));
+    return parseSeconds(Number.isNaN(durationMs) ? text : String(durationMs / 1_000));
   };
 }

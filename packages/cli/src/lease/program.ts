@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
-import { integer } from '../integer-flag.ts';
+import { integer, orDuration } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { grant, keepAlive, type LeaseOptions, list, revoke, show } from './commands.ts';
 import { parseLeaseId } from './lease-id.ts';
@@ -14,7 +14,11 @@ export function addLeases(program: Command, terminal: Terminal): void {
   const lease = program.command('lease').description('manage leases; a lease deletes its keys when it expires');
   withExitCodes(leaseCommand(lease, 'grant'), WRITE_EXIT_CODES)
     .description('create a lease, and print its ID')
-    .argument('<seconds>', 'time from the last renewal until the lease expires', integer(1, MAX_TTL_SECONDS))
+    .argument(
+      '<seconds>',
+      'time from the last renewal until the lease expires',
+      orDuration(integer(1, MAX_TTL_SECONDS)),
+    )
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
       grant(locateCluster(options), seconds, options, terminal),
     );

@@ -3,7 +3,7 @@ import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { integer } from '../integer-flag.ts';
+import { integer, orDuration } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { campaign, type HoldOptions, type LockOptions, lock, observe } from './commands.ts';
 
@@ -75,7 +75,12 @@ function addElect(program: Command, terminal: Terminal): void {
 function sessionCommand(parent: Command, name: string): Command {
   return clusterCommand(parent, name)
     .option('--json', 'print JSON')
-    .option('--ttl <seconds>', 'time after which a dead holder is replaced', integer(1, MAX_TTL_SECONDS), 10);
+    .option(
+      '--ttl <seconds>',
+      'time after which a dead holder is replaced',
+      orDuration(integer(1, MAX_TTL_SECONDS)),
+      10,
+    );
 }
 
 function checkName(name: string): void {

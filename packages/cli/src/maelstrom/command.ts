@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
+import { orDuration } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { LATENCY_DISTRIBUTIONS, type LatencyDistribution } from './network.ts';
 import { resolveProgram } from './node-process.ts';
@@ -57,7 +58,12 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
     .addOption(new Option('-w, --workload <name>', 'workload to run').choices(WORKLOAD_NAMES).makeOptionMandatory())
     .requiredOption('--bin <file>', 'program that runs a node')
     .option('--node-count <n>', 'number of nodes', numberParser(1, MAX_NODES, 'integer'), 5)
-    .option('--time-limit <seconds>', 'time during which clients start operations', numberParser(0.1, 86_400), 10)
+    .option(
+      '--time-limit <seconds>',
+      'time during which clients start operations',
+      orDuration(numberParser(0.1, 86_400)),
+      10,
+    )
     .option('--rate <n>', 'operations per second, of all clients together', numberParser(0.01, 100_000), 5)
     .addOption(
       new Option('--concurrency <n>', 'number of clients; 2n means two for each node')
@@ -71,7 +77,12 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
         .default('constant'),
     )
     .addOption(new Option('--nemesis <fault>', 'fault to inject').choices(['partition']))
-    .option('--nemesis-interval <seconds>', 'mean time between partition and healing', numberParser(0.01, 86_400), 10)
+    .option(
+      '--nemesis-interval <seconds>',
+      'mean time between partition and healing',
+      orDuration(numberParser(0.01, 86_400)),
+      10,
+    )
     .addOption(
       new Option('--topology <name>', 'topology that the broadcast workload suggests to the nodes')
         .choices(TOPOLOGIES)
@@ -94,7 +105,12 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExitCode: 
         .choices(CONSISTENCY_MODELS)
         .default('read-committed'),
     )
-    .option('--recovery <seconds>', 'time limit for the final reads to become correct', numberParser(0, 3_600), 10)
+    .option(
+      '--recovery <seconds>',
+      'time limit for the final reads to become correct',
+      orDuration(numberParser(0, 3_600)),
+      10,
+    )
     .option('--timeout <ms>', 'time limit of an operation', numberParser(10, 600_000), 5_000)
     .option('--seed <n>', 'seed of the random choices', numberParser(0, 0xffffffff, 'integer'), 1)
     .option('--log-dir <dir>', 'save the history, messages, results and the stderr of the nodes in this directory')
