@@ -158,7 +158,7 @@ function generateMemberFaults(seed: number, members: number, faultPhaseUs: numbe
   })
     .faults(
       ...(members > 1 ? [partition(), network.lossy(), memberJoin()] : []),
-      crash({ aimed: false }),
+      crash({ targeted: false }),
       blackout(),
       restartAll(),
       pause(),

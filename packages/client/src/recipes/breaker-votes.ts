@@ -26,7 +26,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
           throw wrongArgument('The vote', castVote, '{ observer, sequence, forMs }', USAGE);
         const { observer, sequence, forMs } = castVote;
         const key = voteKey(target, observer);
-        const lease = await grantLease(context, { ttlMs: forMs, isRenewed: false, signal });
+        const lease = await grantLease(context, { ttlMs: forMs, keepAlive: false, signal });
         const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
         await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
       }),

@@ -138,7 +138,7 @@ export class SharedRateLimit implements RateLimit {
    */
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);
-    const lease = await grantLease(this.#context, { ttlMs: this.#perMs + this.#marginMs, isRenewed: false, signal });
+    const lease = await grantLease(this.#context, { ttlMs: this.#perMs + this.#marginMs, keepAlive: false, signal });
     const key = `${this.#prefix}${lease.id.toString(16)}`;
     const permit = put(key, String(permits), { lease });
     try {

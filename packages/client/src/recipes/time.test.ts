@@ -551,3 +551,12 @@ test('a value stays current after another value of the same key is closed', asyn
   await clock.sleep(HOUR);
   expect(second.isCurrent).toBe(true);
 });
+
+test('a lease expires with `keepAlive: false`, or with its alias `isRenewed: false`', async () => {
+  const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
+  const variants = [{}, { keepAlive: false }, { isRenewed: false }];
+  const leases = await Promise.all(variants.map((options) => store.lease({ ttl: '5s', ...options })));
+  await clock.sleep(60 * SECOND);
+  expect(leases.map(({ lost }) => lost.aborted)).toEqual([false, true, true]);
+  await expect(store.lease({ ttl: '5s', keepAlive: true, isRenewed: true })).rejects.toThrow('deprecated alias');
+});

@@ -168,9 +168,9 @@ export class TransportStore implements BasicStore {
   }
 
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
-    checkOptions('lease', options, ['ttl', 'isRenewed']);
+    const { keepAlive = true } = checkOptions('lease', options, ['ttl', 'keepAlive']);
     const ttlSeconds = Math.max(1, Math.ceil(toMilliseconds(options.ttl, 'The option ttl of lease') / 1_000));
-    return this.#transport.lease({ ttlSeconds, isRenewed: options.isRenewed ?? true });
+    return this.#transport.lease({ ttlSeconds, isRenewed: keepAlive });
   }
 
   async close(): Promise<void> {

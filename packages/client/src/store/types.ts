@@ -404,10 +404,15 @@ export interface BasicStore {
     },
   ): AsyncIterable<Change>;
   /**
-   * Grants a lease and keeps it alive. Pass `isRenewed: false` to disable keep-alives: the lease then expires after
+   * Grants a lease and keeps it alive. Pass `keepAlive: false` to disable keep-alives: the lease then expires after
    * `ttl`, so its keys act as server-side timers.
    */
-  lease(options: { readonly ttl: Duration; readonly isRenewed?: boolean | undefined }): Promise<Lease>;
+  lease(options: {
+    readonly ttl: Duration;
+    readonly keepAlive?: boolean | undefined;
+    /** @deprecated Use `keepAlive`. */
+    readonly isRenewed?: boolean | undefined;
+  }): Promise<Lease>;
   close(): Promise<void>;
 }
 

@@ -52,7 +52,7 @@ const SHARED_VALIDATORS = {
   previous: requireType('boolean'),
   once: requireType('boolean'),
   isBackground: requireType('boolean'),
-  isRenewed: requireType('boolean'),
+  keepAlive: requireType('boolean'),
   id: requireType('string'),
   fromId: requireType('string'),
   key: requireType('string'),
@@ -86,6 +86,7 @@ type OptionName = keyof typeof SHARED_VALIDATORS;
 /** The deprecated names of options, each with the name that replaces it. */
 const ALIASES = new Map<string, OptionName>([
   ['atOnce', 'concurrency'],
+  ['isRenewed', 'keepAlive'],
   ['mayBeOld', 'allowStale'],
   ['onRefused', 'onInvalid'],
 ]);

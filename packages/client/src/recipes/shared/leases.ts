@@ -9,14 +9,14 @@ const MAX_REVOKE_ATTEMPTS = 5;
 
 interface LeaseOptions {
   readonly ttlMs: number;
-  readonly isRenewed?: boolean;
+  readonly keepAlive?: boolean;
   readonly signal: AbortSignal;
 }
 
 /** Grants a lease, with retries. A lease that arrives after `signal` was aborted is revoked. */
-export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = true }: LeaseOptions): Promise<Lease> {
+export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = true }: LeaseOptions): Promise<Lease> {
   return retryUntilAnswered(context, signal, async () => {
-    const lease = context.store.lease({ ttl: ttlMs, isRenewed });
+    const lease = context.store.lease({ ttl: ttlMs, keepAlive });
     try {
       return await unlessAborted(lease, signal);
     } catch (error) {

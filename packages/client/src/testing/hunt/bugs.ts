@@ -89,7 +89,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     injection: {
       overrideBasicStore: (store) => ({
         lease: async (options) =>
-          overrideLease(await store.lease({ ...options, isRenewed: false }), { lost: NEVER_ABORTED }),
+          overrideLease(await store.lease({ ...options, keepAlive: false }), { lost: NEVER_ABORTED }),
       }),
     },
   },
@@ -186,8 +186,8 @@ async function leaseTimedFromResponse(
   process: VirtualProcess,
   options: Parameters<BasicStore['lease']>[0],
 ): Promise<Lease> {
-  if (options.isRenewed === false) return store.lease(options);
-  const lease = await store.lease({ ...options, isRenewed: false });
+  if (options.keepAlive === false) return store.lease(options);
+  const lease = await store.lease({ ...options, keepAlive: false });
   const { clock } = process;
   const ttlMs = toMilliseconds(options.ttl, 'ttl');
   const controller = new AbortController();
@@ -221,7 +221,7 @@ async function leaseTimedFromResponse(
 function sharedLease(store: BasicStore): BasicStore['lease'] {
   let currentLease: Lease | null = null;
   return async (options) => {
-    if (options.isRenewed === false) return store.lease(options);
+    if (options.keepAlive === false) return store.lease(options);
     if (currentLease?.lost.aborted === true) currentLease = null;
     if (currentLease === null) {
       const lease = await store.lease(options);

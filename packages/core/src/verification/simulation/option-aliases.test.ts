@@ -38,3 +38,13 @@ test('the deprecated exports are aliases of the current ones', () => {
   expect(simulation.essenceOf).toBe(simulation.causalSlice);
   expect(simulation.hasDeeds).toBe(simulation.hasProgramActions);
 });
+
+test('aimed is an alias of targeted', () => {
+  const runAndHash = (options: Parameters<typeof simulation.crash>[0]): string =>
+    scenario({ replicas: raft(3) })
+      .faults(simulation.crash(options))
+      .record(1).hash;
+  expect(runAndHash({ aimed: true })).toBe(runAndHash({ targeted: true }));
+  expect(runAndHash({ aimed: true })).not.toBe(runAndHash({}));
+  expect(() => simulation.crash({ aimed: true, targeted: true })).toThrow(ALIAS_CONFLICT);
+});

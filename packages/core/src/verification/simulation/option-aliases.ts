@@ -1,7 +1,7 @@
 /** Resolves the deprecated names of the simulator's options. */
 import { PolderError } from '../../base/error.ts';
 
-const ALIASES = { troubleUs: 'faultPhaseUs', liars: 'byzantine', plot: 'collusionSeed' } as const;
+const ALIASES = { troubleUs: 'faultPhaseUs', liars: 'byzantine', plot: 'collusionSeed', aimed: 'targeted' } as const;
 
 /** Returns the options under their current names. Throws `InvalidArgument` if one is given under both names. */
 export function resolveAliases<Options extends object>(options: Options): Options {

@@ -63,7 +63,7 @@ export class ClientProcess {
     const grant = basicStore.lease.bind(basicStore);
     basicStore.lease = async (leaseOptions: Parameters<BasicStore['lease']>[0]) => {
       const lease = await grant(leaseOptions);
-      if (leaseOptions.isRenewed !== false) this.leases.push(lease);
+      if (leaseOptions.keepAlive !== false) this.leases.push(lease);
       return lease;
     };
     this.store = storeWithBug(basicStore, host, injection);

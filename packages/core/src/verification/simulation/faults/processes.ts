@@ -1,5 +1,6 @@
 import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
+import { resolveAliases } from '../option-aliases.ts';
 import type { Control } from '../protocol.ts';
 import { FAULTS, type ShutdownMode } from './fault.ts';
 import {
@@ -27,25 +28,33 @@ function randomDelay(maxUs: number, draw: Draw): number {
  * With `loseUnsynced`, it also loses power, so unsynced writes may be lost or torn. By default, two of three crashes
  * are power losses.
  *
- * With `aimed`, two of three crashes wait for a critical moment, such as a message that is sent before a value is
- * durable, and the member restarts soon. This is the default for participants. Unless `aimed` is false, half of the
+ * With `targeted`, two of three crashes wait for a critical moment, such as a message that is sent before a value is
+ * durable, and the member restarts soon. This is the default for participants. Unless `targeted` is false, half of the
  * crashes of a program that uses SQLite happen inside an SQLite call.
  */
-export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed?: boolean } = {}): FaultSource {
+export function crash(
+  options: {
+    readonly loseUnsynced?: boolean;
+    readonly targeted?: boolean;
+    /** @deprecated Use `targeted`. */
+    readonly aimed?: boolean;
+  } = {},
+): FaultSource {
   checkArgument(
-    fields({ loseUnsynced: FLAG, aimed: FLAG }),
+    fields({ loseUnsynced: FLAG, targeted: FLAG, aimed: FLAG }),
     options,
     'options',
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
+  const { targeted } = resolveAliases(options);
   return createFaultSource('crash', 2, (scene, draw) => {
     // `scene.steps` counts the crash points that a member has passed inside SQLite calls.
     const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
-    if (options.aimed !== false && sqliteMembers.length > 0 && draw(2) === 0) {
+    if (targeted !== false && sqliteMembers.length > 0 && draw(2) === 0) {
       return crashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
     }
-    // `scene.aims` is the protocol's default for `aimed`. Member 0 stands for the member at the critical moment.
-    if ((options.aimed ?? scene.aims ?? false) && draw(3) > 0) {
+    // `scene.aims` is the protocol's default for `targeted`. Member 0 stands for the member at the critical moment.
+    if ((targeted ?? scene.aims ?? false) && draw(3) > 0) {
       const afterUs = draw(4) === 0 ? randomDelay(scene.paceUs, draw) : 1;
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
