@@ -9,13 +9,13 @@ type Validator = (value: unknown, name: string) => void;
 const requireInteger = (min: number): Validator => {
   return (value, name) => {
     if (Number.isSafeInteger(value) && (value as number) >= min) return;
-    throw misuseError(`${name} is ${String(value)}. Use an integer of at least ${min}.`);
+    throw misuseError(`${name} is ${formatValue(value)}. Use an integer of at least ${min}.`);
   };
 };
 export const requireType = (type: string): Validator => {
   return (value, name) => {
     if (typeof value !== type)
-      throw misuseError(`${name} is ${String(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
+      throw misuseError(`${name} is ${formatValue(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
   };
 };
 export const requireSignal: Validator = (value, name) => {
@@ -142,4 +142,9 @@ export function checkFunction(value: unknown, name: string): void {
 export function checkStore(value: unknown, name: string, usage: string): void {
   if (typeof (value as { readonly get?: unknown } | null)?.get === 'function') return;
   throw wrongArgument(name, value, 'a store, such as the result of `await connect(…)`', usage);
+}
+
+/** Quotes strings, so that an error distinguishes "2" from 2. */
+function formatValue(value: unknown): string {
+  return typeof value === 'string' ? `"${value}"` : String(value);
 }

@@ -147,7 +147,7 @@ export class Breaker extends Policy {
     super('breaker', resolved);
     this.core = new BreakerCore(buildRules(resolved), this.runtime.random, (change) => this.#listeners.emit(change));
     this.#on = checkSyncCallback(resolved.on, 'on');
-    this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. Retry after retryAfterMs.`;
+    this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. See error.retryAfterMs for when to retry.`;
     const onStateChange = checkCallback(resolved.onStateChange, 'onStateChange');
     if (onStateChange !== undefined) this.#listeners.subscribe(onStateChange);
   }

@@ -91,7 +91,7 @@ class RateLimitStage extends SlowPathStage {
     const retryAfterMs = this.#core.waitMs(now);
     return call.reject(
       'RATE_LIMITED',
-      `"${this.#name}" has reached its rate limit. Retry after retryAfterMs.`,
+      `"${this.#name}" has reached its rate limit. See error.retryAfterMs for when to retry.`,
       retryAfterMs,
     );
   }

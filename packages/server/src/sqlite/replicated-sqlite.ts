@@ -86,7 +86,7 @@ const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: TEXT
 const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));
 const MIGRATIONS = createValidator(
   (value) => typeof value === 'string' || [value].flat().every(isMigration),
-  'SQL, a migration { name, sql } or { name, run }, or an array of migrations',
+  'SQL, a migration { name, sql } or { name, run }, or an array of such objects',
 );
 
 /** A member of a replicated database. Created by `replicatedSqlite`. */

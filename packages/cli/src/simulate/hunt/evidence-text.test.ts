@@ -44,7 +44,7 @@ test('reports bugs in the scenario, and warns about checks that accept everythin
     'Seed 1 shows a bug in the scenario itself: it checks nothing',
   );
   const withWeakChecks = createReport({ alterations: { tried: 16, noticed: 0 } });
-  expect(formatEvidence(withWeakChecks).at(-1)).toContain('The checks accept everything: 16 responses were mutated');
+  expect(formatEvidence(withWeakChecks).at(-1)).toContain('The checks may be too weak: 16 responses were mutated');
   expect(evidenceJson(withWeakChecks)).toMatchObject({
     evidence: { judged: ['Unique'], doubts: [expect.any(String)], novelty: null },
   });

@@ -31,7 +31,7 @@ export function findDifference(
   // Print a stored null explicitly, to distinguish it from a key that another replica lacks.
   const format = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : formatValue(value));
   const minorityClauses = others.map(({ value, holders }) => {
-    return `${holders.join(', ')} has ${format(value)}${describeDifference(value, majority.value)}`;
+    return `${holders.join(', ')} ${holders.length === 1 ? 'has' : 'have'} ${format(value)}${describeDifference(value, majority.value)}`;
   });
   const majorityClause = `${majority.holders.join(', ')} ${majority.holders.length === 1 ? 'has' : 'have'} ${format(majority.value)}`;
   return { key, groups, sentence: `At ${quoteKey(key)}, ${majorityClause}, but ${minorityClauses.join('; ')}.` };

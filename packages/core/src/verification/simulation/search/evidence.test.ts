@@ -140,7 +140,7 @@ describe('checks that are run on mutated responses', () => {
   it('a warning is issued if the checks accept every mutated response', () => {
     expect(vacuityWarnings(runWithChecks(linearizable()))).toEqual([]);
     expect(vacuityWarnings(runWithChecks(acceptAll))[0]).toMatch(
-      /^The checks accept everything: 4 responses were mutated/,
+      /^The checks may be too weak: 4 responses were mutated/,
     );
   });
 });

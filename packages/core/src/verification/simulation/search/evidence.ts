@@ -110,7 +110,7 @@ export function vacuityWarnings(report: CampaignReport): readonly string[] {
   if (tried < MIN_MUTATIONS || noticed > 0) return warnings;
   return [
     ...warnings,
-    `The checks accept everything: ${tried} responses were mutated in recorded histories, and no check detected any. Make sure that they inspect the responses.`,
+    `The checks may be too weak: ${tried} responses were mutated in recorded histories, and no check detected any. Make sure that they inspect the responses.`,
   ];
 }
 
