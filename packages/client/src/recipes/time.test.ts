@@ -547,7 +547,7 @@ test('a value stays current after another value of the same key is closed', asyn
   const [{ store }] = openClients(1) as [ReturnType<typeof openClients>[0]];
   const openValue = () => store.value('limit', { parse: Number, initial: 1 });
   const [first, second] = [await openValue(), await openValue()];
-  first.close();
+  await first.close();
   await clock.sleep(HOUR);
   expect(second.isCurrent).toBe(true);
 });

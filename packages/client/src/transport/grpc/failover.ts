@@ -100,7 +100,7 @@ export class Failover {
   async getConnection(signal: AbortSignal): Promise<MemberConnection> {
     for (;;) {
       if (signal.aborted) throw signal.reason;
-      const { usableConnection: usableConnection } = this;
+      const { usableConnection } = this;
       if (usableConnection !== null) return usableConnection;
       void this.#reconnect();
       await this.#waitForConnection(signal);
