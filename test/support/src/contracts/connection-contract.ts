@@ -117,7 +117,7 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       await store.put('silent', '2', LONG_TIMEOUT);
     });
 
-    it('waits for a server that is down until the call times out', async () => {
+    it('while the server is down, a call waits until its timeout', async () => {
       const events: ConnectionEvent[] = [];
       await using store = await openStore({ onConnection: (event: ConnectionEvent) => events.push(event) });
       await store.put('away', '1');

@@ -111,7 +111,7 @@ Two bugs are not in the zoo, because no schedule is known in which they do harm:
 replaced (R19; disk writes finish in order), and counting an acknowledgement from an earlier term.
 
 The ${RECIPE_BUGS.length} client bugs are counted separately. They are in programs that use \`@polder/client\`, or in a modified client.
-Real clients had most of them. \`npm run hunt:client\` runs \`polder hunt\` on the client's scenarios:
+Most have occurred in real client libraries. \`npm run hunt:client\` runs \`polder hunt\` on the client's scenarios:
 
 \`\`\`
 POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
