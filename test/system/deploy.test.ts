@@ -14,7 +14,7 @@ function run(target: 'hosts' | 'containers'): string {
   const scratch = temporaryDirectory();
   const fixture = fileURLToPath(new URL('deploy-hosts.fixture.ts', import.meta.url));
   const command = [...UNSHARE_FLAGS, process.execPath, fixture, scratch, target];
-  return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000 });
+  return execFileSync('unshare', command, { encoding: 'utf8', timeout: 600_000, killSignal: 'SIGKILL' });
 }
 
 test.runIf(canIsolate)('the commands of docs/DEPLOY.md lead to a cluster with TLS, a user and a backup', () => {

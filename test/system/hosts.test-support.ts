@@ -2,12 +2,15 @@
  * Simulated hosts, for tests that follow the docs word for word. The calling process must run in its own network, mount
  * and PID namespaces. Each host has its own address, /etc, /opt, /var/lib and /usr/local/bin.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export const projectRoot = fileURLToPath(new URL('../..', import.meta.url));
+
+/** The docs wait for members in `until` loops, which never end by themselves if something is broken. */
+const STEP_TIMEOUT_MS = 180_000;
 
 /** A fake `systemctl` that runs the unit's command as the unit's user. */
 const SYSTEMCTL = `#!/bin/bash
@@ -86,11 +89,13 @@ export class Shell {
     }
   }
 
-  /** Returns what the commands printed. Throws if one of them failed. */
+  /** Returns what the commands printed. Throws if one of them fails, or if they time out. */
   async run(commands: string): Promise<string> {
     this.#output = '';
     this.#process.stdin?.write(`failed=\n${commands}\necho "=== \${failed:-ok}"\n`);
-    for (;;) {
+    const timeout = AbortSignal.timeout(STEP_TIMEOUT_MS);
+    timeout.addEventListener('abort', () => this.#onOutput());
+    while (!timeout.aborted) {
       const [, printed = '', result] = /^([^]*?)^=== (.*)\n/m.exec(this.#output) ?? [];
       if (result === 'ok') return printed;
       if (result !== undefined) throw new Error(`on ${this.name}, "${result}" failed:\n${printed}`);
@@ -98,6 +103,13 @@ export class Shell {
         this.#onOutput = resolve;
       });
     }
+    throw new Error(`on ${this.name}, these commands timed out:\n${commands}\nThey printed:\n${this.#output}`);
+  }
+
+  /** Returns the last lines of this host's logs. It works even while the shell is busy. */
+  readLogTails(): string {
+    const script = `cd /proc/${this.#process.pid}/root && tail -n 20 var/log/*.log root/*.log`;
+    return spawnSync('sh', ['-c', script], { encoding: 'utf8' }).stdout;
   }
 }
 
@@ -113,6 +125,10 @@ export async function startHosts(scratch: string, count: number): Promise<Shell[
   execFileSync('bash', ['-c', networkSetupScript(count)]);
   const shells = Array.from({ length: count }, (_, index) => new Shell(`m${index + 1}`));
   await Promise.all(shells.map((shell) => shell.run(hostSetupScript(scratch, shell.name))));
+  // The logs disappear with the namespaces.
+  process.once('uncaughtExceptionMonitor', () => {
+    for (const shell of shells) console.error(`Logs of ${shell.name}:\n${shell.readLogTails()}`);
+  });
   return shells;
 }
 

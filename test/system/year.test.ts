@@ -55,7 +55,9 @@ test.runIf(canRun)(
     const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
     const output = execFileSync('unshare', [...UNSHARE_FLAGS, process.execPath, fixture, scratch], {
       encoding: 'utf8',
-      timeout: 1_800_000,
+      timeout: 900_000,
+      // `unshare --fork` ignores SIGTERM.
+      killSignal: 'SIGKILL',
     });
     // Keep the transcript in the test log.
     console.log(output);
