@@ -71,6 +71,11 @@ await runOn(
   [m1],
   `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_RULES_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
+// The store records the new rules with its next checkpoint. Wait for two, because one may already be in progress.
+// Before that, the first release can still open the store, and keeps running although its peers reject it.
+const countCheckpoints = `curl -fsS --cacert /etc/polder/client-ca.crt https://10.0.0.3:2379/metrics |
+sed -n 's/^etcd_disk_backend_commit_duration_seconds_count //p'`;
+await runOn([m3], `before=$(${countCheckpoints}); until (( $(${countCheckpoints}) >= before + 2 )); do sleep 1; done`);
 await runOn(
   [m3],
   `systemctl stop polder; git checkout ${RELEASED_COMMIT}
