@@ -75,7 +75,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no room, and refuses writes"
+          summary: "{{ $labels.instance }} is out of space and rejects writes"
       - alert: PolderRegistersFailed
         expr: polder_registers_failed{job="polder"} == 1
         labels: { severity: critical }

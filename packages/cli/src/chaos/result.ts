@@ -2,6 +2,7 @@
 import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
 import { formatCount, pluralize } from '../simulate/duration.ts';
+import { formatCounts } from '../simulate/labels.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';
 import { formatCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
@@ -67,9 +68,8 @@ export function toExitCode({ failures, load, interrupted }: ChaosResult): ExitCo
 export function formatResultText(result: ChaosResult): string {
   const { faults, leftOut, failures, load } = result;
   const total = Object.values(faults).reduce((sum, count) => sum + count, 0);
-  const list = Object.entries(faults).map(([type, count]) => `${type} ${formatCount(count)}`);
   return [
-    `${formatHeadline(result)} after ${pluralize(total, 'fault')}${total === 0 ? '' : `: ${list.join(', ')}`}`,
+    `${formatHeadline(result)} after ${pluralize(total, 'fault')}${total === 0 ? '' : `: ${formatCounts(faults)}`}`,
     ...Object.entries(leftOut).map(([reason, count]) => `  skipped ${formatCount(count)} ${reason}`),
     ...[...load.lines, ...failures].map((line) => `  ${line}`),
   ].join('\n');

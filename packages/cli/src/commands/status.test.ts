@@ -127,7 +127,7 @@ test('a member that rejects writes is shown with the reason, not as healthy', ()
   const full = toStatusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
   const text = formatStatusTable([full]);
   expect(text).toMatch(/^m1 +no space/m);
-  expect(text).toContain('m1 refuses writes: the quota is reached');
+  expect(text).toContain('m1 rejects writes: the quota is reached');
   // The state in the JSON is a public API and must not change.
   expect(full.state).toBe('healthy');
 });

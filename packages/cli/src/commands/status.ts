@@ -126,7 +126,7 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
   );
   const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt }) => [
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
-    ...(whyNoSpace === null ? [] : [`${name} refuses writes: ${whyNoSpace}`]),
+    ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),
   ]);
   return [table, ...alarms.map((line) => escapeSingleLine(line))].join('\n');
 }

@@ -57,7 +57,8 @@ export const PROCESS_FAULTS: {
   shiftClock: {
     fields: { process, driftPpm, aheadMs },
     isRepair: (fault) => fault.driftPpm === 0 && fault.aheadMs === 0,
-    describe: (fault) => `has a clock that drifts by ${fault.driftPpm} ppm and is ${fault.aheadMs} ms ahead`,
+    describe: (fault) =>
+      `has a clock that drifts by ${fault.driftPpm} ppm and is ${Math.abs(fault.aheadMs)} ms ${fault.aheadMs < 0 ? 'behind' : 'ahead'}`,
   },
 };
 

@@ -7,6 +7,7 @@ import {
   unreachedConditions,
 } from '@polder/core/simulation';
 import { formatCount, pluralize } from '../duration.ts';
+import { formatCounts, getLabel } from '../labels.ts';
 import { drawRun, formatFrames } from '../picture.ts';
 import { evidenceJson, formatEvidence } from './evidence-text.ts';
 import type { WrittenFinding } from './findings.ts';
@@ -70,7 +71,7 @@ export function formatHuntSummary(result: HuntResult): string {
     ],
     ['operations', `${formatCount(ok)} ok, ${formatCount(fail)} failed, ${formatCount(info)} unknown`],
     ['frames', `${formatCount(frames.sent)} sent, ${frameFaults}`],
-    ['faults', formatCounts(faults, FAULT_LABELS)],
+    ['faults', formatCounts(faults)],
     ['reached', formatCounts(counts)],
     ['stopped', `${pluralize(report.stopped, 'member')} halted before the end`],
   ];
@@ -212,7 +213,7 @@ function formatUnusedFaults(report: CampaignReport): string[] {
   const unusedFaults = idleFaults(report);
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
-    `These faults were never injected, so they are untested: ${unusedFaults.join(', ')}.`,
+    `These faults were never injected, so they are untested: ${unusedFaults.map(getLabel).join(', ')}.`,
     '  Run more seeds, or meet their preconditions, such as a second member or one that reports itself as leader.',
   ];
 }
@@ -238,22 +239,6 @@ function formatSpeed(simulatedSeconds: number, realSeconds: number): string {
   if (realSeconds <= 0) return '';
   const factor = simulatedSeconds / realSeconds;
   return `, ${factor >= 10 ? formatCount(factor) : factor.toPrecision(2)}× real time`;
-}
-
-/** Display labels for fault types whose identifiers in traces and `--json` are not self-explanatory. */
-const FAULT_LABELS = new Map([
-  ['weather', 'network change'],
-  ['control', 'operator command'],
-]);
-
-function formatCounts(
-  counts: Readonly<Record<string, number | undefined>>,
-  labels?: ReadonlyMap<string, string>,
-): string {
-  const parts = Object.entries(counts).map(
-    ([name, count]) => `${labels?.get(name) ?? name} ${formatCount(count ?? 0)}`,
-  );
-  return parts.length === 0 ? 'none' : parts.join(', ');
 }
 
 function perSecond(events: number, realSeconds: number): number {

@@ -52,7 +52,7 @@ test('reports why a member stopped by itself', () => {
   for (let seed = 1; seed <= 30; seed++) {
     const stopEvent = runNarration(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
     if (stopEvent === undefined) continue;
-    expect(formatEvent(stopEvent)).toMatch(/■ member \d stops itself: .+/);
+    expect(formatEvent(stopEvent)).toMatch(/■ member \d halts: .+/);
     return;
   }
   throw new Error('no member stopped in 30 seeds');

@@ -2,6 +2,7 @@
 import { formatTable } from '../../terminal.ts';
 import { formatCount, formatSeconds, pluralize } from '../duration.ts';
 import { faultSymbol } from '../fault-spans.ts';
+import { formatCounts, getLabel } from '../labels.ts';
 import type { SimEvent, SimReport } from './events.ts';
 
 export function formatEvent(event: SimEvent): string {
@@ -15,7 +16,7 @@ export function formatEvent(event: SimEvent): string {
     case 'elected':
       return formatLine(event.atUs, `★ member ${event.member} leads in term ${event.term}`);
     case 'stopped':
-      return formatLine(event.atUs, `■ member ${event.member} stops itself: ${event.why}`);
+      return formatLine(event.atUs, `■ member ${event.member} halts: ${event.why}`);
     case 'status':
       return formatStatus(event);
     case 'healed':
@@ -47,10 +48,6 @@ function formatStatus({ atUs, members }: Extract<SimEvent, { type: 'status' }>):
 function formatEnd(report: SimReport): string {
   const { operations, frames, faults, counts, seen, violation, unknown, events, simulatedUs, sources, stopped } =
     report;
-  const formatCounts = (countsByName: Readonly<Record<string, number | undefined>>): string =>
-    Object.entries(countsByName)
-      .map(([name, count]) => `${name} ${formatCount(count ?? 0)}`)
-      .join(', ');
   const verdict =
     violation !== null
       ? `violation: ${violation.rule}`
@@ -59,7 +56,7 @@ function formatEnd(report: SimReport): string {
         : 'no violation: the members agree, and the history is linearizable';
   return [
     `exercised, in ${formatCount(events)} events and ${formatSeconds(simulatedUs)}:`,
-    `  nemeses     ${sources.join(', ')}`,
+    `  nemeses     ${sources.map(getLabel).join(', ')}`,
     `  faults      ${formatCounts(faults)}`,
     `  operations  ${formatCount(operations.ok)} ok, ${formatCount(operations.fail)} failed, ${formatCount(operations.info)} unknown`,
     `  frames      ${formatCounts(frames)}`,

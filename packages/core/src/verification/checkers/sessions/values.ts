@@ -204,7 +204,9 @@ export class ValueOrder {
       return `${newer} is newer than ${older}, because ${explainPair(pairs[index] as SessionPair)}`;
     });
     const summary =
-      guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
+      guarantees.length === 1
+        ? `${guarantees[0]} is broken`
+        : `${guarantees.join(' and ')} cannot ${guarantees.length === 2 ? 'both' : 'all'} hold`;
     const headline = guarantees.length === 0 ? 'the cas operations contradict each other' : summary;
     const sentence = `${headline} at ${quoteKey(this.#key)}: ${reasons.join('; and ')}.`;
     return { guarantees, key: this.#key, pairs, sentence };

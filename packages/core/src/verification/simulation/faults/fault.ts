@@ -285,7 +285,7 @@ export const FAULTS = {
       kind: 'paused',
       repairs: () => true,
       happens: (simulation, fault) => simulation.resume(fault.member),
-      sentence: (_, subject) => `${subject.name} goes on`,
+      sentence: (_, subject) => `${subject.name} resumes`,
     },
   ),
   clock: defineFault(
@@ -428,7 +428,7 @@ export const FAULTS = {
       costs: 'nothing',
       kind: 'other',
       happens: (simulation, fault) => simulation.control(fault.member, fault.command),
-      sentence: (fault, subject) => `${subject.name} is told: ${describeCommand(fault.command)}`,
+      sentence: (fault, subject) => `${subject.name} receives a command: ${describeCommand(fault.command)}`,
     },
   ),
 };

@@ -255,5 +255,5 @@ describe('faults', () => {
 
 it('an operator’s command is described in words, not as JSON', () => {
   const fault: Fault = { type: 'control', member: 1, command: { type: 'transferLeadership', to: 2 } };
-  expect(describeFault(fault)).toBe('member 1 is told: transfer leadership, to 2');
+  expect(describeFault(fault)).toBe('member 1 receives a command: transfer leadership, to 2');
 });
