@@ -11,7 +11,7 @@ export function integer(minimum: number, maximum: number): (text: string) => num
 }
 
 /** Extends a parser for a number of seconds to durations such as `1h30m`. */
-export function orDuration(parseSeconds: (text: string) => number): (text: string) => number {
+export function orDuration<Seconds>(parseSeconds: (text: string) => Seconds): (text: string) => Seconds {
   return (text) => {
     const durationMs = Math.round(parseDuration(text));
     return parseSeconds(Number.isNaN(durationMs) ? text : String(durationMs / 1_000));

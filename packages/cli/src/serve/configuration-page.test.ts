@@ -92,7 +92,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     maxWatches: {},
     watchProgressNotifyInterval: {},
     authToken: { sameOnAllMembers: 'must', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
-    authTokenTtl: { meaning: 'Seconds without use after which simple tokens expire' },
+    authTokenTtl: { meaning: 'Idle timeout of simple tokens: seconds, or a duration' },
   },
   TLS: {
     certFile: {},

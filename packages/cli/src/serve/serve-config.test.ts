@@ -32,6 +32,12 @@ test('flags override the environment, which overrides the file', () => {
   expect(config).not.toHaveProperty('maxRequestBytes');
 });
 
+test('the token TTL is a number of seconds or a duration', () => {
+  const parseTtl = (authTokenTtl: unknown) => resolveWithFile({ ...VALID_CONFIG, authTokenTtl }).authTokenTtl;
+  expect([90, '90', '1h30m', '1d'].map(parseTtl)).toEqual([90, 90, 5_400, 86_400]);
+  for (const invalid of ['5x', '500ms', 0]) expect(() => parseTtl(invalid)).toThrow('a duration such as 5m');
+});
+
 test('warns about unknown variables, unless Kubernetes has set them', () => {
   const fieldsWithoutVariable = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
   const fields = CONFIG_FIELDS.filter((field) => !fieldsWithoutVariable.includes(field));

@@ -1,5 +1,6 @@
 /** The settings of `polder serve` and their types. Values come from flags, the environment or a file. */
 import { PROTOCOLS } from '@polder/core';
+import { orDuration } from '../integer-flag.ts';
 import { parseMembers, usageError } from './member-list.ts';
 import { TLS_FIELDS } from './tls-config.ts';
 
@@ -64,7 +65,7 @@ const SETTINGS = {
   listenMetricsUrls: listOf('URLs such as http://0.0.0.0:2381'),
   watchProgressNotifyInterval: { ...STRING, expected: 'a duration such as 1m' },
   authToken: { ...STRING, expected: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
-  authTokenTtl: integer(1, 'a number of seconds'),
+  authTokenTtl: secondsOrDuration(),
   maxConcurrentStreams: integer(1, 'a number of calls'),
   hostWhitelist: listOf('host names such as db1.example'),
   maxWatches: integer(1, 'a number of watches'),
@@ -97,6 +98,11 @@ function integer(minimum: number, expected: string): SettingType {
     typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : value;
   const isValid = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= minimum;
   return { expected, parse: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
+}
+
+function secondsOrDuration(): SettingType {
+  const { expected, parse } = integer(1, 'a number of seconds, or a duration such as 5m');
+  return { expected, parse: (value) => (typeof value === 'string' ? orDuration(parse)(value) : parse(value)) };
 }
 
 function timingType(): SettingType {
