@@ -85,7 +85,9 @@ function fromEndpoints(list: string, scheme: 'http' | 'https'): LocatedCluster {
 export function parseEndpoint(endpoint: string, scheme: 'http' | 'https' = 'http'): string {
   const url = endpoint.includes('://') ? endpoint : `${scheme}://${endpoint}`;
   const parsed = URL.canParse(url) ? new URL(url) : null;
-  if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.hostname === '' || parsed.port === '') {
+  // `URL` drops a port that is the scheme's default.
+  const port = parsed?.port || /:(80|443)\/?$/.exec(url)?.[1];
+  if (parsed === null || !/^https?:$/.test(parsed.protocol) || parsed.hostname === '' || port === undefined) {
     // Strips any credentials before the host.
     const redacted = endpoint.slice(endpoint.lastIndexOf('@') + 1);
     throw new CommandError(
@@ -93,5 +95,5 @@ export function parseEndpoint(endpoint: string, scheme: 'http' | 'https' = 'http
       `"${redacted}" is not an endpoint. Use the form host:port or https://host:port.`,
     );
   }
-  return parsed.origin;
+  return `${parsed.protocol}//${parsed.hostname}:${port}`;
 }
