@@ -128,14 +128,11 @@ describe('a lease', () => {
 
   test('fails with etcd’s errors for an unknown, duplicate or zero ID, or an excessive TTL (LE3)', () => {
     grant(A);
-    const before = subject.serialize();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));
     expect(revoke(B)).toEqual(error('leaseNotFound'));
     expect(grant(A)).toEqual(error('leaseExists'));
     expect(grant(0n)).toEqual(error('leaseNotFound'));
     expect(grant(B, 9_000_000_001)).toEqual(error('leaseTtlTooLarge'));
-    const copy = new TestMachine();
-    copy.machine.load(new ByteReader(before));
     expect([subject.machine.revision(), subject.machine.leaseCount()]).toEqual([1, 1]);
     expect(KV_ERRORS.leaseExists).toEqual({ grpc: 9, text: 'etcdserver: lease already exists' });
     expect(KV_ERRORS.leaseTtlTooLarge).toEqual({ grpc: 11, text: 'etcdserver: too large lease TTL' });
