@@ -78,7 +78,10 @@ export class LinearizabilityChecker {
   #position = 0;
   #violation: Violation | null = null;
 
-  /** `model` is a model, its name, or null to infer it from the operations. Throws `UnknownModel`. */
+  /**
+   * `model` is a model, its name, or null to infer it from the first operations. Name the model `text` explicitly,
+   * because its first operations look like those of a register or a log. Throws `UnknownModel`.
+   */
   constructor(model: Model | string | null = null, options: StreamOptions = {}) {
     const usage = "new LinearizabilityChecker('register', { maxStates: 100_000 })";
     checkArgument(orNull(MODEL), model, 'model', usage);

@@ -107,7 +107,7 @@ export class ModelInference {
     this.#functions.add(f);
   }
 
-  /** The inferred model if no later event can change it, or else null. */
+  /** The model for an online checker, or null if it needs more events. It does not wait to rule out `text`. */
   get finalModel(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {
       if (!this.#isAmbiguous) return this.model;
