@@ -1,4 +1,4 @@
-/** A worker of `../../simulation/print-service.ts` with a real Redis in place of the imitation. */
+/** A worker of `../../simulation/print-service.ts` with a real Redis instead of that example's fake. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import Redis from 'ioredis';
 import Redlock from 'redlock';

@@ -19,7 +19,7 @@ export interface ServedScenario {
 export async function bundleScenario(source: ScenarioFile, signal: AbortSignal): Promise<ServedScenario> {
   // Loads the scenario as `polder hunt` does, so that errors are explained the same way.
   const { emptyReport, members, canRewind } = await withThreads(1, signal, ([thread]) =>
-    (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, hashOfSeed: null }),
+    (thread as NonNullable<typeof thread>).run<'describe'>({ type: 'describe', source, seedToHash: null }),
   ).catch((error) => {
     if (error instanceof Interrupted)
       throw new CommandError(ExitCode.failure, 'Interrupted before the page was ready.');

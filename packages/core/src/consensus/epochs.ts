@@ -1,6 +1,6 @@
 /**
  * The membership of the leaderless registers, which follows the cluster's configuration in epochs. The registers need
- * time to transfer data for each change, so they cannot switch with the configuration. The state machine stores their
+ * time to transfer data for each change, so they lag behind the configuration. The state machine stores their
  * membership, and the log orders its changes:
  *
  *   the configuration changes ──► enough voters are ready ──► a voter proposes an `EpochChange` ──► next epoch

@@ -141,7 +141,7 @@ class Hunt {
     let description: Result<'describe'>;
     try {
       const seedToHash = path === undefined ? null : hashOfSeed;
-      description = await thread.run<'describe'>({ type: 'describe', source: this.#source, hashOfSeed: seedToHash });
+      description = await thread.run<'describe'>({ type: 'describe', source: this.#source, seedToHash });
     } catch (error) {
       if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
       throw error;

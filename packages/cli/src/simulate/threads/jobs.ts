@@ -15,7 +15,7 @@ import type { SimEvent } from '../sim/events.ts';
 interface Jobs {
   /** Returns an empty report, and the hash of one seed's run, which shows whether the code has changed. */
   readonly describe: {
-    readonly request: { readonly source: ScenarioSource; readonly hashOfSeed: number | null };
+    readonly request: { readonly source: ScenarioSource; readonly seedToHash: number | null };
     readonly updates: never;
     readonly result: {
       readonly emptyReport: CampaignReport;

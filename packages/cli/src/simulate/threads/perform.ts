@@ -32,9 +32,9 @@ export async function performJob(job: Job, emit: (update: Update<JobType>) => vo
   }
 }
 
-async function describeScenario({ source, hashOfSeed }: Job<'describe'>): Promise<Result<'describe'>> {
+async function describeScenario({ source, seedToHash }: Job<'describe'>): Promise<Result<'describe'>> {
   const scenario = await loadScenario(source);
-  const hash = hashOfSeed === null ? '' : (await record(scenario, hashOfSeed)).hash;
+  const hash = seedToHash === null ? '' : (await record(scenario, seedToHash)).hash;
   const { replicas } = scenario.spec.options;
   const { members, canBeSaved = true } = typeof replicas === 'function' ? replicas(1) : replicas;
   return { emptyReport: emptyReport(scenario.spec), hash, members, canRewind: canBeSaved };

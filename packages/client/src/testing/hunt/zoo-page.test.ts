@@ -1,5 +1,5 @@
 /**
- * Generates the README of the zoo from the rules and the injected bugs: npm run commands. Seeds and broken guarantees are
+ * Generates the README of the zoo from the rules and the injected bugs. Run it with `npm run commands`. Seeds and violations are
  * copied from the current README, unless a new run of the zoo is given (then also change MEASURED_ON):
  *
  *   npx polder zoo --json > zoo.json
@@ -21,7 +21,7 @@ import { QUEUE_BUGS } from './queue/bugs.ts';
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
 const MEASURED_ON = '2026-12-22';
 /** The README's label for each way of catching a bug. */
-const DETECTION_LABELS = { general: 'general', directed: 'directed', seed: 'own system' };
+const DETECTION_LABELS = { general: 'general', directed: 'directed', seed: 'example system' };
 const allRuleIds = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
 
 interface Result {
@@ -101,11 +101,11 @@ All ${BUGS.length} are caught:
 |---|---|---|
 | general | ${count('general')} | The search of \`polder hunt\`, which is the same for all bugs of a protocol, finds it within 1,000 seeds |
 | directed | ${count('directed')} | Random search seldom finds it, so a schedule was written for it. \`polder zoo --bug\` prints the reason |
-| own system | ${count('seed')} | It is in a small example store or a small example Raft, not in the code of real members |
+| example system | ${count('seed')} | It is in a small example store or a small example Raft, not in the code of real members |
 
 So the general searches catch ${share} of the ${productionBugCount} bugs in the code of real members. **The searches were tuned on these bugs**, so this
-figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs the search's first edition, which has no large values,
-hanging disks or repairs.
+figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs version 1 of the search, which generates no large values,
+disk stalls or repairs.
 
 Two bugs are not in the zoo, because no schedule is known in which they do harm: counting a late durability notification for an entry that was
 replaced (R19; disk writes finish in order), and counting an acknowledgement from an earlier term.
@@ -118,9 +118,9 @@ POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
 \`\`\`
 
 The ${QUEUE_BUGS.length} bugs of the job queue are also counted separately. They cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
-search uses its public API, with 1 to 20 workers and a model of what their programs can know. Each seed has a backlog, a fault phase and a
-quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. A bug may break other invariants
-in earlier seeds, and each change of the queue changes its seeds.
+search uses its public API, with 1 to 20 workers and a model of what each application can observe. Each seed has a backlog, a fault phase and a
+quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. Seeds below the listed one may violate other
+invariants. Any change to the queue's code changes which seeds fail.
 
 \`\`\`
 npm run hunt:client -- --export queue --seeds 1000   # without injected bugs
