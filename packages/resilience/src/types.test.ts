@@ -109,7 +109,7 @@ describe('types', () => {
       switch (error.code) {
         case 'CIRCUIT_OPEN':
         case 'RATE_LIMITED':
-          return `again in ${error.retryAfterMs} ms`;
+          return `retry in ${error.retryAfterMs} ms`;
         case 'ISOLATED':
         case 'TIMEOUT':
         case 'REJECTED':

@@ -7,7 +7,7 @@ import { anError, refusedError, VirtualPlatform, watch } from '../testing/suppor
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
-/** The n-th attempt takes `durationsMs[n]`, and fails if that is negative. Records when attempts start and abort. */
+/** Attempt n takes `durationsMs[n]`; a negative duration makes it fail. Records when attempts start and abort. */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();
   const started: number[] = [];
@@ -143,14 +143,14 @@ describe('a hedge', () => {
     expect(policy.delayMs()).toBe(7);
   });
 
-  test('P14: an abort stops every attempt, and settles immediately', async () => {
+  test('P14: an abort stops every attempt and rejects the call immediately', async () => {
     const { clock, policy, work, stopped } = setUp([5_000, 5_000]);
     const controller = new AbortController();
     const call = watch(policy.run(work, { signal: controller.signal }));
     await clock.advance(200);
-    controller.abort(new Error('left'));
+    controller.abort(new Error('caller aborted'));
     await clock.settle();
-    expect(call).toMatchObject({ state: 'failed', error: { message: 'left' } });
+    expect(call).toMatchObject({ state: 'failed', error: { message: 'caller aborted' } });
     expect(stopped).toEqual([200, 200]);
     await clock.advance(10_000);
     expect(clock.pending).toBe(0);

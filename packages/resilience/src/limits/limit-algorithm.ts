@@ -152,7 +152,6 @@ class Mean {
     this.#sum += value;
   }
 
-  /** Returns the mean, and resets it. */
   take(): number {
     const mean = this.#sum / this.count;
     this.count = 0;

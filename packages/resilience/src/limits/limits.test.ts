@@ -263,7 +263,7 @@ describe('an adaptive limit', () => {
     const controller = new AbortController();
     watch(limit.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
-    controller.abort(new Error('left'));
+    controller.abort(new Error('caller aborted'));
     await clock.settle();
     expect(limit.algorithm.limit).toBe(10);
   });
@@ -275,7 +275,7 @@ test.each(['adaptive limit', 'throttle'])('the %s ignores rejections by an inner
   const throttler = throttle({ runtime });
   const fullBulkhead = bulkhead({ limit: 1, runtime });
   watch(fullBulkhead.run(() => new Promise(() => {})));
-  // Behind a policy that splits the pipeline, the rejection looks like the work's own error.
+  // `coalesce` splits the pipeline, so the outer policy sees the rejection as the work's own error.
   const users = pipeline('users', kind === 'throttle' ? throttler : limit, coalesce({ runtime }), fullBulkhead);
   for (let call = 0; call < 50; call++) {
     expect(await users.tryRun(() => 1, { key: 'a' })).toMatchObject({ error: { code: 'REJECTED' } });

@@ -60,7 +60,7 @@ const MIN_COMPACTION = 1_000;
 
 /** A sliding-window log: admits at most `permits` calls in any interval of `perMs`. */
 export class WindowLimitCore extends RateLimitCore {
-  /** Start times in ascending order. Future ones belong to waiting calls. */
+  /** Start times in ascending order. Times in the future belong to waiting calls. */
   readonly #starts: number[] = [];
   /** The index of the first entry that is still in the window. */
   #first = 0;

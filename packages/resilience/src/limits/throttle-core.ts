@@ -28,6 +28,7 @@ export class ThrottleCore {
     return false;
   }
 
+  /** Records whether the target accepted a call. */
   settle(now: number, accepted: boolean): void {
     this.#window.record(now, !accepted, false);
   }

@@ -53,9 +53,10 @@ const NOT_CANCELLED = Number.MAX_SAFE_INTEGER;
 const BY_CALLER = -1;
 
 /**
- * The state of one call as it passes through the stages. A cancellation has a depth: the stage at that depth turns the
- * cancellation into an outcome, and deeper stages cannot override it. The frame (`Frame`) is the loop that runs the
- * stages, and awaits at most one promise per call at a time.
+ * The state of one call as it passes through the stages. A stage's depth is its position, counted from the outermost
+ * stage. A cancellation records the depth of the stage that caused it: that stage turns the cancellation into an
+ * outcome, and deeper stages cannot override it. `Frame` runs the stages, and awaits at most one promise per call at a
+ * time.
  */
 export class Call {
   readonly runtime: Runtime;
@@ -93,6 +94,7 @@ export class Call {
   /** Work to await before the next attempt. */
   preparation: Work<unknown> | null = null;
   waiter: Waiter | null = null;
+  /** A replacement result that is still being computed, such as a fallback value. */
   pending: PromiseLike<unknown> | null = null;
 
   /** The caller's signals, which cancel the call. */
@@ -148,8 +150,8 @@ export class Call {
   }
 
   /**
-   * Returns the result's body if it can still be aborted, which requires that the work used its signal. Otherwise
-   * returns null.
+   * Returns the result's body if it can still be aborted, or else null. A body can be aborted only if the work used its
+   * signal.
    */
   unreadBody(): object | null {
     if (this.context?.hasSignal !== true) return null;

@@ -138,7 +138,7 @@ export function whenCollected(body: object, callback: () => void): void {
   finalizationRegistry.register(body, callback);
 }
 
-/** From now on, aborting the signal cancels the body. */
+/** Cancels the body when the signal aborts. */
 export function cancelWithSignal(body: object, context: Context, signal: AbortSignal): void {
   const listener = { handleEvent: () => context.cancel(signal.reason) };
   if (signal.aborted) {

@@ -7,8 +7,8 @@ import type { Reporter } from './reporter.ts';
 import { ADMITTED, type Departure, FastPath, PASSED, PENDING, REJECTED, type Stage } from './stage.ts';
 
 /**
- * A policy that runs the inner policies concurrently (`hedge`) or for several callers (`coalesce`). It splits the
- * pipeline into two frames.
+ * A policy that runs the inner policies several times concurrently (`hedge`), or once on behalf of several callers
+ * (`coalesce`). It splits the pipeline into two frames.
  */
 export interface Branch {
   /** Never rejects. */
@@ -43,7 +43,7 @@ export class Frame {
   readonly #hasFastPath: boolean;
   /** Indexed by depth. */
   readonly #fastPaths: readonly FastPath[];
-  /** The fast path of the stage whose permit varies (a breaker), if any. A fast-path call can store only one permit. */
+  /** The fast path of the stage that issues permits (a breaker), if any. A fast-path call can hold only one permit. */
   readonly #permitFastPath: FastPath | null;
   readonly #permitDepth: number;
   readonly #isOutermost: boolean;
@@ -156,7 +156,7 @@ export class Frame {
     throw call.error;
   }
 
-  /** Creates the `Call` for a call that leaves the fast path. */
+  /** Creates the `Call` for a call that falls back to the slow path. */
   #createCall(permit: number, throws: boolean): Call {
     const call = new Call(this.#runtime, this.#reporter, undefined, throws);
     if (this.#permitDepth >= 0) call.stageState[this.#permitDepth] = permit;

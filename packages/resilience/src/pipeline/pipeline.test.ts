@@ -76,7 +76,7 @@ describe('a pipeline', () => {
     expect(await circuit.run(() => 1)).toBe(1);
   });
 
-  test('P14: an abort during backoff settles immediately with the reason, and no further call is made', async () => {
+  test('P14: an abort during backoff rejects immediately with its reason, and stops the retries', async () => {
     const { clock, runtime } = setUp();
     const controller = new AbortController();
     let calls = 0;
@@ -96,7 +96,7 @@ describe('a pipeline', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('P14: an abort while the work runs settles immediately, even if the work ignores its signal', async () => {
+  test('P14: an abort rejects the call immediately, even if the running work ignores its signal', async () => {
     const { clock } = setUp();
     const users = createFullPipeline(clock);
     const controller = new AbortController();
@@ -282,7 +282,7 @@ describe('a slot', () => {
     expect(users.inspect()).toMatchObject({ inFlight: 0 });
   });
 
-  test('opens a breaker on fail(), and records nothing on a bare release()', () => {
+  test('opens a breaker on fail(), and records no outcome if it is only released', () => {
     const { runtime } = setUp();
     const circuit = breaker({ consecutiveFailures: 1, runtime });
     const users = pipeline('users', circuit);
@@ -301,8 +301,8 @@ describe('calls without options, which take the fast path', () => {
     const { clock, runtime } = setUp();
     const limit = bulkhead({ limit: 2, runtime });
     for (const users of [
-      pipeline('light', timeout({ after: 100, runtime }), limit),
-      pipeline('heavy', limit, timeout({ after: 100, runtime })),
+      pipeline('timeout first', timeout({ after: 100, runtime }), limit),
+      pipeline('bulkhead first', limit, timeout({ after: 100, runtime })),
     ]) {
       const call = watch(users.run(() => new Promise((resolve) => void clock.schedule(99, () => resolve('in time')))));
       await clock.advance(1_000);
@@ -401,7 +401,7 @@ describe('cancellation', () => {
     expect(call).toMatchObject({ state: 'failed', error: controller.signal.reason });
   });
 
-  test('an abort from inside the work, before it returns, settles with the reason', async () => {
+  test('a synchronous abort from inside the work rejects the call with the abort reason', async () => {
     const { clock, runtime } = setUp();
     const controller = new AbortController();
     const reason = new Error('from within');

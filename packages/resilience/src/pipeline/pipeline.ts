@@ -59,7 +59,10 @@ export class Pipeline<Adds = never, Needs extends Need = never> extends Runner<A
     return super.tryRun(work, ...options);
   }
 
-  /** Rejects new calls with ISOLATED until every hold has been released. Calls in flight continue. */
+  /**
+   * Rejects new calls with ISOLATED until every handle that this method returned has been released. Calls in flight
+   * continue.
+   */
   isolate(): Hold {
     this.#isolationCount++;
     return createHold(() => {
@@ -183,7 +186,7 @@ export class Slot implements Disposable {
   }
 }
 
-/** Enters the gates (stages that admit or reject) in order. If one rejects, leaves those already entered. */
+/** Enters the admission stages in order. If a stage rejects the call, leaves the stages already entered. */
 export function acquire(gates: readonly Stage[], runtime: Runtime, reporter: Reporter): SlotResult {
   const call = new Call(runtime, reporter, undefined, false);
   call.immediate = true;

@@ -70,7 +70,7 @@ function createPolicy(kind: (typeof KINDS)[number], runtime: Runtime): AnyPolicy
 
 interface CallPlan {
   readonly atMs: number;
-  /** How the work behaves. `deaf` ignores its signal and finishes late. `heeds` ends only when its signal aborts. */
+  /** `deaf` work ignores its signal and finishes late. `heeds` work ends only when its signal aborts. */
   readonly kind: 'value' | 'refused' | 'failure' | 'client' | 'throws' | 'deaf' | 'heeds';
   readonly takesMs: number;
   readonly abortAfterMs: number | null;
@@ -136,7 +136,7 @@ async function runPlans(kinds: readonly (typeof KINDS)[number][], callPlans: rea
     .map((plan) => {
       const controller = new AbortController();
       const trackedCall: { call?: ReturnType<typeof watch>; reason: Error; plan: CallPlan; afterAbort?: unknown } = {
-        reason: new Error('left'),
+        reason: new Error('caller aborted'),
         plan,
       };
       clock.schedule(plan.atMs, () => {

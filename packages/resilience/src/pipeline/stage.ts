@@ -25,11 +25,14 @@ export interface Stage {
   enter(call: Call): Admission;
   leave(call: Call): Departure;
 
-  /** State that lets a call skip allocating a `Call` if it has no options. Null if the stage must see every call. */
+  /**
+   * State that lets the frame skip allocating a `Call` for calls without options. Null if the stage must see every
+   * call.
+   */
   readonly fastPath: FastPath | null;
   /**
-   * Whether the permit varies, as a breaker's epoch does. If so, the permit is copied to `call.stageState` when a call
-   * leaves the fast path.
+   * Whether the stage issues permits whose value matters, such as a breaker's epoch. If so, the permit is copied to
+   * `call.stageState` when a call falls back to the slow path.
    */
   readonly givesPermits?: boolean;
   /**

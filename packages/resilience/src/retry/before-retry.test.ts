@@ -35,7 +35,7 @@ describe('beforeRetry', () => {
     expect(seen).toEqual([[60, 1, 10, false, 2]]);
   });
 
-  test('fails the call with the error that it throws', async () => {
+  test('fails the call with the hook’s error if the hook throws', async () => {
     const denied = new Error('no new token');
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime, beforeRetry: () => Promise.reject(denied) });
@@ -54,9 +54,9 @@ describe('beforeRetry', () => {
     const timedOutCall = watch(users.run(() => Promise.reject(refusedError())));
     const abortedCall = watch(users.run(() => Promise.reject(refusedError()), { signal: controller.signal }));
     await clock.advance(500);
-    controller.abort(new Error('left'));
+    controller.abort(new Error('caller aborted'));
     await clock.advance(500);
-    expect([timedOutCall.error, abortedCall.error]).toMatchObject([{ code: 'TIMEOUT' }, { message: 'left' }]);
+    expect([timedOutCall.error, abortedCall.error]).toMatchObject([{ code: 'TIMEOUT' }, { message: 'caller aborted' }]);
     expect(signals.map(({ aborted }) => aborted)).toEqual([true, true]);
   });
 

@@ -52,7 +52,7 @@ test('the gaveUp reason passes through outer policies, unless they replace the v
   expect(await settle(replaced.tryRun(() => 'processing'))).toEqual({ ok: true, value: 'late', degraded: 'fallback' });
 });
 
-test('a hedge and a service also set gaveUp when they return a failed value', async () => {
+test('a hedge and a service also set gaveUp when they return a value that counts as a failure', async () => {
   const { runtime, job, settle } = setUp();
   const hedged = hedge({ after: 10, idempotent: true, on, runtime });
   expect(await settle(hedged.tryRun(job))).toEqual({ ok: true, value: 'processing', gaveUp: 'attempts' });

@@ -11,7 +11,7 @@ import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { backoffMs, type Growth, type Jitter, retryBudget } from './retry-core.ts';
 
-/** Runs work that always throws `error()`. Returns the time of each attempt, and the state of the call. */
+/** Runs work that always throws `createError()`. Returns the time of each attempt, and the state of the call. */
 async function runFailing(error: () => unknown, options: RetryOptions = {}, forMs = 1_000_000) {
   const clock = new VirtualPlatform();
   const times: number[] = [];
@@ -411,7 +411,7 @@ describe('P17, S13: the retry budget', () => {
     expect(budget.available).toBe(1);
   });
 
-  test('a service that makes one call a minute keeps its retries', async () => {
+  test('a service that makes one call a minute never runs out of retry budget', async () => {
     const clock = new VirtualPlatform();
     const users = retry({ runtime: clock.runtime });
     let attempted = 0;

@@ -56,8 +56,8 @@ export interface RetryOptions extends PolicyOptions {
    */
   readonly deadline?: Duration;
   /**
-   * The retry budget, or null for none. Share one among all policies that call the same target. Default: a
-   * `retryBudget()` of its own, which does not limit polling.
+   * The retry budget, or null for none. Share one budget among all policies that call the same target. Default: a
+   * private `retryBudget()`, which is not charged for retrying successful results (polling).
    */
   readonly budget?: RetryBudget | null;
   /**
@@ -251,7 +251,7 @@ class RetryStage implements Stage {
     return PASSED;
   }
 
-  /** After a redirect, the method in the error is ignored, because it may be that of a GET that followed a POST. */
+  /** After a redirect, the HTTP method in the error is ignored, because a POST may have been redirected to a GET. */
   #isIdempotent(call: Call, outcome: Outcome<unknown>, isRedirected: boolean): boolean {
     const declared = call.options?.idempotent ?? this.#options.idempotent;
     return declared ?? (!outcome.ok && !isRedirected && isFromSafeRequest(outcome.error));
@@ -321,7 +321,7 @@ function warnOnce({ client, attempts, remedy }: LibraryRetries): void {
 
 /**
  * Whether an inner retry policy gave up on this error during the given attempt. The serial numbers matter because the
- * work may throw the same object again in a later call, which gets its own retries.
+ * work may throw the same error object in a later call, and that call must still be retried.
  */
 function didInnerPolicyGiveUp(serial: number, error: unknown): boolean {
   const attempts = typeof error === 'object' && error !== null ? exhaustedErrors.get(error) : undefined;

@@ -23,7 +23,7 @@ const nodeTimers = (apis: ('setTimeout' | 'Date')[]): FakeTimers => ({
 // Vitest, Jest and Sinon have the same fake timers.
 const WITH_CLOCK: [string, FakeTimers][] = [
   ['Vitest, Jest and Sinon', vitestTimers()],
-  ['Vitest, with the real performance', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
+  ['Vitest, with the real performance.now', vitestTimers(['setTimeout', 'clearTimeout', 'Date'])],
   ['Vitest, with the real Date', vitestTimers(['setTimeout', 'clearTimeout', 'performance'])],
   ['node:test', nodeTimers(['setTimeout', 'Date'])],
 ];
@@ -39,7 +39,6 @@ function reset(): void {
   mock.timers.reset();
 }
 
-/** Flushes pending microtasks. */
 async function settle(): Promise<void> {
   for (let round = 0; round < 64; round++) await undefined;
 }

@@ -79,9 +79,9 @@ describe('fetch', () => {
     expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'HEAD' })))).toBe(200);
     await statusAfter(clock, users.fetch(new Request(USERS_URL, { method: 'DELETE' })));
     expect(requests).toHaveLength(3);
-    const signal = AbortSignal.abort(new Error('left'));
+    const signal = AbortSignal.abort(new Error('caller aborted'));
     expect(await statusAfter(clock, users.fetch(new Request(USERS_URL, { signal })))).toMatchObject({
-      message: 'left',
+      message: 'caller aborted',
     });
   });
 
@@ -101,7 +101,7 @@ describe('fetch', () => {
     expect(requests).toHaveLength(2);
   });
 
-  test('can be handed to a client that takes a fetch', async () => {
+  test('can be passed to a client library as its fetch implementation', async () => {
     const { clock, users } = setUp([503, 200]);
     const { fetch: send }: { fetch: typeof fetch } = users;
     expect(await statusAfter(clock, send(USERS_URL))).toBe(200);

@@ -85,7 +85,7 @@ export class Service<Adds = never, Needs extends Need = never> extends Pipeline<
     const resolved = withDefaults('service', options, SERVICE_DEFAULTS);
     checkCallback(resolved.fetch, 'fetch');
     super(name, buildPolicies(resolved));
-    // Looked up for each request: tests and monitoring replace it.
+    // The global `fetch` is looked up for each request, because tests and monitoring tools replace it.
     // oxlint-disable-next-line no-restricted-globals
     this.#fetch = resolved.fetch ?? ((input, init) => fetch(input, init));
   }
@@ -173,7 +173,7 @@ function resolveTimeoutMs(
 
 /** Wraps the work so that it throws failed responses, which each policy then sees as errors. */
 function throwOnFailedResponse<T>(work: Work<T>): Work<T> {
-  // The pipeline reports this usage error.
+  // Pass a non-function through unchanged, so that the pipeline reports the usage error.
   if (typeof work !== 'function') return work;
   return async (context) => {
     const value = await work(context);

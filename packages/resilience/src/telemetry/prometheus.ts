@@ -38,12 +38,12 @@ function addCounters(writer: PrometheusWriter, { name, counters, inFlight, isola
   count('retries', 'Attempts after the first.', counters.retries);
   count('timeouts', 'Calls and attempts ended by a timeout.', counters.timeouts);
   count('hedges', 'Hedged attempts started.', counters.hedges);
-  count('coalesced', 'Calls that joined another.', counters.coalesced);
+  count('coalesced', 'Calls coalesced with a call already in flight.', counters.coalesced);
   count('degraded', 'Calls answered by a fallback or a stale cache.', counters.degraded);
   for (const [code, value] of Object.entries(counters.refused)) {
     count('refused', 'Calls refused by a policy, by code.', value, { code });
   }
-  writer.family('gauge', 'resilience_calls_in_flight', 'Calls under way.')(labels, inFlight);
+  writer.family('gauge', 'resilience_calls_in_flight', 'Calls in flight.')(labels, inFlight);
   writer.family('gauge', 'resilience_isolated', '1 while the pipeline is isolated.')(labels, isolated ? 1 : 0);
 }
 

@@ -123,7 +123,7 @@ describe('OpenTelemetry', () => {
 });
 
 describe('the Prometheus text', () => {
-  test('has a header for each metric once, and a line for each pipeline and policy', async () => {
+  test('has one header per metric, and one line per pipeline and policy', async () => {
     const { runtime } = new VirtualPlatform();
     const all = registry();
     const users = all.pipeline(

@@ -1,7 +1,7 @@
 import { areNonNegative, checkUsage } from '../base/options.ts';
 import { type Alarm, type Platform, Runtime } from '../runtime/runtime.ts';
 
-/** Microtask rounds that `settle` waits. No promise chain in this package is longer. */
+/** The number of microtask rounds that `settle` waits for. No promise chain in this package is longer. */
 const MICROTASK_ROUNDS = 64;
 
 class VirtualTimer implements Alarm {
@@ -61,7 +61,7 @@ export class VirtualPlatform implements Platform {
     return timer;
   }
 
-  /** Uniform in [0, 1), by mixing a counter (Steele and others, SplitMix, 2014, at 32 bits). */
+  /** Returns a uniform value in [0, 1), using a 32-bit variant of SplitMix (Steele et al., 2014). */
   random(): number {
     this.#seed = (this.#seed + 0x9e3779b9) >>> 0;
     let mixed = this.#seed;

@@ -11,13 +11,13 @@ const hang = () => new Promise<never>(() => {});
 
 describe('a timeout', () => {
   test('throws an error that names the policy and pipeline, with the caller in its stack', async () => {
-    const prices = pipeline('prices', timeout({ after: 1, name: 'patience' }));
+    const prices = pipeline('prices', timeout({ after: 1, name: 'lookup' }));
     const showPrices = async () => {
       await prices.run(hang);
     };
     const error = (await showPrices().catch((reason: unknown) => reason)) as Error;
     expect(error).toMatchObject({ code: 'TIMEOUT' });
-    expect(error.message).toMatch(/^"patience" of "prices" timed out after 1 ms/);
+    expect(error.message).toMatch(/^"lookup" of "prices" timed out after 1 ms/);
     expect(error.stack).toContain('showPrices');
   });
 
@@ -150,7 +150,7 @@ describe('a call that can be cancelled', () => {
     expect(error.stack).toContain('findUser');
   });
 
-  test('fails exactly when the work’s signal was aborted, however the result and the abort race', async () => {
+  test('fails if and only if the work’s signal was aborted, for any order of result and abort', async () => {
     const waitMicrotasks = async (ticks: number) => {
       for (let tick = 0; tick < ticks; tick++) await undefined;
     };

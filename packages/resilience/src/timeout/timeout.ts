@@ -81,7 +81,7 @@ class TimeoutStage extends SlowPathStage {
 
 /**
  * The timer of a single call. A timer shared between calls would run in the async context of the call that started it.
- * It would also be lost when that request ends on Cloudflare Workers, or when a test removes its fake timers.
+ * It would also be lost when that call's HTTP request ends on Cloudflare Workers, or when a test removes its fake timers.
  */
 class CallTimer {
   readonly outerDeadline: number;

@@ -41,7 +41,7 @@ describe('one member with authentication', () => {
     await member.close();
   });
 
-  test('lets users access permitted keys, and the embedding process all keys', async () => {
+  test('restricts users to their permitted keys, but lets the embedding process access all keys', async () => {
     await ann.put('a');
     expect(await ann.get('a')).toEqual(['v']);
     await expect(ann.get('secret')).rejects.toMatchObject(DENIED);
@@ -137,7 +137,7 @@ describe('one member with authentication', () => {
     expect((await root.http('/polder/snapshot'))[0]).toBe(200);
   });
 
-  test('serves npm’s etcd3 with a user name and password', async () => {
+  test('works with the etcd3 npm client, using a user name and password', async () => {
     const etcd = new Etcd3({ hosts: member.clientUrl ?? '', auth: { username: 'ann', password: 'ann' } });
     await etcd.put('a').value('by etcd3');
     expect(await etcd.get('a').string()).toBe('by etcd3');

@@ -30,13 +30,13 @@ export interface Requester {
   readonly certificateName: string | null;
 }
 
-/** Caller for an unknown token. It has no permissions, because no user was created at revision 0. */
+/** The caller identity used for an unknown token. It has no permissions, because no user was created at revision 0. */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CATCH_UP_TIMEOUT_MS = 2_000;
 /** Timeout of a password check. Checks run one at a time, so a hundred concurrent clients need several seconds. */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
-/** Maximum number of ways to split `name:password` that are tried. The split is ambiguous if names contain colons. */
+/** Maximum number of splits of `name:password` to try. The split is ambiguous if names contain colons. */
 const MAX_CREDENTIAL_SPLITS = 4;
 
 export class Access {
@@ -182,7 +182,6 @@ export class Access {
     return guardServices(this.#services.store.for(caller, this.#authorizer), this.#services);
   }
 
-  /** Writes the authentication metrics. */
   write(out: Exposition): void {
     out.gauge('polder_password_checks_waiting', 'Number of queued password checks.', this.#passwords.queue.waiting);
   }

@@ -37,7 +37,7 @@ test('resetPassword creates root, and later replaces its password and invalidate
   expect(await isEnabled(await client.loginAs('root', 'new'))).toBe(true);
 });
 
-test('resetPassword reports a name that the store rejects', async () => {
+test('resetPassword fails if the store rejects the user name', async () => {
   await expect(reset('', 'secret')).rejects.toThrow('user name is empty');
 });
 

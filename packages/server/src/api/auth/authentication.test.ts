@@ -166,7 +166,7 @@ describe('a member without users', () => {
     }
   });
 
-  test('refuses to enable authentication unless root would be able to log in', async () => {
+  test('refuses to enable authentication if root could not log in afterwards', async () => {
     const options = { noPassword: true };
     await anonymous.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'root', options });
     await anonymous.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'root' });
@@ -218,7 +218,7 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('a certificate identifies an HTTP client only if it proves it is not a proxy or web page', async () => {
+  test('a certificate identifies an HTTP client only with proof that it is not a proxy or web page', async () => {
     const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('expected one client');
     await enableAuth(root);

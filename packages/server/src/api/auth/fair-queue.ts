@@ -19,7 +19,7 @@ export class FairQueue {
   #waiting = 0;
   #isBusy = false;
   #isFull = false;
-  /** Called with a log message when the maximum is reached. */
+  /** Called with a log message when the queue overflows. */
   onFull: (message: string) => void = () => undefined;
 
   constructor(maxWaiting = MAX_WAITING) {

@@ -55,7 +55,7 @@ test.each([
   ['ES384', p384] as const,
   ['ES512', p521] as const,
   ['EdDSA', ed] as const,
-])('%s: a token is valid wherever the public key is known, and with no other key', (method, { key, pub }) => {
+])('%s: the public key alone verifies a token and detects tampering, but cannot sign', (method, { key, pub }) => {
   const token = createTokens(`jwt,sign-method=${method},priv-key=${key},pub-key=${pub}`).issue(ANN);
   const checker = createTokens(`jwt,sign-method=${method},pub-key=${pub}`);
   expect(checker.verifyClaims(token)).toMatchObject(ANN);
@@ -65,7 +65,7 @@ test.each([
   expect(() => checker.issue(ANN)).toThrow('auth: token signing attempted with verify-only key');
 });
 
-test('HS256, HS384 and HS512 need the same secret', () => {
+test('HS256, HS384 and HS512 tokens verify only with the secret that signed them', () => {
   for (const method of ['HS256', 'HS384', 'HS512']) {
     const token = createTokens(`jwt,sign-method=${method},priv-key=${secret}`).issue(ANN);
     expect(createTokens(`jwt,sign-method=${method},priv-key=${secret}`).verifyClaims(token)).toMatchObject(ANN);

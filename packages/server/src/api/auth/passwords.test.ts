@@ -20,7 +20,7 @@ describe('a password', () => {
     await expect(new Passwords().hash('x'.repeat(1_025), NEVER_ABORTED)).rejects.toThrow('at most 1024 bytes');
   });
 
-  test('never matches for a user without a password, even if it is empty', async () => {
+  test('never matches for a passwordless user, not even the empty password', async () => {
     expect(await new Passwords(0).matches(null, '', NEVER_ABORTED)).toBe(false);
   });
 

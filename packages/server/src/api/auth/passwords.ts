@@ -14,13 +14,13 @@ const KEY_BYTES = 32;
 const HASH_BYTES = 2 + SALT_BYTES + KEY_BYTES;
 const MAX_PASSWORD_BYTES = 1024;
 const MAX_VERIFIED_PROOFS = 10_000;
-/** Delay before the response to a wrong password. Only the client that sent it waits. */
+/** Delay before the response to a wrong password. Other clients are not delayed. */
 const FAILURE_DELAY_MS = 250;
 /** A dummy hash for unknown users and those without a password, so that timing does not reveal who exists. */
 const DUMMY_HASH = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill(BLOCK_SIZE, 1, 2);
 
 export class Passwords {
-  /** HMAC key for the password proofs below, which makes them useless outside this process. */
+  /** A random key, so that the password HMACs below are useless outside this process. */
   readonly #secret = randomBytes(KEY_BYTES);
   /** HMACs of passwords that were verified before, so that their clients skip scrypt. */
   readonly #verifiedProofs = new Set<string>();
@@ -45,7 +45,7 @@ export class Passwords {
   }
 
   /**
-   * Returns whether the password is correct. If `hash` is null, the user has no password and none matches. `queueKey`
+   * Returns whether the password is correct. If `hash` is null, the user has no password and the check always fails. `queueKey`
    * identifies the client in the fair queue. Throws a GrpcError if the password could not be checked.
    */
   async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, queueKey = ''): Promise<boolean> {

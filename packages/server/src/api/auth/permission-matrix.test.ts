@@ -17,7 +17,7 @@ import { Client, enableAuth } from '../../testing/client.ts';
 
 const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');
 const EMPTY = new Uint8Array(0);
-/** The user `ann` may access the keys from `a` to `b`, and nothing else. */
+/** A key that the user `ann` may not access. She is limited to the keys from `a` to `b`. */
 const key = utf8('secret');
 /** The ID of the lease attached to the key `secret`. */
 const ID = 7n;

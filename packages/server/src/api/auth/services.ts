@@ -13,7 +13,7 @@ export interface Services {
   readonly membership: MembershipOperations | null;
   /** Lease operations, or null if there are no leases. */
   readonly leases: LeaseOperations | null;
-  /** The registers, or null if they are not served; requests for them then fail. */
+  /** The registers, or null if this member does not serve them, in which case register requests fail. */
   readonly registers: RegistersClient | null;
   /** Fault injection, or null if it is off. */
   readonly faults: Faults | null;

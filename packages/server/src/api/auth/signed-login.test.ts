@@ -50,7 +50,7 @@ test('a login writes no log entry, and all members accept its token until users 
   // Each member rejects the token as soon as it has received the change.
   for (const client of memberClients)
     await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
-  // This error makes clients of etcd 3.4 log in again, too.
+  // The Status call fails with "invalid auth token", which makes etcd 3.4 clients log in again too.
   await expect(memberClients[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
   await (await anonymous.loginAs('ann')).put('a');
 });

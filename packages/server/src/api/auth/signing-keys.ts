@@ -11,7 +11,7 @@ import {
 } from 'node:crypto';
 
 export interface SigningKeys {
-  /** Signs data. It is null if there is only a public key. */
+  /** Signs data. Null if only a public key is configured. */
   readonly sign: ((data: Buffer) => Buffer) | null;
   readonly verify: (data: Buffer, signature: Buffer) => boolean;
   /**

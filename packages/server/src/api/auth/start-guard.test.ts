@@ -152,7 +152,7 @@ test('link faults can be removed on a member that receives from its leader but c
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restarts alone', (storage) => {
-  test('reveals nothing that was protected before', async () => {
+  test('reveals no data that was protected before the restart', async () => {
     const [first, , third] = await startAll(storage);
     await running.get('m1')?.put('secret', 'hidden');
     await writeRegister('secret', 'hidden');
@@ -189,7 +189,7 @@ describe.each(['lmdb', 'memory'] as const)('a member with %s storage that restar
     expect((await isolatedClient.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
   });
 
-  test('serves registers and its own state if there are no users', async () => {
+  test('serves registers and serializable reads if authentication is off', async () => {
     await startAll(storage);
     // Write twice, because a member persists the commit index of an entry only with the next write.
     for (const value of ['v', 'w']) await running.get('m3')?.put('open', value);

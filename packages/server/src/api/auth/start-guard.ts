@@ -17,7 +17,7 @@ export type GuardedHost = Pick<
   'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel' | 'notifications'
 >;
 
-/** If a member finds no leader for this long after its start, it serves registers without one. */
+/** A member that finds no leader within this time after startup serves registers anyway. */
 const SERVE_ALONE_AFTER_MS = 1_000;
 /** Maximum wait, after which clients are told to try another member. */
 const MAX_WAIT_MS = 2_000;
@@ -26,7 +26,7 @@ const MAX_WAIT_MS = 2_000;
  * elect a leader.
  */
 const STARTUP_WAIT_MS = 6_000;
-/** Maximum wait of status requests. It is short because operators need them most when the member is stuck. */
+/** Maximum wait for status requests. It is short because operators need the status most when the member is stuck. */
 const STATUS_WAIT_MS = 500;
 const POLL_INTERVAL_MS = 100;
 /**

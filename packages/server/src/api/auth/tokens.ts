@@ -63,7 +63,7 @@ export class Tokens {
   }
 }
 
-/** Hashes a token for the log, so that nobody who reads the log can use it. */
+/** Hashes a token before it is written to the log, so that the log contains no usable tokens. */
 export function hashToken(token: string): Uint8Array {
   return createHash('sha256').update(token).digest();
 }

@@ -81,7 +81,7 @@ test('an alarm raised by a client stops all writes, survives restarts, and ends 
   await expect.poll(putErrorCodes).toEqual([null, null, null]);
 });
 
-test('a client’s alarm takes effect even if its member has missed earlier alarms', async () => {
+test('a client can raise an alarm even through a member that has missed earlier alarms', async () => {
   await requestAlarm(members[0], 'ACTIVATE');
   await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   await requestAlarm(members[0], 'DEACTIVATE');

@@ -20,7 +20,7 @@ import { type AlarmSet, mergeAlarmSets, NO_ALARMS, parseAlarmSet, withAlarm, wit
 
 const FILE = 'alarms.json';
 const BROADCAST_INTERVAL_MS = 1_000;
-/** How long a peer's report that it lacks space stays valid. */
+/** How long a peer's out-of-space report stays valid. */
 const REPORT_TTL_MS = 5_000;
 
 interface AlarmReport {

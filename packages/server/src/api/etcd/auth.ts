@@ -11,7 +11,7 @@ import { checkPermission, etcdError } from './errors.ts';
 import { executeRequest } from './execute-request.ts';
 import { responseHeader, unary } from './method.ts';
 
-/** Handles passwords. `Access` implements it and documents the errors. */
+/** Handles passwords. `AccessControl` implements it and documents the errors. */
 export interface LoginService {
   hash(password: string, signal: AbortSignal): Promise<Uint8Array>;
   /** Resolves with a token. */

@@ -121,8 +121,8 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
   const closeController = new AbortController();
   const timer = setInterval(() => {
     const { role, revision, isRepairing } = store.status();
-    // While a damaged store is being repaired, its revision is reset. Recording it would delay compaction by a whole
-    // period.
+    // While a damaged store is being repaired, its revision is reset. Recording that revision would delay compaction by
+    // a whole period.
     if (isRepairing) return;
     const targetRevision = schedule.next(performance.now(), revision);
     if (targetRevision !== null && role === 'leader')

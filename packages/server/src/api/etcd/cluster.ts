@@ -85,8 +85,8 @@ async function memberList(store: Store, request: MemberListRequest, signal: Abor
 }
 
 /**
- * Adds a member. As in etcd, it is a voter unless a learner is requested, but it votes only once it has caught up. Its
- * process may start before or after this call.
+ * Adds a member. As in etcd, the new member is a voter unless a learner is requested, but it votes only once it has
+ * caught up. Its process may start before or after this call.
  */
 async function memberAdd(
   store: Store,
@@ -165,8 +165,8 @@ function checkPeerUrlsFree(store: Store, urls: readonly string[], exceptMember: 
 }
 
 /**
- * Parses a peer URL: as in etcd, only a scheme, a host and a port. Either all peers use TLS or none, so a URL with the
- * other scheme is rejected.
+ * Parses a peer URL. As in etcd, the URL may contain only a scheme, a host and a port. The scheme must match that of
+ * the existing peers, because either all peers use TLS or none do.
  */
 function parsePeerUrl(store: Store, urls: readonly string[]): { host: string; port: number } {
   const [url = ''] = urls;

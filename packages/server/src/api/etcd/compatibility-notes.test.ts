@@ -1,4 +1,4 @@
-/** Checks that the notes from which docs/ETCD.md is generated cover the API that members serve. */
+/** docs/ETCD.md is generated from compatibility notes. These tests check that the notes cover the whole served API. */
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { expect, test } from 'vitest';

@@ -117,7 +117,9 @@ function operationFromWire(wire: WireOp): RequestOp {
   }
 }
 
-/** Converts a comparison. As in etcd, a value that belongs to another target counts as 0 or empty. */
+/**
+ * Converts a comparison. As in etcd, if the operand does not match the comparison's target, it counts as 0 or empty.
+ */
 function compareFromWire(wire: WireCompare): Compare {
   const common = {
     key: wire.key,

@@ -6,7 +6,6 @@ import type { Store } from '../../store/store.ts';
 const THRESHOLDS = [0.5, 0.7, 0.9];
 /** A threshold is re-armed once usage is this far below it, so that regular compactions cause no repeated scans. */
 const HYSTERESIS = 0.1;
-/** Limits of one step of the scan. */
 const STEP_KEYS = 1_000;
 const STEP_BYTES = 256 * 1024;
 export const HISTORY_CHECK_MS = 1_000;
@@ -21,7 +20,6 @@ export interface HistoryWarningOptions {
 export class HistoryWarning {
   readonly #store: Pick<Store, 'status' | 'versions'>;
   readonly #options: HistoryWarningOptions;
-  /** Number of thresholds that have been handled. */
   #thresholdsHandled = 0;
   #isScanning = false;
 
@@ -30,7 +28,10 @@ export class HistoryWarning {
     this.#options = options;
   }
 
-  /** Warns if usage has passed another threshold and more than half of it is history. Rejects if the store cannot be read. */
+  /**
+   * Warns if usage has passed another threshold and more than half of the data is history. Rejects if the store cannot
+   * be read.
+   */
   async check(): Promise<void> {
     if (this.#isScanning) return;
     const { sizeBytes, quotaBytes, revision } = this.#store.status();

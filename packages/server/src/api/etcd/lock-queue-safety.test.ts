@@ -53,7 +53,7 @@ it('a waiter keeps waiting for the holder when its predecessor leaves', async ()
   expect(await waiter).toMatchObject({ lease: C });
 });
 
-it('a delayed resignation does not depose a later campaign with the same lease', async () => {
+it('a delayed resignation does not remove a leader that was re-elected with the same lease', async () => {
   const first = (await acquire(A)) as Waiter;
   await queue.leave(first, NEVER_ABORTED);
   const second = await acquire(A);

@@ -14,7 +14,7 @@ const leases: LeaseOperations = {
 };
 const cancellation = new AbortController();
 
-/** A store that cancels the client's request during a proposal, but still applies the proposal, like a real member. */
+/** A store that cancels the client's request during a proposal. Like a real member, it still applies the proposal. */
 class CancellingStore extends MemoryStore {
   override async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
     const response = await super.propose(request);

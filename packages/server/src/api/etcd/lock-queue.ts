@@ -112,7 +112,7 @@ export class LockQueue {
     };
   }
 
-  /** Deletes the waiter's key, unless the same lease has requested the lock again since. */
+  /** Deletes the waiter's key, unless a newer request with the same lease has reused the key. */
   async #abandon({ key, requestRevision: modRevision }: QueuedWaiter): Promise<void> {
     const latestRequestGuard: Compare = { key, target: 'mod', result: 'equal', modRevision };
     await this.#executeIf(latestRequestGuard, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
@@ -160,7 +160,7 @@ export class LockQueue {
       );
       await events.next();
     } catch (error) {
-      // The queue may have changed, so the caller reads it again.
+      // After a compaction, events may have been missed. Return normally, so that the caller reads the queue again.
       if (!(error instanceof CompactedError)) throw storeError(error, signal);
     } finally {
       await events?.return();

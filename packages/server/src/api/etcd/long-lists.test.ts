@@ -1,4 +1,7 @@
-/** Tests responses with more than a thousand items, which use a separate encoder. The generated decoders check them. */
+/**
+ * Tests responses with more than a thousand items, which use a separate encoder. Its output is checked with the
+ * generated decoders.
+ */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';

@@ -43,7 +43,7 @@ export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
   ];
 }
 
-/** Serializes operations that read all data. Running several concurrently would starve the member's other work. */
+/** Runs full scans one at a time. Running several concurrently would starve the member's other work. */
 class SerialReads {
   #last: Promise<unknown> = Promise.resolve();
 

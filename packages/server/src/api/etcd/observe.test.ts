@@ -5,7 +5,7 @@ import type { LeaseOperations } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { lockMethods } from './locks.ts';
 
-test('a slow election observer gets the newest value once it has drained, even after a compaction', async () => {
+test('a slow election observer gets the newest value when its stream drains, even after a compaction', async () => {
   const store = new MemoryStore();
   const proclaim = (value: string) => store.propose({ type: 'put', key: utf8('election/1'), value: utf8(value) });
   const method = new Map(lockMethods(store, {} as LeaseOperations)).get('/v3electionpb.Election/Observe');

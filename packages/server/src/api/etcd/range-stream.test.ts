@@ -129,7 +129,7 @@ test.each([
   await expect(readStream(encode({ ...ALL, ...fields }))).rejects.toMatchObject({ code: GrpcCode.unimplemented });
 });
 
-test('waits for a slow client, and keeps its revision through deletions and a compaction', async () => {
+test('waits for a slow client, and reads one revision despite deletions and a compaction', async () => {
   const changingStore = await createFilledStore();
   const { handler, seen } = openSlowStream(changingStore);
   await expect.poll(() => seen.chunks.length).toBe(1);

@@ -32,8 +32,8 @@ export class RequireLeaderGuard {
   }
 
   /**
-   * Wraps a method so that it rejects clients that require a leader while this member is cut off. Their streams end
-   * when the member is cut off or its disk stalls.
+   * Wraps a method. While this member is partitioned, the wrapper rejects clients that require a leader. It also ends
+   * their open streams when the member becomes partitioned or its disk stalls.
    */
   guard([path, method]: readonly [string, GrpcMethod]): [string, GrpcMethod] {
     if (method.type === 'unary') {
@@ -76,7 +76,7 @@ export class RequireLeaderGuard {
   }
 
   /**
-   * Whether the disk hangs. Such a member applies no entries, so its watches would stay silent. A full disk does not
+   * Whether the disk hangs. If so, the member applies no entries, so its watches would stay silent. A full disk does not
    * count, because the member still serves its current state.
    */
   get #isStalled(): boolean {

@@ -31,7 +31,7 @@ function wireHeader({ clusterId, memberId, revision, term }: HeaderFields) {
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
 }
 
-it('a put response has the same bytes as the generated encoder produces', () => {
+it('a put response matches the generated encoder’s output byte for byte', () => {
   fc.assert(
     fc.property(header, fc.option(keyValue), (fields, prevKv) => {
       const response = { type: 'put', header: { revision: fields.revision }, prevKv } as const;
@@ -41,7 +41,7 @@ it('a put response has the same bytes as the generated encoder produces', () => 
   );
 });
 
-it('a range response has the same bytes as the generated encoder produces', () => {
+it('a range response matches the generated encoder’s output byte for byte', () => {
   fc.assert(
     fc.property(header, fc.array(keyValue, { maxLength: 5 }), fc.boolean(), number, (fields, kvs, more, count) => {
       const response = { type: 'range', header: { revision: fields.revision }, kvs, more, count } as const;
@@ -65,7 +65,7 @@ const event: fc.Arbitrary<WatchEvent> = fc.oneof(
   fc.record({ type: fc.constant('delete' as const), ...change }),
 );
 
-it('events have the same bytes as the generated encoder produces', () => {
+it('watch events match the generated encoder’s output byte for byte', () => {
   fc.assert(
     fc.property(header, id, fc.boolean(), fc.array(event, { maxLength: 5 }), (fields, watchId, fragment, events) => {
       const response: WatchResponse = {

@@ -26,7 +26,6 @@ export class WatchService {
     return [[WATCH_PATH, { type: 'duplex', open: (client) => this.#open(store, client) }]];
   }
 
-  /** Writes the watch metrics. */
   write(out: Exposition): void {
     const streams = [...this.#streams];
     const watches = streams.reduce((sum, { size }) => sum + size, 0);

@@ -44,13 +44,13 @@ interface StreamWatch {
   readonly watch: Watch;
   /** A read of the watched range, which is used to check the client's permission. */
   readonly authorizationRequest: OwnRequest;
-  /** The start revision that the client requested, or 0 for the next one. */
+  /** The start revision that the client requested, or 0 to start at the next revision. */
   readonly startRevision: number;
   readonly wantsFragments: boolean;
   readonly wantsProgress: boolean;
   /** Whether the start revision is negative, which is treated as compacted. */
   readonly hasNegativeStart: boolean;
-  /** Whether nothing was sent since the last progress report. */
+  /** True if no events were sent since the last progress report. */
   isQuiet: boolean;
 }
 

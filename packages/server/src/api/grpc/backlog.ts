@@ -3,8 +3,8 @@ const MAX_UNREAD_BYTES = 64 * 1024 * 1024;
 /** Assumed size of a KV response until a real one has been measured. */
 const INITIAL_ESTIMATE_BYTES = 256 * 1024;
 /**
- * Only KV calls start with that estimate, because they finish independently. A lock call may wait for a later call of
- * the same client, so reserving capacity for it could deadlock.
+ * `INITIAL_ESTIMATE_BYTES` applies only to KV calls, which never wait for each other. A lock call may wait for a later
+ * call from the same client, so reserving capacity for the lock call could deadlock.
  */
 const KV_PATH_PREFIX = '/etcdserverpb.KV/';
 

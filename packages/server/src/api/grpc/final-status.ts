@@ -3,7 +3,7 @@
  *
  * etcd's Go client (client/v3/retry_interceptor.go) retries any call, even a write, that the server ends with
  * DEADLINE_EXCEEDED or CANCELLED before the client's own timer fires. A write that may still take effect must therefore
- * get neither code. It gets etcd's "request timed out", after which that client retries only idempotent calls.
+ * get neither code. Instead it gets etcd's "request timed out", after which that client retries only idempotent calls.
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';

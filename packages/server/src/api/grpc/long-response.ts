@@ -2,13 +2,13 @@
 export interface LongResponse {
   /** Length of the message, which gRPC sends first. */
   readonly length: number;
-  /** Whether each piece consists of whole fields, and so is a valid message on its own. */
+  /** Whether each chunk consists of whole fields, and so is a valid message on its own. */
   readonly hasWholeFields: boolean;
   /** Bytes that are buffered until the client reads them. */
   readonly bufferedBytes: number;
-  /** Resolves with the next piece, or null at the end. */
+  /** Resolves with the next chunk, or null at the end. */
   next(): Promise<Uint8Array | null>;
-  /** Releases the response's resources. It must always be called, even after the last piece, and is idempotent. */
+  /** Releases the response's resources. It must always be called, even after the last chunk, and is idempotent. */
   close(): void;
 }
 

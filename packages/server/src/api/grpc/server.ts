@@ -41,7 +41,7 @@ export interface DuplexClient {
    */
   setReading?(shouldRead: boolean): void;
   /**
-   * Ends the stream with the error's status. An error that `finalStatus` does not recognize is reported as a server
+   * Ends the stream with the error's status. An error that `toFinalStatus` does not recognize is reported as a server
    * bug.
    */
   fail(error: unknown): void;

@@ -5,8 +5,8 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 const MAX_BODY_BYTES = 64 * 1024;
 
 /**
- * Returns the body, or null after sending an error response. It requires the JSON content type, which web pages cannot
- * send cross-origin without a preflight; that prevents CSRF.
+ * Returns the body, or null after sending an error response. To prevent CSRF, the request must have the JSON content
+ * type, which web pages cannot send cross-origin without a preflight.
  */
 export async function readJsonBody(
   request: HttpRequest,

@@ -26,7 +26,7 @@ beforeEach(async () => {
 
 afterEach(() => listener.close());
 
-describe("npm's etcd3", () => {
+describe('the etcd3 npm client', () => {
   let client: Etcd3;
   beforeEach(() => {
     client = new Etcd3({ hosts: `127.0.0.1:${listener.port}` });
@@ -47,7 +47,7 @@ describe("npm's etcd3", () => {
     expect(await client.get('hello').string()).toBeNull();
   });
 
-  test('runs a transaction with the right branch', async () => {
+  test('runs the success or failure branch of a transaction', async () => {
     const claim = () =>
       client.if('lock', 'Create', '==', 0).then(client.put('lock').value('mine')).else(client.get('lock')).commit();
     expect((await claim()).succeeded).toBe(true);
@@ -200,7 +200,7 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     expect(await etcdctl(['member', 'list'])).toContain('8e9e05c52164694d, started, a, http://127.0.0.1:2380');
   });
 
-  test('saves a backup in Polder’s format, hashes and defragments', async () => {
+  test('saves a backup in Polder’s format, computes a hash, and defragments', async () => {
     await etcdctl(['put', 'k', '1']);
     const directory = temporaryDirectory();
     const path = join(directory, 'backup');

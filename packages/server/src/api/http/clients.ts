@@ -1,4 +1,4 @@
-/** Authenticates a client, and gives it the services with that user's permissions. */
+/** Authenticates each client, and provides it with services restricted to its user's permissions. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { type Caller, isCorruptStore, NOBODY } from '@polder/core/kv';

@@ -24,7 +24,7 @@ const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
 /** The warning is logged again only after this fraction of the connections has become free. */
 const REARM_FREE_FRACTION = 0.1;
 
-/** Counts client connections, and rejects the requests of those beyond the limit. */
+/** Counts client connections, and rejects requests on connections beyond the limit. */
 export class ConnectionLimit {
   readonly sockets = new Set<Socket>();
   readonly #maxConnections: number;
@@ -97,7 +97,6 @@ export class ConnectionLimit {
     return true;
   }
 
-  /** Writes the connection metrics. */
   write(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
     out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#maxConnections);

@@ -8,7 +8,7 @@ import { PolderError } from '@polder/core';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
-/** The exceptions that the operator has configured. */
+/** The origins and hosts that the operator allows. */
 export interface CorsRules {
   /** Origins such as `https://console.example`; `*` allows all. */
   readonly origins: ReadonlySet<string>;

@@ -69,7 +69,7 @@ class Http2Request extends Readable implements HttpRequest {
     this.url = String(url);
     this.socket = stream.connection.socket;
     this.#stream = stream;
-    // There may be no other listener when the client disconnects.
+    // Prevent an unhandled `error` event: there may be no other listener when the client disconnects.
     this.on('error', () => undefined);
   }
 

@@ -21,7 +21,7 @@ export class HealthListeners {
   }
 
   /**
-   * Listens on these URLs, then runs `listenOthers`. If either step fails, closes the listeners that were opened.
+   * Listens on these URLs, then runs `startOtherListeners`. If either step fails, closes the listeners that were opened.
    * Throws `PortInUse` or `CannotListen`.
    */
   async listen(urls: readonly string[], listenOthers: () => Promise<void>): Promise<void> {

@@ -29,7 +29,7 @@ export interface HealthContext {
 
 /**
  * Serves `/health` in etcd's format after a linearizable read. As in etcd, a member that rejects writes is unhealthy,
- * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` it needs no quorum.
+ * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` the check needs no quorum.
  */
 export async function serveHealth(
   { url = '' }: HttpRequest,
@@ -168,7 +168,7 @@ async function checkLinearizableRead({ store }: HealthContext): Promise<string |
   }
 }
 
-/** Names the voters that this member is not connected to, as the likely reason why there is no leader. */
+/** Lists the voters that this member is not connected to, because that is the likely reason why it has no leader. */
 function describeDisconnected(store: Store): string {
   const { member, peersReachable } = store.status();
   const disconnected = store

@@ -65,7 +65,7 @@ async function expectStillServes(): Promise<void> {
   expect(response.header?.revision).toBeGreaterThanOrEqual(2n);
 }
 
-describe('a request', () => {
+describe('request validation and errors', () => {
   test('a request over 1.5 MiB gets "request is too large"', async () => {
     const message = encodePut(bytes('k'), new Uint8Array(1.5 * 1024 * 1024 + 1));
     expect(await callForError(PUT, message)).toEqual([3, 'etcdserver: request is too large']);
@@ -219,7 +219,7 @@ test('invalid bytes after or instead of an HTTP/2 preface do not affect other cl
   }
 });
 
-test('a request body that its client interrupts is not reported as a bug', async () => {
+test('a client that disconnects in the middle of a request body is not reported as a server bug', async () => {
   const head = 'POST /polder/members HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\n';
   const socket = connect(listener.port, '127.0.0.1');
   socket.write(`${head}content-length: 100\r\nexpect: 100-continue\r\n\r\n{"request"`);

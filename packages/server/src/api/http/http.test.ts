@@ -194,7 +194,7 @@ async function fill(): Promise<void> {
   }
 }
 
-test('a backup in many pieces is complete, and releases the store', async () => {
+test('a backup sent in many chunks is complete, and releases the store', async () => {
   await fill();
   const warnings: string[] = [];
   const onWarning = ({ message }: Error): void => void warnings.push(message);

@@ -218,7 +218,7 @@ describe('over HTTP/2', () => {
     expect(headers[':status']).toBe(200);
   });
 
-  test('a client beyond the connection limit gets the reason, and health checks are still served', async () => {
+  test('a client beyond the connection limit is told why, and health checks are still served', async () => {
     await stop();
     await start({ maxConnections: MAX_CONNECTIONS });
     for (let i = 0; i < MAX_CONNECTIONS; i++) await open();

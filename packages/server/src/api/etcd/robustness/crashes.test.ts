@@ -91,7 +91,7 @@ test('a crash during defragmentation applies no entry twice', async () => {
   await expectAppliedOnce(cluster, acknowledged);
 });
 
-test('a crash during the compaction of a final deletion does not lower the revision', async () => {
+test('a crash while compacting does not lower the revision if the last write was a deletion', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
   const client = await connectClient(member);

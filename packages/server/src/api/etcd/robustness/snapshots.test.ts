@@ -26,7 +26,7 @@ afterEach(closeMembers);
 async function setUp() {
   /** Number of stores that each member has created. Each snapshot is installed into a new store. */
   const storeCounts = new Map<string, number>();
-  /** While `isOn` is true, creating the store for a snapshot installation blocks until `resume` is called. */
+  /** While `isActive` is true, creating the store for a snapshot installation blocks until `resume` is called. */
   const pause = { isOn: false, waiting: [] as (() => void)[] };
   const resume = (): void => {
     for (const create of pause.waiting.splice(0)) create();
@@ -96,7 +96,7 @@ test('a member that learns of users from a snapshot authorizes writes as the oth
   await expectEqualMembers('root');
 });
 
-test('a watch continues in order, without a gap or a duplicate, through a snapshot', async () => {
+test('a watch stays in order, without gaps or duplicates, across a snapshot installation', async () => {
   const { leader, lagging, forceSnapshot } = await setUp();
   const stream = await openWatch(lagging, { ...ALL_KEYS, start_revision: 2 });
   await forceSnapshot();

@@ -154,7 +154,7 @@ test('a client cannot exceed the flow-control window', async () => {
   expect(payload[7]).toBe(ErrorCode.flowControl);
 });
 
-test('a long request arrives, because the window is replenished as it is read', async () => {
+test('a large request body arrives in full, because reading it replenishes the window', async () => {
   const session = connectHttp2(`http://127.0.0.1:${port}`);
   const sent = Buffer.alloc(5_000_000, 'abcdefg');
   const stream = session.request({ ':method': 'POST', ':path': '/' });

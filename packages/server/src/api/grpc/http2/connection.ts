@@ -45,7 +45,7 @@ const MAX_COPIED_PAYLOAD_BYTES = 4 * 1024;
  * mark.
  */
 const MAX_UNSENT_BYTES = 1024 * 1024;
-/** Number of reset streams to remember, because their clients may still be sending. */
+/** How many recently reset streams to remember, because the client may still be sending frames on them. */
 const MAX_RESET_STREAMS = 1_000;
 /** Number of frames between two checks of the time budget. */
 const FRAMES_PER_TIME_CHECK = 4;

@@ -9,7 +9,10 @@ import { EMPTY, frame, headers, PREFACE, RawClient, settings } from './raw-clien
 
 const MAX_BLOCK_BYTES = 1024 * 1024;
 
-/** Sends a request whose header block continues with `field` up to `blockBytes`, and returns the server's reaction. */
+/**
+ * Sends a request whose header block is padded to `blockBytes` with CONTINUATION frames that each contain `field`.
+ * Returns the server's reply.
+ */
 async function sendHeaderBlock(field: Uint8Array, blockBytes: number): Promise<{ type: number; code?: number }> {
   const server = createServer((socket) => {
     const connection = new ServerConnection(socket, {

@@ -40,7 +40,8 @@ interface Field {
 export const MAX_HEADER_LIST_BYTES = 64 * 1024;
 
 /**
- * Decodes the header blocks of one connection. They must be passed in order, because each may refer to earlier ones.
+ * Decodes the header blocks of one connection. Blocks must be passed in order, because a block may refer to fields in
+ * earlier blocks.
  */
 export class HeaderDecoder {
   /** The dynamic table, oldest field first. */
@@ -167,8 +168,8 @@ function classifyField(name: string, value: string): Field['type'] {
 }
 
 /**
- * Accepts visible characters except capital letters and colons. A regular expression would be slower than decoding a
- * short field.
+ * Accepts visible characters except capital letters and colons. This is a loop because a regular expression would take
+ * longer than decoding a short field does.
  */
 function isFieldName(name: string): boolean {
   for (let index = 0; index < name.length; index++) {

@@ -73,7 +73,7 @@ export class ServerStream {
   /** Whether the reader's `onEnd` has been called. */
   #hasDeliveredEnd = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
-  /** Consumed bytes that no WINDOW_UPDATE has returned to the client yet. */
+  /** Bytes that were consumed, but not yet credited back to the client in a WINDOW_UPDATE. */
   #consumedBytes = 0;
   /** The send window, relative to the client's initial window size. */
   #sendWindow = 0;
@@ -127,7 +127,7 @@ export class ServerStream {
 
   onEnd(): void {
     this.isRequestComplete = true;
-    // The body may be truncated, for example because a proxy lost its client.
+    // A `content-length` mismatch suggests a truncated body, for example because a proxy lost its client.
     if (this.#bytesLeft !== null && this.#bytesLeft !== 0) this.reset(ErrorCode.protocol);
     else this.#deliver();
   }

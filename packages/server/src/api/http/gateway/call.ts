@@ -106,7 +106,7 @@ export class JsonCall {
         if (this.#hasEnded) break;
         this.#writeHeadOnce();
         if (!response.write(jsonWriter.next(piece))) await waitForDrain(response);
-        // Yield to the event loop, because converting a piece takes several milliseconds.
+        // Yield to the event loop, because converting a chunk takes several milliseconds.
         await nextTurn();
       }
       if (this.#hasEnded) return void response.destroy();

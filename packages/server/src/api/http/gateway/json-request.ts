@@ -1,5 +1,5 @@
 /**
- * Parses a JSON request by the rules of ProtoJSON, as etcd's gateway does. `fromJson` of @bufbuild/protobuf alone accepts
+ * Parses a JSON request by the rules of ProtoJSON, as etcd's gateway does. On its own, @bufbuild/protobuf's `fromJson` accepts
  * malformed Base64 and hexadecimal integers, rejects `"1e3"`, and cannot see duplicate fields.
  */
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';

@@ -12,12 +12,12 @@ export interface JsonMessages {
   /** Encodes a JSON request. Throws a GrpcError. */
   encodeRequest(json: string): Uint8Array;
   formatResponse(message: Uint8Array): string;
-  /** Returns an incremental converter for a long response whose pieces consist of whole fields. */
+  /** Returns an incremental converter for a long response whose chunks consist of whole fields. */
   createPieceWriter(): JsonPieceWriter;
 }
 
 export interface JsonPieceWriter {
-  /** Returns the JSON fragment for the next piece. */
+  /** Returns the JSON fragment for the next chunk. */
   next(message: Uint8Array): string;
   /** Returns the closing JSON fragment. */
   end(): string;
@@ -43,7 +43,7 @@ export function createJsonMessages(path: string): JsonMessages {
   };
 }
 
-/** Writes an object whose fields arrive in pieces. A list can continue in the next piece. */
+/** Writes an object whose fields arrive in chunks. A list can continue in the next chunk. */
 class JsonObjectWriter implements JsonPieceWriter {
   readonly #parse: (message: Uint8Array) => JsonValue;
   /** Name of the list field that is still open, or null. */

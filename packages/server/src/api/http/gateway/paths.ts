@@ -74,7 +74,7 @@ const METHODS: ReadonlyMap<string, string> = new Map(
   ),
 );
 
-/** Returns the gRPC method for a gateway path, such as `/etcdserverpb.KV/Range`. Clients of etcd 3.3 use `/v3beta/`. */
+/** Maps a gateway path to its gRPC method, such as `/etcdserverpb.KV/Range`. Clients of etcd 3.3 use `/v3beta/`. */
 export function findMethod(path: string): string | undefined {
   return METHODS.get(path.replace(/^\/v3beta\//, '/v3/'));
 }
