@@ -40,13 +40,13 @@ export const MICROSECONDS = createValidator(
 );
 export const SIGNAL = createValidator(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
 
-/** Options of every operation that waits. */
+/** Options shared by all blocking operations. */
 export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
 export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: FLAG };
 
 /**
- * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as an example of a
+ * Throws `InvalidRequest` if the argument is invalid. The message names the argument and shows `usage`, an example of a
  * valid call.
  */
 export function checkArgument(validator: Validator, value: unknown, name: string, usage?: string): void {

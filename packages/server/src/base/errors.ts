@@ -87,7 +87,7 @@ export function abortError(signal: AbortSignal, hasStarted: boolean): OperationE
   const message = hasStarted
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
     : 'The operation was aborted before it began, so nothing was changed.';
-  // The reason of a signal can be any value.
+  // An abort reason can be any value, not only an `Error`.
   return new OperationError('Aborted', hasStarted ? 'unknown' : 'notApplied', message, {
     cause: signal.reason as unknown,
   });
@@ -100,7 +100,7 @@ export function stoppedInFlightError(cause: Error | null): OperationError {
   return new OperationError('Unknown', 'unknown', message, cause === null ? undefined : { cause });
 }
 
-/** Converts an error for a read. A read has no effect, so its outcome is never `unknown`. */
+/** Adapts an operation's error to a read. A read has no effect, so its outcome is never `unknown`. */
 export function asReadError(error: OperationError): OperationError {
   if (error.outcome === 'notApplied') return error;
   const message = 'The read got no response. Try again, or ask another member.';

@@ -1,4 +1,4 @@
-/** Minimum deletions between two copies of the map, so that the amortized cost stays low. */
+/** Minimum number of deletions before the map is copied again, which keeps the amortized cost low. */
 const MIN_DELETIONS_PER_COPY = 128;
 
 /**
@@ -6,7 +6,7 @@ const MIN_DELETIONS_PER_COPY = 128;
  *
  * With a plain `Map`, finished calls survive minor garbage collections. V8 replaces a map's table repeatedly and links
  * each table to its successor. Once one table is in the old generation, it keeps all later tables and their entries
- * alive. Promoting them paused a member for 20 ms at a time. Replacing the map periodically breaks that chain.
+ * alive. Promoting those entries paused a member for 20 ms at a time. Replacing the map periodically breaks that chain.
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();

@@ -65,7 +65,7 @@ export class CausalService {
   #malformedClocks = 0;
   #staleIncarnationClocks = 0;
 
-  /** Throws `InvalidProcessName`, `EventLogExists` or the error of opening the file. */
+  /** Throws `InvalidProcessName`, `EventLogExists`, or a system error if the file cannot be opened. */
   constructor(options: CausalServiceOptions) {
     checkArgument(OPTIONS, options, 'options', "new CausalService({ process: 'orders', file: 'orders.log' })");
     this.#recorder = new EventRecorder({ process: options.process, sink: (event) => this.#file.append(event) });
@@ -84,7 +84,7 @@ export class CausalService {
 
   /** Logs a local event. Returns null if the log has failed. */
   log(text: string, details?: EventDetails): LoggedEvent | null {
-    // A wrong argument is the caller's error, and must not end the log.
+    // Validate outside `#tryRecord`: an invalid argument is the caller's error and must not stop logging.
     checkEvent(text, details);
     return this.#record(() => this.#recorder.local(text, details));
   }
@@ -112,7 +112,7 @@ export class CausalService {
     };
   }
 
-  /** Works like the global `fetch`, and merges the clock in the response headers. */
+  /** Works like the global `fetch`, but sends this service's clock and merges the clock from the response headers. */
   async fetch(input: string | URL | Request, init: RequestInit = {}): Promise<Response> {
     const request = new Request(input, init);
     const { host, pathname } = new URL(request.url);
@@ -157,7 +157,7 @@ export class CausalService {
           for (const [header, value] of this.#clockHeaders(sent.clock, new Headers()))
             response.setHeader(header, value);
       }
-      // Once `setHeader` was called, Node accepts a header list only as a flat array, not as pairs.
+      // Once `setHeader` has been called, Node accepts a header list only as a flat array, not as pairs.
       return writeHead(
         ...parameters.map((each) => (Array.isArray(each) && Array.isArray(each[0]) ? each.flat() : each)),
       );

@@ -149,7 +149,7 @@ test('an unreadable clock, or one from before a restart, is counted and otherwis
   expect(readLog('stock').size).toBe(6);
 });
 
-test('a request without a response fails as with fetch, and is logged as sent', async () => {
+test('a request that gets no response rejects like the global fetch, and is still logged as sent', async () => {
   const orders = createService('orders');
   const url = await serve((request) => void request.socket.destroy());
   await expect(orders.fetch(url)).rejects.toThrow('fetch failed');

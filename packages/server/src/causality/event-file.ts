@@ -30,7 +30,7 @@ export class EventFile {
     this.#write(formatShiViz(event, 'polder'));
   }
 
-  /** Writes the events in one write, and returns the number of bytes. */
+  /** Appends the events with a single write, and returns the number of bytes written. */
   appendAll(events: readonly LoggedEvent[]): number {
     return this.#write(events.map((event) => formatShiViz(event, 'polder')).join(''));
   }

@@ -66,11 +66,11 @@ test('in three members’ merged log, votes precede elections and elections prec
   const [first, other] = started;
   await first?.put('k', 'v');
   const written = await first?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
-  // Once another member has read the write, its send event is in the log.
+  // Once another member has read the write, the write's send event is in the log.
   await other?.registers.read('r', { level: 'causal', token: written?.token ?? new Uint8Array(0) });
-  // Each member must have joined before one of them may stop.
+  // Wait until every member has joined before stopping any.
   await Promise.all(started.map((member) => member.get('k')));
-  // The other members elect a leader.
+  // Stop the leader, so that the other members hold a second election.
   const leader = started.find((member) => member.status().role === 'leader');
   await leader?.close({ handOver: false });
   const others = started.filter((member) => member !== leader);
@@ -97,7 +97,7 @@ test('in three members’ merged log, votes precede elections and elections prec
   expect(eventTexts(log, 'm1').some((text) => text.startsWith('registers push "r" to '))).toBe(true);
 });
 
-test('members with and without a log form one cluster, and each start has its own process name', async () => {
+test('members with and without an event log interoperate; each incarnation has its own process name', async () => {
   const members = await loopbackMembers(2);
   const [first] = await Promise.all([start(members, 'm1'), startWithoutLog(members, 'm2')]);
   await first?.put('k', 'v');

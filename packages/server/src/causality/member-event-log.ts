@@ -41,7 +41,7 @@ export interface MemberEventLogOptions extends EventLogOptions {
   readonly logger: Pick<Logger, 'warn'>;
 }
 
-/** Sends a member's frames on channels. */
+/** Sends frames to peers. */
 interface Links {
   send(to: number, frame: Uint8Array, channel?: number): void;
 }

@@ -3,7 +3,7 @@ import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { PendingMap } from '../base/pending-map.ts';
 import type { CallObserver } from '../metrics/requests.ts';
 
-/** Options of every operation that waits. */
+/** Options shared by all blocking operations. */
 export interface CallOptions {
   /** Stops waiting and fails with `Aborted`. It does not cancel the operation. */
   readonly signal?: AbortSignal;

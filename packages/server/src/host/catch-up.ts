@@ -3,7 +3,7 @@
  * only a majority knows what else was committed. Until the member catches up, acknowledged keys are missing, and old writes
  * look new.
  *
- *   catching up ──► current: a majority has confirmed a read, and everything before it is applied
+ *   catching up ──► done: a majority has confirmed a read, and everything before it is applied
  *        │
  *        └────────► alone: no leader is found for longer than an election takes. Stale reads are then served
  *
@@ -15,7 +15,7 @@ import { abortError, asReadError, noQuorumError, stoppingError, timeoutError } f
 import type { CallOptions } from './calls.ts';
 
 const POLL_MS = 20;
-/** Grace period for connecting to running members. */
+/** Time allowed for connecting to running peers before concluding that there is no quorum. */
 const CONNECT_GRACE_MS = 250;
 /**
  * Startup resolves after this time even if the member is still behind, so that the caller regains control and can, for
@@ -111,7 +111,10 @@ export class CatchUp {
     return read === this.#readId;
   }
 
-  /** Called when the read has failed, or when a peer connects, because the request to the leader may have been lost. */
+  /**
+   * Reissues the catch-up read. Called when it has failed, or when a peer connects, because the request to the leader
+   * may have been lost.
+   */
   retryRead(): void {
     if (this.#readId !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#readId = this.#hooks.ask();
   }

@@ -174,7 +174,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /**
    * Opens the disk and starts the member. Throws the errors of `FileDisk.open`, `PortInUse`, `ListenFailed`,
-   * `CorruptLog`, `CorruptSnapshot` and `DiskError`. If the log or state cannot be loaded, `onUnreadable` is awaited
+   * `CorruptLog`, `CorruptSnapshot` and `DiskError`. If the log or state cannot be loaded, `onLoadFailed` is awaited
    * while the peer connections are still open.
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
@@ -306,7 +306,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#emitter.events;
   }
 
-  /** The same events for internal listeners, which users cannot remove. */
+  /** Like `events`, but for internal listeners, which users cannot remove. */
   get notifications(): MemberEvents {
     return this.#emitter.internalEvents;
   }
@@ -400,7 +400,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (this.status().isRepairing) throw repairingError();
   }
 
-  /** Adds this member's position in the log to what was read from its state. */
+  /** Tags a value read from the state with this member's current log position. */
   withPosition<Value>(value: Value): WithPosition<Value> {
     const { term, appliedIndex: index } = this.status();
     return { term, index, value };
@@ -421,7 +421,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /**
-   * Implements `HostedMember.transferLeadership`. A third member may win the election. Throws `Unknown` if this member
+   * Implements `HostedMember.transferLeadership`. Another member may win the election. Throws `Unknown` if this member
    * stops meanwhile.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {

@@ -51,7 +51,7 @@ export abstract class HostedMember implements AsyncDisposable {
 
   /**
    * Transfers leadership to `to`, or to the first reachable voter. Resolves with the new leader. Throws `NotLeader`,
-   * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; leadership may still change then.
+   * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; the transfer may still complete.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     if (to !== undefined) checkArgument(TEXT, to, 'to');

@@ -8,7 +8,7 @@ import { repairingError } from './not-serving.ts';
 
 /**
  * Time budget for reads per tick. One confirmation can release thousands of reads. Their responses are sent after the
- * tick, so the budget also limits how many are in memory.
+ * tick, so the budget also limits how many responses are held in memory.
  */
 const TICK_BUDGET_MS = 2;
 
@@ -53,7 +53,7 @@ export class LinearizableReads {
     this.#calls.failAll(error);
   }
 
-  /** Executes confirmed reads for a limited time. Returns false if some are left. */
+  /** Executes confirmed reads until the tick's time budget is spent. Returns whether all of them have run. */
   run(position: Position): boolean {
     const reads = this.#confirmedReads;
     if (reads.length === 0) return true;

@@ -42,7 +42,7 @@ test.each([
   { mode: 'drop', dropRate: -0.1 },
   { mode: 'lie', lie: 'unknown' },
   { mode: 'unknown' },
-])('the invalid rule %j rejects the whole request', (invalid) => {
+])('the invalid rule %j causes the whole request to be rejected', (invalid) => {
   const { apply, effects } = createFaultInjector();
   const link = { peer: 'b', direction: 'in' };
   const error = { code: 'InvalidLinks', message: expect.stringContaining('rule 1') };

@@ -58,7 +58,7 @@ export class LocalNetwork {
 
   /**
    * Splits the network, as in `partition(['a', 'b'], ['c', 'd', 'e'])`: each member reaches only its own group. Members
-   * that are not named form one more group. It replaces any earlier partition.
+   * that are not named form one more group. The call replaces any earlier partition.
    */
   partition(...groups: readonly (readonly string[])[]): void {
     const usage = "network.partition(['a', 'b'], ['c', 'd', 'e'])";
@@ -84,13 +84,16 @@ export class LocalNetwork {
     } else this.#disconnectedIds.delete(this.#resolveId(name, "network.heal('a'), or network.heal() for all members"));
   }
 
-  /** Called by a PBFT member that was given no keys. Each name keeps its generated key as long as this network exists. */
+  /**
+   * Returns generated keys for a PBFT member that was started without any. Each name keeps its key for the lifetime of
+   * this network.
+   */
   signingKeys(self: string, names: readonly string[]): SigningKeys {
     const publicKeys = Object.fromEntries(names.map((name) => [name, this.#getKeyPair(name).publicKey]));
     return { privateKey: this.#getKeyPair(self).privateKey, publicKeys };
   }
 
-  /** Called by a member when it starts. */
+  /** Attaches a starting member to this network, and returns its transport. */
   join(introduction: Introduction, directory: number, onFrame: OnChannelFrame): MemberTransport {
     const { member: id, about } = introduction;
     const { name } = about;

@@ -20,8 +20,8 @@ export interface MemberEventMap {
   /** The members in the newest configuration that this member knows. A single change may cause several events. */
   readonly members: readonly [{ readonly members: readonly MemberView[] }];
   /**
-   * After entry `index` these members had a different state: their state machines run different code or are not
-   * deterministic. If a majority has the same state, the members outside it stop with `StateDiverged`.
+   * The listed members had a different state after entry `index`: their state machines run different code or are not
+   * deterministic. If a majority agrees on one state, the other members stop with `StateDiverged`.
    */
   readonly diverged: readonly [
     { readonly index: number; readonly members: readonly string[]; readonly error: PolderError },
@@ -31,8 +31,8 @@ export interface MemberEventMap {
 }
 
 /**
- * A Node event emitter with `on` and `once`. It also works with `on` of `node:events`: `for await (const [change] of
- * on(events, 'leader'))`.
+ * A Node event emitter. It also works with `on()` from `node:events`, as in
+ * `for await (const [change] of on(events, 'leader'))`.
  */
 export type MemberEvents = EventEmitter<{ [Name in keyof MemberEventMap]: [...MemberEventMap[Name]] }>;
 
@@ -76,8 +76,8 @@ export class MemberEventEmitter {
   }
 
   /**
-   * Called just before the caller gets its member. The caller could not subscribe earlier, so the latest event of each
-   * type is replayed.
+   * Replays the latest event of each type, because the user could not subscribe during startup. Called just before the
+   * started member is returned.
    */
   replayLatest(): void {
     const { role, term, leader, appliedIndex: index } = this.#lastStatus;
@@ -120,7 +120,10 @@ export class MemberEventEmitter {
     for (const listener of this.events.rawListeners(name)) void this.#callListener(name, listener, createEvent());
   }
 
-  /** Catches errors of each listener. Otherwise a faulty listener would end the process, including its member. */
+  /**
+   * Calls a listener and catches its errors. Otherwise a faulty listener would crash the process, and the member with
+   * it.
+   */
   async #callListener(name: string, listener: (...event: never[]) => unknown, event: unknown): Promise<void> {
     try {
       await (Reflect.apply(listener, this.events, [event]) as unknown);

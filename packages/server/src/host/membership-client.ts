@@ -112,7 +112,7 @@ export class MembershipClient {
   }
 
   /**
-   * Waits until this member's own list shows the change, because the caller may use it next. The change is already
+   * Waits until this member's own list shows the change, because the caller may read the list next. The change is already
    * committed, so a timeout here is not an error.
    */
   async #waitUntilVisible(isVisible: () => boolean): Promise<void> {

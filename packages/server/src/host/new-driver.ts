@@ -56,8 +56,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // Enable repair only with a transport, or the member would wait for a leader forever. A compacted log cannot show
-    // whether the member has peers.
+    // Enable repair only with a transport; without one, the member would wait for a leader forever. The options decide
+    // this, because a compacted log cannot show whether the member has peers.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,

@@ -68,8 +68,8 @@ export interface EmbeddedOptions {
    */
   readonly consensus?: ProtocolName;
   /**
-   * The keys with which members sign their messages. Only for PBFT, which needs them. A `LocalNetwork` generates them for
-   * members without a `dataDirectory`.
+   * The keys with which members sign their messages. Required for PBFT and rejected otherwise. A `LocalNetwork`
+   * generates keys for members without a `dataDirectory`.
    */
   readonly signing?: SigningKeys;
   /** Connects members in one process without sockets. */
@@ -102,7 +102,7 @@ export interface EmbeddedOptions {
   readonly eventLog?: EventLogOptions;
   /** Log level of pino, which writes to stdout. Default: "silent". */
   readonly logLevel?: string;
-  /** Receives the log instead of stdout, one line of JSON per call. A writable stream works. */
+  /** A destination for log output instead of stdout, such as a writable stream. Each call gets one line of JSON. */
   readonly logTo?: { write(line: string): void };
 }
 
@@ -143,7 +143,7 @@ export interface ResolvedOptions extends EmbeddedOptions {
   readonly seals: Signer | null;
 }
 
-/** Members must replicate the same kind of state and skip the same entries. Other peers are rejected. */
+/** Options of a host. It rejects peers that replicate another kind of state, or that skip different entries. */
 export type HostOptions = ResolvedOptions & {
   readonly state: StateKind;
   /** Indexes of the log entries to skip. */
@@ -284,7 +284,7 @@ function createPbftSigner(
     );
   }
   if (signing !== undefined) return createSigner(signing, self, members);
-  // Keys are generated only without a data directory, because stored signatures would outlive them.
+  // Keys are generated only without a data directory, because stored signatures would outlive the generated keys.
   if (network !== undefined && dataDirectory === undefined) {
     const names = members.map(({ name }) => name);
     return createSigner(network.signingKeys(self.name, names), self, members);

@@ -14,7 +14,7 @@ async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> 
   while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }
 
-it('a PBFT member that started a view change while cut off serves again in the others’ view', async () => {
+it('a PBFT member that started a view change while partitioned rejoins its peers’ current view', async () => {
   const network = new LocalNetwork();
   members = await Promise.all(NAMES.map((name) => startMember({ ...pbftOptions(name), network })));
   const d = members[3] as Member;

@@ -108,7 +108,7 @@ it('after a change of voters, members that were not probed before get an electio
   expect([cutOffCount, silentVoters]).toEqual([1, [3]]);
 });
 
-it('silence while this process was paused does not count', () => {
+it('peer silence is ignored while this process was paused', () => {
   responders = [];
   nowMs += 60_000;
   monitor.poll();

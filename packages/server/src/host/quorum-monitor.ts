@@ -14,7 +14,7 @@ import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
 
 const ELECTION_TIMEOUT_US = 1_000_000;
 const PROPOSAL_TIMEOUT_US = 5_000_000;
-/** An election begins after one to two timeouts without a leader. */
+/** Election timeouts without a leader before the member counts as cut off. An election begins after one to two. */
 const TIMEOUTS_WITHOUT_LEADER = 3;
 const POLLS_PER_TIMEOUT = 8;
 
@@ -25,7 +25,7 @@ export interface QuorumMonitorOptions {
   /** Sends a liveness probe to a peer. */
   readonly probe: (peer: number) => void;
   /**
-   * Called when the member becomes cut off. `silent` lists the voters that it does not hear from, and `reason` is a log
+   * Called when the member becomes cut off. `silentVoters` lists the voters that it does not hear from, and `reason` is a log
    * message.
    */
   readonly onCutOff: (silent: readonly number[], reason: string) => void;
@@ -121,10 +121,10 @@ export class QuorumMonitor {
   #evaluate(): void {
     const nowMs = this.#nowMs();
     const { leader, configurationIndex } = this.#options.status();
-    // The quorum may now include members that this one has not probed yet.
+    // Restart the silence timer after a configuration change: the quorum may include peers not yet probed.
     if (configurationIndex !== this.#configurationIndex) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
     this.#configurationIndex = configurationIndex;
-    // A majority has just elected this leader, or still follows it.
+    // Restart it for a new leader too, because a majority has just elected that leader, or still follows it.
     if (leader !== 0 && !this.#hasLeader) this.#silenceStartMs = nowMs;
     this.#hasLeader = leader !== 0;
     if (this.#hasLeader) this.#lastLeaderMs = nowMs;

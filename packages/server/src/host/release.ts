@@ -9,8 +9,8 @@ const STEP_TIMEOUT_MS = 10_000;
 const STALLED_STEP_TIMEOUT_MS = 1_000;
 
 /**
- * Runs every step in order, even if some fail or hang. Throws the first error, or `CloseTimeout`. A step that hangs keeps its files and
- * the directory's lock, because its write may still happen.
+ * Runs every step in order, even if some fail or hang. Throws the first error, or `CloseTimeout`. If a step hangs, its
+ * files stay open and the directory stays locked, because its pending write may still complete.
  */
 export async function runCloseSteps(
   steps: readonly (() => Promise<void> | undefined)[],

@@ -140,8 +140,8 @@ export class SessionSequencer {
 }
 
 /**
- * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`, in which case the operation was
- * never started, unless it is a retry.
+ * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the outcome is then
+ * `notApplied`, or `unknown` for a retry.
  */
 function waitForEarlier(
   earlierOperations: Promise<unknown>,

@@ -17,7 +17,7 @@ beforeEach(() => {
   [verifyCount, isValid] = [0, true];
 });
 
-it('a valid signature is verified once, because view changes resend it', () => {
+it('a valid signature is verified only once, although view changes resend it', () => {
   const { verify } = withSignatureCache(1, keys);
   expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), verifyCount]).toEqual([true, true, 1]);
 });
@@ -44,7 +44,7 @@ it('an invalid signature is verified each time, and old valid ones are evicted',
   expect(verifyCount).toBe(5);
 });
 
-it('a member does not verify its own signatures, which are not valid for other members', () => {
+it('a member skips verifying its own signatures, but does not accept them from other members', () => {
   const { sign, verify } = withSignatureCache(1, keys);
   isValid = false;
   const signature = sign(VOTE);

@@ -9,8 +9,8 @@ export interface SigningKeys {
   /** This member's private key, an Ed25519 key in PEM. */
   readonly privateKey: string;
   /**
-   * The public keys of all members by name, each in PEM or as the base64 text inside it. A member may have several, so
-   * that its key can be replaced while the cluster runs.
+   * The public keys of all members by name, each in PEM or as a bare base64 PEM body. A member may have several keys,
+   * which allows key rotation while the cluster runs.
    */
   readonly publicKeys: Readonly<Record<string, string | readonly string[]>>;
 }

@@ -33,7 +33,7 @@ export interface MemberTelemetryOptions {
 export const SLOW_REQUEST_MS = 500;
 
 export class MemberTelemetry {
-  /** Observer for the driver. */
+  /** Tracks log progress. It is passed to the driver as its observer. */
   readonly progress: Progress;
   readonly requests: RequestMetrics;
   readonly events: DriverEvents;

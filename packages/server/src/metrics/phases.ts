@@ -37,13 +37,13 @@ export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): 
   const phaseTimes: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // `Progress` keeps one timestamp for several nearby updates, so a time may fall outside the request. Clamp it.
+    // `LogProgress` merges the timestamps of nearby updates, so a time may fall outside the request. Clamp it.
     if (timeUs !== null) phaseTimes.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
   }
   return phaseTimes.sort((a, b) => a.timeUs - b.timeUs);
 }
 
-/** Returns how long each phase took after the previous one, in milliseconds. The sum is the total time. */
+/** Returns each phase's duration in milliseconds, measured from the previous phase. The durations sum to the total. */
 export function computePhaseDurations(phaseTimes: readonly PhaseTime[]): Partial<Record<Phase, number>> {
   const durations: Partial<Record<Phase, number>> = {};
   let previousUs = phaseTimes[0]?.timeUs ?? 0;

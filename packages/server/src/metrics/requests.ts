@@ -89,9 +89,7 @@ export class RequestMetrics {
     this.#end(id, { index: 0, reason });
   }
 
-  /**
-   * Records the end of a request, unless it has already ended: a proposal that timed out may still be applied later.
-   */
+  /** Records the end of a request. A second call is ignored; it occurs if a timed-out proposal is applied later. */
   #end(id: number, outcome: Outcome): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
@@ -102,7 +100,7 @@ export class RequestMetrics {
     if (outcome.reason !== null) this.failed[kind]++;
     this.seconds[kind].observe((endedUs - receivedUs) / 1e6);
     if (span === null && endedUs - receivedUs < this.#slowThresholdUs) return;
-    // The response is sent after the driver's tick, so measure when the tick is over.
+    // Report after the driver's tick, because the response is sent only then.
     queueMicrotask(() => this.#report(id, pending, outcome, endedUs));
   }
 

@@ -8,7 +8,7 @@ export interface SlowRequest {
   /** `done`, or the reason for the failure. */
   readonly outcome: string;
   readonly totalMs: number;
-  /** For proposals: how long each phase took after the previous one. The sum is the total. */
+  /** For proposals: each phase's duration, measured from the previous phase. The durations sum to `totalMs`. */
   readonly partsMs?: Readonly<Record<string, number>>;
   readonly index?: number;
   readonly term: number;

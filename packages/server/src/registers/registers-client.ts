@@ -150,7 +150,7 @@ export class RegistersClient {
     return { ...rest, tag: tag === null ? null : formatTag(tag) };
   }
 
-  /** Reads a key that keeps siblings. Throws `RegisterError`. */
+  /** Reads all concurrent values of a key in a `siblings` bucket. Throws `RegisterError`. */
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
     checkArgument(TEXT, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
@@ -161,7 +161,9 @@ export class RegistersClient {
     return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
   }
 
-  /** Adds a value. It replaces the values in `context` and keeps the others. Throws `RegisterError`. */
+  /**
+   * Adds a sibling value, which replaces the values covered by `context` and leaves the others. Throws `RegisterError`.
+   */
   async writeSibling(
     key: string,
     value: string | Uint8Array,
@@ -171,7 +173,7 @@ export class RegistersClient {
     return this.#writeSibling(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
-  /** Deletes the values in `context`. Throws `RegisterError`. */
+  /** Deletes the values covered by `context`. Throws `RegisterError`. */
   deleteSiblings(key: string, options: SiblingWriteOptions): Promise<RegisterWritten> {
     return this.#writeSibling(key, null, options);
   }

@@ -117,7 +117,7 @@ test('keeps siblings in a `siblings` bucket, and replaces the values that the co
   expect(await expectFailure(call(0, 'Read', { key }))).toMatchObject({ status: 9, failure: { code: 'SiblingsOnly' } });
 });
 
-test('reports keys of the replicated store, and the member’s status', async () => {
+test('a read says if its key exists in the key-value store instead; Status reports the state', async () => {
   await members[0].put('elsewhere', 'v');
   expect(await call(0, 'Read', { key: 'elsewhere' })).toMatchObject({ is_in_store: true });
   expect((await call(0, 'Status', {})).state).toBe('ready');

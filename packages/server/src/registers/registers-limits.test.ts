@@ -38,7 +38,7 @@ async function scrapeMetrics(member: Member): Promise<(name: string, labels?: Re
   };
 }
 
-/** Returns the real file system with a hook: `before` runs before each write or sync of the registers' files. */
+/** Wraps the real file system so that `beforeWrite` runs before each write or sync of the registers' files. */
 function hookedFileSystem(before: () => Promise<void>): FileSystem {
   return {
     ...realFileSystem,

@@ -51,7 +51,7 @@ async function waitForRegisterMembers(member: Member, names: readonly string[]):
   });
 }
 
-it('registers follow the cluster’s membership, and keep the writes of every level (REG22)', async () => {
+it('registers follow the cluster’s membership, and keep writes made at every level (REG22)', async () => {
   const [one, two, three] = await startRegistersCluster('tcp');
   for (const level of LEVELS) await one.registers.write(level, `by ${level}`, { level });
 

@@ -42,8 +42,8 @@ export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswe
 }
 
 /**
- * Returns the initial members, which identify the registers, or null if this member is not one of them. The operator's
- * list may omit some initial members, and may name members that joined later.
+ * Returns the ids of the initial members, or null if this member is not one of them. That set is the register store's
+ * identity. The operator's list alone is not enough: it may omit initial members, or name members that joined later.
  */
 export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
@@ -118,8 +118,8 @@ export class RegistersService {
   }
 
   /**
-   * Closes the registers of a member that is waiting to be added to a cluster. The data stays on disk, and the member
-   * brings it along when it joins.
+   * Closes the registers of a member that is waiting to be added to a cluster. The data stays on disk, and is used
+   * again once the member joins.
    */
   async #leave(): Promise<void> {
     const opening = this.#openingEngine;

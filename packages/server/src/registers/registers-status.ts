@@ -26,7 +26,7 @@ export interface RegistersStatus {
   readonly malformedFrames: number;
   /** Size of the registers' log on disk. */
   readonly logBytes: number;
-  /** Counters since the start; empty if the registers could not be opened. */
+  /** Counters since this member started; empty if the registers could not be opened. */
   readonly counters: Partial<HostStatus['counters']>;
 }
 

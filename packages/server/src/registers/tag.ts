@@ -1,6 +1,6 @@
 /**
- * Formats the tag, which identifies and orders a version of a register, for JSON, shells and logs:
- * `physicalMs.logical@member.incarnation.boot`.
+ * Formats and parses tags. A tag identifies and orders the versions of a register. Its string form, used in JSON,
+ * shells and logs, is `physicalMs.logical@member.incarnation.boot`.
  */
 import type { Tag } from '@polder/core/registers';
 import { invalidRequest } from './error.ts';

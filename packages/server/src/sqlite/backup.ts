@@ -43,8 +43,8 @@ export async function writeBackup(
 }
 
 /**
- * Throws `NotEmpty` if the target, or a WAL or journal next to it, exists. SQLite would replay a leftover WAL or
- * journal into the backup.
+ * Throws `NotEmpty` if the target exists, or if a WAL or journal exists next to it. SQLite would replay a leftover WAL
+ * or journal into the backup.
  */
 function assertTargetIsFree(target: string): void {
   for (const path of [target, `${target}-wal`, `${target}-journal`]) {

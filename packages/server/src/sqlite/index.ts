@@ -1,4 +1,4 @@
-/** @packageDocumentation An SQLite database that survives the loss of machines, in the processes that use it. */
+/** @packageDocumentation An embedded, replicated SQLite database that survives the loss of machines. */
 
 export type { MigrateOptions, Migration, MigrationProgress } from './migrations/migration.ts';
 export {

@@ -64,7 +64,7 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly watchProgressMs?: number | undefined;
   /** Addresses that serve only health and metrics, without TLS. */
   readonly healthUrls?: readonly string[];
-  /** Maximum number of client connections. Default: 32,768, or three quarters of the files that the process may open. */
+  /** Maximum number of client connections. Default: 32,768, or three quarters of the file descriptor limit. */
   readonly maxConnections?: number;
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;

@@ -29,9 +29,9 @@ export function grpcRequester(
 }
 
 /**
- * Builds the requester of a plain HTTP request. As in etcd, client certificates are normally ignored, because a proxy
- * presents one certificate for all its clients. A certificate is used only if the request's `PROOF_HEADER` proves that
- * the client itself made the TLS connection.
+ * Builds the `Requester` for a plain HTTP request. As in etcd, client certificates are normally ignored, because a
+ * proxy presents one certificate for all its clients. A certificate is used only if the request's `PROOF_HEADER` proves
+ * that the client itself made the TLS connection.
  */
 export function httpRequester(request: HttpRequest, certificateAuth: CertificateAuthSetting): Requester {
   const { headers, socket } = request;

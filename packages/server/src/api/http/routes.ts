@@ -21,11 +21,11 @@ const HOST_NOT_ALLOWED =
 
 export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];
-  /** The error with which this client's requests are rejected, or null if it can be served. */
+  /** The error with which this client's requests are rejected, or null if the client may be served. */
   readonly rejection: GrpcError | null;
   /** CORS rules: the web origins that may send requests. Default: none. */
   readonly corsRules?: CorsRules;
-  /** Membership changes, or null if the membership is fixed. */
+  /** Performs membership changes. Null if the membership is fixed. */
   readonly membership: MembershipOperations | null;
 }
 
@@ -68,8 +68,8 @@ const HTTP_ERRORS: ReadonlyMap<number, readonly [status: number, code: string]> 
 ]);
 
 /**
- * Rejects a client that lacks permission or could not be authenticated, in a format that all clients of these routes
- * parse.
+ * Rejects a client that lacks permission or could not be authenticated. The error body has a format that the clients of
+ * all these routes understand.
  */
 function rejectClient(response: HttpResponse, error: GrpcError): void {
   if (error === STORE_DAMAGED) {
@@ -134,7 +134,7 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
   }
 }
 
-/** Some clients of the JSON gateway choose their paths by this version. */
+/** The body of `/version`. Some clients of the JSON gateway use it to choose their URL prefix. */
 const VERSIONS = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
 
 /** Paths that need no authentication. Authentication needs a quorum, and health probes must work without one. */
@@ -150,7 +150,7 @@ const KNOWN_PATHS = new Set([
 ]);
 
 /**
- * Streams a backup of this member's current state, with backpressure. Its trailing bytes let the client detect
+ * Streams a backup of this member's current state, with backpressure. The backup's trailer lets the client detect
  * truncation.
  */
 async function serveSnapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {

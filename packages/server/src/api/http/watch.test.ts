@@ -96,7 +96,7 @@ describe('a slow client', () => {
     other.close();
   });
 
-  test('loses its watches when it resets an unread stream, which is not logged as an error', async () => {
+  test('has its watches cancelled when it resets an unread stream, and no error is logged', async () => {
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const stream = session.request({
       ':method': 'POST',
@@ -118,7 +118,7 @@ describe('a slow client', () => {
 });
 
 describe('a stream', () => {
-  test('ends its watches when its client leaves', async () => {
+  test('ends its watches when its client disconnects', async () => {
     const stream = client.open();
     for (const id of [1, 2, 3]) {
       stream.create({ ...ALL, watch_id: id });

@@ -94,8 +94,8 @@ function method<Request, Response>(
 }
 
 /**
- * Converts a request's `Terms` message (level, timeout and token) to register options. The replica validates their
- * combination.
+ * Converts a request's wire options (the `Terms` message: level, timeout and token) to register options. The replica
+ * checks that the combination is valid.
  */
 function toOptions(
   terms: Terms | undefined,

@@ -2,7 +2,8 @@ import type { Exposition } from '../../metrics/exposition.ts';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 
 /**
- * Writes the expiry metrics of certificates and revocation lists. A value in `ports` is null if that port has no TLS.
+ * Writes metrics for the expiry times of certificates and revocation lists. A value in `ports` is null if that port has
+ * no TLS.
  */
 export function writeCertificateMetrics(
   ports: Readonly<Record<'clients' | 'peers', Certificates | null>>,

@@ -131,7 +131,7 @@ describe('a member', () => {
     if (one === undefined || two === undefined || three === undefined) throw new Error('expected three members');
     const client = await connect(one);
     await put(client, 'key', 'value');
-    // Each member must have joined before one of them may stop.
+    // Wait until every member has joined before stopping any.
     for (const other of [two, three]) expect(await get(await connect(other), 'key')).toBe('value');
     await stop(three);
     await rm(join(directory, 'm3'), { recursive: true });
@@ -257,7 +257,7 @@ describe('a member whose listen address differs from its advertised one, as behi
   });
 });
 
-describe('certificates for clients', () => {
+describe('TLS certificates for the client port', () => {
   const clientTls = { certFile: 'none.pem', keyFile: 'none.key' };
 
   it('are rejected by a member without a client port', async () => {

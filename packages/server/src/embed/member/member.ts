@@ -60,8 +60,8 @@ export type MemberOptions = EmbeddedOptions &
     /** Allow clients to inject faults into this member's links. */
     readonly breakable?: boolean;
     /**
-     * Storage in a data directory. `lmdb` (default): a store on disk, which may be larger than memory. `memory`: all
-     * data in memory, with snapshots in files.
+     * Storage engine to use with a data directory. `lmdb` (default): a store on disk, which may be larger than memory.
+     * `memory`: all data in memory, with snapshots in files.
      */
     readonly storage?: 'lmdb' | 'memory';
     /**
@@ -70,7 +70,7 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly quotaBytes?: number;
     /**
-     * Maximum number of client connections. Default: 32,768, or three quarters of the files that the process may open.
+     * Maximum number of client connections. Default: 32,768, or three quarters of the file descriptor limit.
      */
     readonly maxConnections?: number;
     /**
@@ -88,8 +88,8 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly listenMetricsUrls?: readonly string[];
     /**
-     * How often idle watches report their progress to clients that ask for it, such as `1m`; at least `100ms`. Default:
-     * `10m`.
+     * How often idle watches send a progress notification, if their client requested one. A duration such as `1m`; at
+     * least `100ms`. Default: `10m`.
      */
     readonly watchProgressNotifyInterval?: string;
     /**
@@ -106,7 +106,7 @@ export type MemberOptions = EmbeddedOptions &
      * TLS or gRPC. Default: all.
      */
     readonly hostWhitelist?: readonly string[];
-    /** Maximum number of watches, counting remote clients and this process. Default: 100,000. */
+    /** Maximum total number of watches, from remote clients and from this process.  Default: 100,000. */
     readonly maxWatches?: number;
     /** Settings of the registers, which must be the same at every member. */
     readonly registers?: RegistersSettings;
@@ -131,7 +131,7 @@ export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
 /** A member of a replicated store. Created by `startMember`. */
 export class Member extends StoreClient {
   readonly #host: KvHost;
-  /** URL for etcd's clients and browsers, or null if the member serves only its own process. */
+  /** URL for etcd clients and browsers, or null if the member has no client port. */
   readonly clientUrl: string | null;
   /** A separate keyspace without a leader, in which each request chooses its consistency (docs/REGISTERS.md). */
   readonly registers: RegistersClient;

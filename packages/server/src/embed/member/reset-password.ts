@@ -50,7 +50,7 @@ async function execute(
   return unwrapResponse(result, 'auth').answer;
 }
 
-/** Proposes an auth command with retries, because a member that has just started knows no leader yet. */
+/** Proposes an auth command, retrying because a member that has just started does not know the leader yet. */
 async function propose(member: Pick<Member, 'propose'>, command: AuthCommand, signal: AbortSignal): Promise<KvResult> {
   for (;;) {
     try {

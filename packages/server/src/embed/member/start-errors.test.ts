@@ -25,7 +25,7 @@ test.each<[string, MemberOptions, string]>([
   await expect(startMember(options)).rejects.toMatchObject({ code });
 });
 
-test('a member cannot start twice on one network, and the failed start does not disconnect it', async () => {
+test('starting a member twice on one network fails, and leaves the first instance connected', async () => {
   const options = cluster(1, 2);
   const members = await Promise.all(['m1', 'm2'].map((name) => startMember({ ...options, name })));
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.close({ handOver: false })))));

@@ -8,7 +8,7 @@ export type Envelope =
   | { readonly type: 'open' }
   /**
    * Ends a session. `settled` is the last sequence number whose outcome the caller knows; the session stays open if
-   * another process has gone beyond it. Without `settled`, the session always ends.
+   * another process has executed a later command. Without `settled`, the session always ends.
    */
   | { readonly type: 'end'; readonly session: number; readonly settled?: number };
 
@@ -49,7 +49,7 @@ export function encodeEnvelope(envelope: Envelope): Uint8Array {
       break;
     case 'end':
       writer.varint(envelope.session);
-      // The first release ignores this field.
+      // Polder's first release ignores this field.
       if (envelope.settled !== undefined) writer.varint(envelope.settled);
       break;
   }

@@ -1,13 +1,13 @@
 /**
  * The dedup table of user sessions: each session's last command and its result. It is part of the replicated state and
- * depends only on the log, so all members decide alike. Sessions never expire by time (R21 in the zoo).
+ * depends only on the log, so all members reach the same verdict. Sessions never expire by time (see injected bug R21).
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
 /** Identifies a process by its member id and its incarnation. */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
 
-/** Maximum number of sessions. Above it, the least recently used one (by log order) is evicted. */
+/** Maximum number of sessions. Beyond this limit, the least recently used session (in log order) is evicted. */
 export const MAX_SESSIONS = 4096;
 /** Larger results are not cached. A retry then learns only that the command was executed. */
 export const MAX_CACHED_RESULT_BYTES = 64 * 1024;

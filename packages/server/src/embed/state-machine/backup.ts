@@ -174,7 +174,7 @@ async function restoreOnDisk(
   const decoder = new SnapshotDecoder(receiver);
   for await (const piece of readBackup(file)) {
     decoder.write(piece);
-    // List `restored` first: after it fails both promises are settled, and the race must report the failure.
+    // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
     await Promise.race([restored, receiver.whenDrained()]);
   }
   decoder.end();

@@ -38,9 +38,9 @@ describe('a command', () => {
     await expect(both).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
-  test('is applied as it was when propose was called, even if it waits for capacity', async () => {
+  test('ignores mutations made after the call to propose, even while it waits for capacity', async () => {
     const member = await startEcho();
-    // Fill the member's limit of pending proposals.
+    // Reach the member's limit on pending proposals.
     const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));
     const command = ['original'];
     const rejected = member.propose(command).catch((error: unknown) => error);

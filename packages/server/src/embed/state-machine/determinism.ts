@@ -49,7 +49,7 @@ function assertSameBytes(problem: string, expected: Uint8Array, actual: Uint8Arr
   throw notDeterministicError(index, `${problem} when it is applied twice: ${show(expected)} and ${show(actual)}`);
 }
 
-/** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
+/** Disables the clock and `Math.random` while `run` executes. `run` is synchronous, so no other code is affected. */
 function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
   const forbid = (name: string) => (): never => {
     throw notDeterministicError(index, `apply called ${name}: pass that value in the command instead`);

@@ -45,6 +45,7 @@ export type Applied =
 export interface ExecutionOptions<Result> {
   /** Executes a command. */
   readonly run: (command: Uint8Array, context: ApplyContext) => Result;
+  /** The codec for results. */
   readonly results: ValueCodec<Result>;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number | undefined;
@@ -67,6 +68,7 @@ export class Execution<Result> {
   #configuration = new Uint8Array(0);
   #proposals = new SessionTable();
   #sessions = new SessionRecords();
+  /** Tracks which state-machine version the cluster has agreed on. */
   readonly rules: RulesVersion;
 
   constructor(options: ExecutionOptions<Result>) {
@@ -184,7 +186,7 @@ export class Execution<Result> {
   }
 
   /**
-   * Parses a record without adopting it. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote it.
+   * Parses a record without restoring it. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote it.
    */
   read(reader: ByteReader): ExecutionRecord {
     const format = readFormat(reader, FORMAT);

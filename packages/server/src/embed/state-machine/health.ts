@@ -162,7 +162,7 @@ function listFiles(directory: string | null | undefined): readonly File[] {
       return found === undefined ? [] : [{ name, bytes: found.size, writtenMs: found.mtimeMs }];
     });
   } catch {
-    // A member with a failed disk stops with its own error. The other values are still useful.
+    // A member with a failed disk stops with its own error. The other health fields are still useful.
     return [];
   }
 }

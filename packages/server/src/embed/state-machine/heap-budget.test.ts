@@ -3,7 +3,7 @@ import { HeapBudget, usableBytes } from './heap-budget.ts';
 
 const heapStats = (used_heap_size: number) => ({ used_heap_size, heap_size_limit: 4_345e6 });
 
-it('commands are rejected while the state fills the memory of the process', () => {
+it('commands are rejected while the state nearly fills the heap', () => {
   let heap = heapStats(100e6);
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);

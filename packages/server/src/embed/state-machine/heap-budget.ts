@@ -54,7 +54,7 @@ export class HeapBudget {
     const kinds = list.getEntries().map((entry) => (entry as { detail?: { kind?: number } }).detail?.kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onMajorGc();
   });
-  /** Whether the memory was nearly full after the last garbage collection. */
+  /** Whether the heap was nearly full after the last major garbage collection. */
   #isFull = false;
 
   /** Records the current heap usage as the baseline, so it must be called before the state is loaded. */

@@ -1,8 +1,8 @@
 import { argumentChecks, PolderError } from '@polder/core';
 
 /**
- * Wraps the `stateMachine` factory with validation. Throws `InvalidOptions` if it is a class, or if its result lacks
- * one of `methods`.
+ * Wraps the `stateMachine` factory with validation. Throws `InvalidOptions` if `create` is a class, or if the machine
+ * that it returns lacks one of `methods`.
  */
 export function checkedFactory<Machine extends object>(
   create: () => Machine,

@@ -63,7 +63,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   readonly #options: ReplicatedMachineOptions<Command, Result, State, View>;
   #machine: ReplicatedStateMachine<Command, Result, State, View>;
   readonly #execution: Execution<Result>;
-  /** The pending request for the state after a future entry. */
+  /** A pending request to capture the state once a given entry has been applied. */
   #stateRequest: StateRequest | null = null;
   /** Size of the user's state when it was last encoded or restored. */
   #stateBytes = 0;
@@ -108,7 +108,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     }
   }
 
-  /** Whether the bytes that members compare are equal exactly when their states are equal. */
+  /** Whether members can compare states reliably: equal states give equal bytes, and different states do not. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;
   }
@@ -222,7 +222,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     writer.bytes(this.openSnapshot().rest());
   }
 
-  /** Throws `MalformedBytes` and leaves the state unchanged. */
+  /** Loads a snapshot. If it is malformed, throws `MalformedBytes` and leaves the state unchanged. */
   load(reader: ByteReader): void {
     const stage = this.stageSnapshot();
     stage.write(reader.bytes());
@@ -231,7 +231,7 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   /**
-   * Installs a snapshot. The old state is dropped first, because both might not fit in memory, so the member must stop
+   * Installs a snapshot. The old state is dropped first, because two states might not fit in memory. The member must stop
    * if this throws `RestoreFailed`.
    */
   #install(head: ExecutionRecord, state: () => State, stateBytes: number): void {

@@ -222,7 +222,7 @@ describe('a replicated state machine', () => {
     });
   });
 
-  it('stops its member if its snapshot fails, and has all data after the code is corrected', async () => {
+  it('stops its member if snapshot() fails, and recovers all data once the code is fixed', async () => {
     const dataDirectory = temporaryDirectory();
     const sizes = { snapshotEntries: 10, trailingEntries: 5 };
     const faults: (() => Balances)[] = [
@@ -332,7 +332,7 @@ describe('a session of a replicated state machine', () => {
     await expect(other.propose({ account: 'x', amount: 2 })).rejects.toMatchObject({ code: 'SessionMisused' });
   });
 
-  it('respects the signal and timeout of a command that waits for earlier ones', async () => {
+  it('respects the signal and timeout of a command that is queued behind earlier commands', async () => {
     const { network, leader } = await startBanks();
     const session = await leader.session();
     network.cut(leader.name);

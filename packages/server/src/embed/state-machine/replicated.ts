@@ -37,11 +37,11 @@ import { type Query, type QueryResult, ReplicatedMachine } from './replicated-ma
 import { StateComparison } from './state-comparison.ts';
 import type { CodecsOption, NotAsync, ReadOnly, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
-/** Options for state machines in memory and on disk. */
+/** Options shared by in-memory and disk-backed state machines. */
 export interface MachineOptions<Command> {
   /**
    * Validates a command before it enters the log. If it throws, `propose` fails with `CommandRefused` and has no
-   * effect. It sees only the command, because the state may change before the command is executed.
+   * effect. The check sees only the command, because the state may change before the command is executed.
    */
   readonly check?: (command: NoInfer<Command>) => void;
   /**
@@ -53,8 +53,9 @@ export interface MachineOptions<Command> {
   /** Name of the state machine. Peers and data directories with a different name are rejected. */
   readonly stateName?: string;
   /**
-   * Indexes of entries whose commands are skipped. Use this if `apply` throws for a command in the log. It must be the
-   * same on all members, because members with different lists reject each other. It takes effect at the next start.
+   * Indexes of entries whose commands are skipped. Use this if `apply` throws for a command in the log. The list must
+   * be the same on all members, because members with different lists reject each other. It takes effect at the next
+   * start.
    */
   readonly skipEntries?: readonly number[];
   /**
@@ -75,7 +76,10 @@ export interface SnapshotOptions {
    * Default: 64 MiB.
    */
   readonly everyBytes?: number;
-  /** Number of older commands that stay in memory, so that members which are slightly behind need no snapshot. Default: 1,000. */
+  /**
+   * Number of entries kept in memory after a snapshot, so that a slightly lagging member can catch up from the log.
+   * Default: 1,000.
+   */
   readonly keepEntries?: number;
 }
 
@@ -115,7 +119,7 @@ export interface ReplicaStatus {
   readonly appliedIndex: number;
   /** Index of the last entry in this member's log. With `lastTerm`, it shows which survivor is the most up to date. */
   readonly lastIndex: number;
-  /** Term of that entry, or null if the protocol does not report it. */
+  /** Term of the last entry, or null if the protocol does not report it. */
   readonly lastTerm: number | null;
 }
 
@@ -155,7 +159,7 @@ export const UNSUPPORTED_OPTIONS = {
   clientTls: (_: unknown, name: string) =>
     `${name} applies to the client port of the key-value store, which startReplicated does not open`,
 };
-/** Translates the snapshot options into the driver's sizes. Sizes set by tests take precedence. */
+/** Translates the snapshot options into the driver's thresholds (`sizes`). Values set by tests take precedence. */
 export function withSnapshots(
   { snapshots = {} }: MachineOptions<never>,
   environment: MemberEnvironment,
@@ -198,8 +202,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Writes this member's state to a file without blocking commands. `restoreReplicated` starts a new cluster from it.
-   * The backup is linearizable; with `local: true` it is this member's possibly stale state.
+   * Writes this member's state to a file without blocking commands. `restoreReplicated` creates a new cluster from that
+   * file. The backup is linearizable; with `local: true` it holds this member's possibly stale state.
    */
   async backup(file: string, givenOptions: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
@@ -242,8 +246,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Executes a command. Resolves once a majority has it on disk and this member has applied it. After an error with
-   * `outcome` `unknown` the command may have been executed. To retry safely, use a `session()`.
+   * Executes a command. Resolves once a majority has it on disk and this member has applied it. If an error's `outcome`
+   * is `unknown`, the command may have been executed. To retry safely, use a `session()`.
    */
   propose(command: Command, options?: CommandOptions): Promise<Result> {
     return this.#propose(command, options, ({ value }) => this.#decodeResult(value));
@@ -311,7 +315,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     return unwrapQueryResult((await this.#host.read(query as Query<View>, options)).value) as T;
   }
 
-  /** Queries this member's own state immediately. It may be stale. */
+  /** Queries this member's own state immediately. The result may be stale. */
   readLocal<T>(query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>): T {
     checkArgument(FUNCTION, query, 'query');
     return unwrapQueryResult(this.#host.readLocally(query as Query<View>).value) as T;

@@ -209,7 +209,7 @@ describe('the previous holder of a session', () => {
 
   it('cannot close the session of the holder that resumed it', async () => {
     const { leader, followers } = await startCounters(() => ({ version: 1 }));
-    // Wait until the members have agreed on version 1. Until then, one of them might run the first release.
+    // Wait until the members have agreed on version 1. Until then, sessions keep their legacy behavior.
     while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
     const first = await leader.session();
     await first.propose({ add: 0 });

@@ -5,7 +5,7 @@
  * - The leader broadcasts the index of the next entry, and proposes a no-op to ensure that this entry exists.
  * - Each member sends its digest after that entry. A member stops if a majority agrees on a different digest.
  *
- * Members of the first release ignore this channel, and the entry does not change their state either.
+ * Members that run Polder's first release ignore this channel, and also treat the entry as a no-op.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
@@ -17,7 +17,7 @@ import { encodeEnvelope } from '../sessions/envelope.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 
 const DIGEST_BYTES = 6;
-/** Maximum fraction of a member's time spent on digests, however large its state is. */
+/** Maximum fraction of its time that a member spends computing digests, however large its state is. */
 const MAX_COST_FRACTION = 0.01;
 /** Encoding a larger state blocks long enough to risk an election, so it is done only if `compareStatesMs` is set. */
 const MAX_STATE_BYTES = 16 * 1024 * 1024;
@@ -39,8 +39,8 @@ interface ComparableMachine {
   readonly isComparable: boolean;
   isLargerThan(maxBytes: number): boolean;
   /**
-   * Calls `onState` right after the entry at `index` is applied, or never if it was applied already. The `state`
-   * callback starts encoding the current state; its copy phase must finish before `onState` returns.
+   * Calls `onState` right after the entry at `index` is applied, or never if that entry was applied already. If
+   * `onState` calls `startEncoding`, it must finish the encoding's copy phase before it returns.
    */
   requestStateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
 }
@@ -61,7 +61,7 @@ export class StateComparison {
   readonly #network: Network;
   /** Whether a member stops if its state differs, rather than only warning. */
   readonly #stopsOnMismatch: boolean;
-  /** The entry after which states are compared, and the digests by member. */
+  /** Index of the entry after which the current round compares states, and the round's digests by member id. */
   #index = 0;
   readonly #digests = new Map<number, number>();
   #isReported = false;

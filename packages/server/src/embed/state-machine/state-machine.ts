@@ -1,14 +1,14 @@
 /** The interfaces that a user's state machine implements, and types that check it. */
 
-/** Information about the entry that is executed, the same at every member. */
+/** Describes the entry being applied. It is identical on every member. */
 export interface ApplyContext {
   /** Index of the entry. It increases monotonically, so it can serve as a fencing token. */
   readonly index: number;
   /** Term of the leader that created the entry. */
   readonly term: number;
   /**
-   * The version of the state machine that the whole cluster supports. Only log entries increase it. Members always set
-   * it; tests that call `apply` may omit it.
+   * The state-machine version that the whole cluster supports. It changes only through a log entry. Polder always sets
+   * this field; tests that call `apply` directly may omit it.
    */
   readonly version?: number;
 }
@@ -114,8 +114,8 @@ type JsonPart<T> = T extends string | number | boolean | null
 type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart<T>] ? true : false;
 
 /**
- * Requires a codec named `Name` unless `T` is JSON. It does not mention `ValueCodec`, so that the compiler infers the
- * types from the user's state machine alone.
+ * Requires a codec named `Name` unless JSON can represent `T`. This type avoids `ValueCodec`, so that the compiler
+ * infers the type arguments from the user's state machine alone.
  */
 type RequiredCodec<Name extends string, T> =
   IsJson<T> extends true ? unknown : { readonly codecs: { readonly [Key in Name]: object } };

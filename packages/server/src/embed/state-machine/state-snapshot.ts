@@ -18,7 +18,7 @@ export class StateSnapshot implements SnapshotSource {
   /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
   #pieces: Uint8Array[] = [];
-  /** The unread part of the current piece. */
+  /** The unread part of the current chunk. */
   #currentPiece: Uint8Array = EMPTY_BYTES;
   #nextPieceIndex = 0;
 
@@ -79,7 +79,7 @@ export class StateSnapshot implements SnapshotSource {
     const piece = this.#pieces[this.#nextPieceIndex];
     if (piece === undefined) return false;
     this.#currentPiece = piece;
-    // Release the memory of what was read.
+    // Release the chunk's memory once it has been read.
     this.#pieces[this.#nextPieceIndex++] = EMPTY_BYTES;
     return true;
   }
@@ -115,7 +115,7 @@ interface IncomingState<Head> {
   arrivedBytes: number;
 }
 
-/** Decodes a snapshot while it arrives. */
+/** Decodes a snapshot as it arrives. */
 export class StateStage<Head> implements SnapshotStage {
   readonly #parts: SnapshotParts<Head>;
   /** The buffered start of the snapshot, until the header is complete. */

@@ -88,7 +88,7 @@ describe('the admission of a peer', () => {
     expect(exchangeFrames()).toEqual([true, true]);
   });
 
-  it('also probes a leader that adds this member and is not a peer yet', () => {
+  it('also probes the leader that is adding this member, although it is not a known peer yet', () => {
     reachable = [];
     admission.refusal(hello(), null);
     expect(exchangeFrames()).toEqual([false, false]);
@@ -152,7 +152,7 @@ describe('the admission of a peer', () => {
     expect(admission.refusal(hello(), second)).toBeNull();
   });
 
-  it('silences a new PBFT member while a listed peer has another cluster id or has not greeted', () => {
+  it('keeps a new PBFT member silent while a listed peer has another cluster id or has not greeted', () => {
     const members = [1, 2, 3].map((id) => ({ id }));
     const logger = { ...silentLogger, warn: (_: object, message: string) => warnings.push(message) };
     const commonOptions = {

@@ -48,7 +48,7 @@ const REJECTION_TTL_MS = 5_000;
 const GRACE_TIMEOUTS = 3;
 
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
-  /** Closes the connections to a peer. Connectionless transports omit this method and the next. */
+  /** Closes the connections to a peer. Connectionless transports omit `hangUp` and `hears`. */
   hangUp?(peer: number): void;
   /** Whether a live process is connected as this peer. */
   hears?(peer: number): boolean;
@@ -112,7 +112,7 @@ export interface AdmissionOptions {
    * peer already belongs to a cluster.
    */
   readonly consensus?: ProtocolName;
-  /** The list that this member was started with. */
+  /** The member list from this member's startup options. */
   readonly members?: readonly { readonly id: number }[];
   readonly self?: { readonly id: number; readonly name?: string };
   readonly timing?: { readonly electionTimeoutUs?: number };

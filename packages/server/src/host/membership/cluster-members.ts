@@ -50,7 +50,7 @@ export interface ClusterMembersOptions {
   readonly member: number;
   /** Id of this member's data directory. */
   readonly directory?: number;
-  /** Whether this member was started to be added to a running cluster. Default: no. */
+  /** Whether this member was started with `join`, to be added to a running cluster. Default: false. */
   readonly joins?: boolean;
   /** URL schemes of this member, which all members share: they all use TLS, or none does. */
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
@@ -115,7 +115,7 @@ export class ClusterMembers {
     return known === undefined || known.name === '' ? (this.given(id)?.name ?? `member ${id}`) : known.name;
   }
 
-  /** Whether this member waits to be added to a running cluster. */
+  /** Whether this member is waiting to be added to a running cluster. */
   get waits(): boolean {
     return this.#configuration === null ? this.#options.joins === true : this.#members.length === 0;
   }
@@ -157,8 +157,8 @@ export class ClusterMembers {
   }
 
   /**
-   * Explains why this member waits, and how to add it. `reporter` is the cluster member that reported this, and
-   * `number` the lowest free member id, or 0 if unknown.
+   * Returns a message that explains why this member is waiting and how to add it. `reporter` is the peer that reported
+   * the existing cluster. `nextId` is the lowest free member id, or 0 if unknown.
    */
   adviseToAdd(reporter: number, number: number): string {
     this.#advice = this.#formatAdvice(reporter, number);
@@ -368,7 +368,7 @@ export function hostAndPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Derives etcd's member id from the member number. Numbers are never reused, but names may be. */
+/** Derives etcd's 64-bit member id from the internal id, because internal ids are never reused, unlike names. */
 export function memberId64(cluster: string, id: number): bigint {
   return hashTo64Bits(`${cluster}/${id}`);
 }

@@ -126,7 +126,7 @@ describe('a leader', () => {
     expect(changes).toEqual([]);
   });
 
-  test('does not readdress a removed member', async () => {
+  test('does not update the address of a removed member', async () => {
     const moved = createLeader(null).perform({ type: 'readdress', member: 2, host: 'h', port: 7 });
     await expect(moved).rejects.toMatchObject({ code: 'MemberNotFound' });
   });

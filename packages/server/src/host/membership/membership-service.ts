@@ -95,7 +95,8 @@ export class MembershipService {
   }
 
   /**
-   * Sets a guard for removals. It gets the members that would remain, and returns why the removal must wait, or null.
+   * Sets a guard for removals. The guard receives the members that would remain, and returns why the removal must wait,
+   * or null.
    */
   guardWith(guard: (members: readonly number[]) => string | null): void {
     this.#removalGuard = guard;

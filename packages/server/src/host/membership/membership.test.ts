@@ -150,7 +150,7 @@ async function status(viaMember: Member): Promise<{ peersReachable: string[] }> 
 }
 
 describe('a cluster that grows and shrinks', () => {
-  it('adds a running process as a learner through a snapshot, then promotes it, with all earlier data', async () => {
+  it('adds a running process as a learner, sends it a snapshot of all earlier data, and promotes it', async () => {
     const { member: one } = await bootstrap();
     for (let n = 0; n < 20; n++) await put(one, `key ${n}`, `${n}`);
     const { self, member: two } = await startJoiner(2);

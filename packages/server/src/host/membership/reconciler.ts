@@ -19,8 +19,8 @@ const PROBE_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
 const READDRESS_INTERVAL_MS = 5_000;
 /**
- * Maximum requests to one leader to update this member's client address. A leader of an earlier release accepts them,
- * but keeps the old address if it does not find the member at its old peer address.
+ * Maximum number of times that this member announces its client address to one leader. A leader on an earlier release
+ * accepts the request, but keeps the old address if it does not find the member at its old peer address.
  */
 const MAX_ANNOUNCEMENTS = 3;
 
@@ -122,7 +122,7 @@ export class MembershipReconciler {
     if (addressMismatch === null || configured === undefined || performance.now() < this.#nextReaddressMs) return;
     this.#nextReaddressMs = performance.now() + READDRESS_INTERVAL_MS;
     const { own, listed } = addressMismatch;
-    // Peers could not reach a loopback address.
+    // Do not replace a routable address with a loopback address, which peers could not reach.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
     const hello = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
     if (hello?.member === member) return;

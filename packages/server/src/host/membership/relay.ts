@@ -12,8 +12,8 @@ import { type MembershipRequest, parseMembershipCall } from './request.ts';
 const ATTEMPT_TIMEOUT_MS = 10_000;
 const CHECK_EVERY_MS = 500;
 /**
- * Number of consecutive checks without a connection to the leader after which its response counts as lost. A removed
- * leader disconnects soon after its last response.
+ * If the leader is disconnected for this many consecutive checks, its response counts as lost. The delay is needed
+ * because a removed leader disconnects around the time of its last response.
  */
 const MAX_DISCONNECTED_CHECKS = 6;
 

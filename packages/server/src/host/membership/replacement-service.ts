@@ -96,7 +96,7 @@ export class ReplacementService {
     this.#host.options.logger[level]({ code }, `replacement: ${summary}. The next start continues by itself.`);
   }
 
-  /** Sets the callback that returns the error that has stopped this member's registers, or null. */
+  /** Sets a callback that reports the registers' fatal error, or null while they are healthy. */
   watchRegisters(failure: () => Error | null): void {
     this.#getRegistersFailure = failure;
   }

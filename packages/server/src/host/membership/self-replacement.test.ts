@@ -77,7 +77,7 @@ class Cluster {
     return member;
   }
 
-  /** Waits until all three are voters with these ids, and have the data. */
+  /** Waits until all three members are voters with these ids, and can serve the test data. */
   async expectVoters(ids: Record<string, number>): Promise<void> {
     const votersAt = (name: string) => {
       const voters = this.running.get(name)?.membership.list() ?? [];
@@ -154,7 +154,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
     await cluster.expectVoters(ids);
   });
 
-  it('a leader replaces itself when its directory is moved, and again when the old one comes back', async () => {
+  it('a leader replaces itself when its directory is moved away, and again when it is moved back', async () => {
     const cluster = await bootstrap({ consensus, autoReplace: true });
     const name = cluster.member('a').leader()?.name ?? 'a';
     renameSync(cluster.path(name), cluster.path('volume'));
@@ -323,13 +323,13 @@ it('autoReplace leaves the damaged files of a single member where they are', asy
   expect(readdirSync(dataDirectory)).toContain('log-1.wal');
 });
 
-it('a write to a member that has not been added yet fails with that explanation', async () => {
+it('a write to a member that has not been added yet fails with an error that says so', async () => {
   const members = [{ name: 'a', id: 4, peerPort: await freePort() }];
   const member = await startMember({ name: 'a', members, join: true });
   await expect(member.put('key', 'value', { timeoutMs: 50 })).rejects.toThrow('waits to be added');
   await member.close();
 });
 
-it('autoReplace is rejected where it cannot work', async () => {
+it('autoReplace is rejected without a data directory and a peer port', async () => {
   await expect(startMember({ autoReplace: true })).rejects.toMatchObject({ code: 'InvalidOptions' });
 });

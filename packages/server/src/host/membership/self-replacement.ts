@@ -3,7 +3,7 @@
  * consensus/raft/SPEC.md, "Replacement"). A running member keeps its id and its directory, so each step is recorded in
  * the identity file and takes effect at the next start.
  *
- * A damaged or rejected member restarts and quarantines its files. It is then an applicant, which has no id. When the
+ * A damaged or rejected member restarts and quarantines its files. It then has no id. When the
  * leader sends it a notice with a new id, it restarts again and joins as a learner.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -75,7 +75,7 @@ export function checkReplacementOptions(options: HostOptions): void {
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT cannot replace members. Omit ${option}.`);
   }
   if (state === 'store' && dataDirectory !== undefined && network === undefined && self.peerPort !== undefined) return;
-  const requirement = 'a member of startMember with a dataDirectory and a peerPort';
+  const requirement = 'a member started by startMember, with a dataDirectory and a peerPort';
   throw new PolderError('InvalidOptions', `${option} needs ${requirement}. The member was not started.`);
 }
 

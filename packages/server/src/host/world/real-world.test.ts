@@ -72,7 +72,7 @@ test('no events reach the driver after a tick has thrown', async () => {
   expect(sink.events).toEqual(['turn']);
 });
 
-test('the clock wakes once, and not before the latest requested time', async () => {
+test('the clock wakes once, and not before the most recently requested time', async () => {
   let wakeCount = 0;
   let onWake = (): void => {};
   const clock = new RealClock(() => {

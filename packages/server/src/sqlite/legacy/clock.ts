@@ -15,8 +15,9 @@ const TIME_ARGUMENT_INDEX: Readonly<Record<string, number>> = {
 const CURRENT_TIME_SUFFIXES = ['date', 'time', 'timestamp'];
 
 /**
- * Makes the clock and randomness deterministic, because each member executes the SQL at a different time. Call the
- * returned function before each migration with its time and log index, from which the values are derived.
+ * Makes SQL's time and random functions deterministic, because each member executes the SQL at a different time. Before
+ * each migration, call the returned function with the migration's timestamp and log index, which determine those
+ * functions' results.
  */
 export function replaceClock(database: DatabaseSync): (timeMs: number, logIndex: number) => void {
   const referenceDatabase = openDatabase(':memory:');

@@ -103,7 +103,9 @@ export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   return bytes;
 }
 
-/** Wraps a user's codec so that it decodes copies, because it may keep or change the bytes. */
+/**
+ * Wraps a user's codec so that `decode` receives a copy of the bytes, because the codec may retain or mutate its input.
+ */
 export function withCopiedInput<Value>(codec: ValueCodec<Value> | undefined): ValueCodec<Value> | undefined {
   if (codec === undefined) return undefined;
   return { encode: (value) => codec.encode(value), decode: (bytes) => codec.decode(new Uint8Array(bytes)) };

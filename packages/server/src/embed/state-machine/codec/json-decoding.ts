@@ -25,7 +25,7 @@ const ESCAPE_BYTES = 6;
 /** An unfinished large value that is being assembled from parts. */
 interface OpenValue {
   readonly value: unknown[] | Record<string, unknown>;
-  /** Pieces of a long string, or null for a container. If set, `value` is unused. */
+  /** Decoded fragments of a long string, or null for a container. If set, `value` is unused. */
   readonly pieces: string[] | null;
   /** This value's field name in its parent. */
   readonly name: string;
@@ -38,7 +38,9 @@ export class JsonDecoding implements StateDecoding<unknown> {
   readonly #openValues: OpenValue[] = [{ value: [], pieces: null, name: '' }];
   /** Bytes that are not decoded yet. They begin with an element of the innermost open value. */
   #undecodedBytes: Uint8Array = EMPTY_BYTES;
-  /** How far `#undecodedBytes` was scanned for the end of that element, and the bracket depth there. */
+  /**
+   * How far `#undecodedBytes` has been scanned for the end of its first element, and the bracket depth at that offset.
+   */
   #scanOffset = 0;
   #depth = 0;
 
@@ -143,7 +145,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     return true;
   }
 
-  /** Decodes the next piece of a long string. Returns whether it was the last one. */
+  /** Decodes the next fragment of a long string. Returns whether the string is now complete. */
   #readString(pieces: string[]): boolean {
     const close = endOfString(this.#undecodedBytes, -1);
     const end = close === -1 ? endOfPiece(this.#undecodedBytes) : close;

@@ -24,7 +24,9 @@ const PART_LENGTH = 2 ** 16;
 /** Number of parts that one step copies or encodes. Each step then takes about 10 ms. */
 const COPY_PARTS_PER_STEP = 64;
 const ENCODE_PARTS_PER_STEP = 16;
-/** Fraction of the heap above which copied parts are encoded immediately instead of buffered. */
+/**
+ * Heap usage, as a fraction of the limit, above which copied parts are encoded immediately instead of being buffered.
+ */
 const LOW_MEMORY_FRACTION = 0.6;
 /** Estimated overhead per value in characters, on top of any string content. */
 const VALUE_LENGTH = 8;
@@ -193,7 +195,7 @@ export class JsonEncoding implements StateEncoding {
 
   // ── encoding ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns the JSON of the next part, or of the next piece of a long string. */
+  /** Returns the JSON of the next part, or of the next fragment of a long string. */
   #encode(): string {
     const part = this.#parts[this.#partIndex] as Part;
     if (part.type === 'string') return this.#encodePiece(part.value);

@@ -22,9 +22,9 @@ async function decode(bytes: Uint8Array): Promise<Uint8Array[]> {
   return pieces;
 }
 
-describe('the sender of a copy', () => {
+describe('the snapshot sender', () => {
   test.each([1, 5, 1_000])(
-    'lets the state machine reuse one buffer for all pieces, in reads of %i bytes',
+    'lets the state machine reuse one buffer for all chunks, in reads of %i bytes',
     async (size) => {
       function* reuseOneBuffer(): Generator<Uint8Array> {
         const buffer = Buffer.alloc(3);
@@ -34,7 +34,7 @@ describe('the sender of a copy', () => {
     },
   );
 
-  test('reports an error of the state machine as SnapshotFailed', () => {
+  test("reports a state machine's error as SnapshotFailed", () => {
     const cause = new Error('file is gone');
     function* failAfterPieces(): Generator<Uint8Array> {
       yield* PIECES;
@@ -43,7 +43,7 @@ describe('the sender of a copy', () => {
     expect(() => encode(failAfterPieces())).toThrow(expect.objectContaining({ code: 'SnapshotFailed', cause }));
   });
 
-  test('lets the state machine release a copy that is abandoned', () => {
+  test('lets the state machine release an abandoned snapshot', () => {
     let isReleased = false;
     function* trackRelease(): Generator<Uint8Array> {
       try {
@@ -59,8 +59,8 @@ describe('the sender of a copy', () => {
   });
 });
 
-describe('the receiver of a copy', () => {
-  test('rejects the start of one copy followed by the end of another', () => {
+describe('the snapshot receiver', () => {
+  test('rejects the start of one snapshot followed by the end of another', () => {
     const other = encode(PIECES.toReversed());
     const mixed = concatBytes([encode(PIECES).subarray(0, 7), other.subarray(7)]);
     expect(() => new CopyReceiver().write(mixed)).toThrow(malformed('different copies'));
@@ -74,7 +74,7 @@ describe('the receiver of a copy', () => {
     expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('trailing bytes'));
   });
 
-  test('makes the state machine’s iteration throw if the copy is aborted', async () => {
+  test('makes the state machine’s iteration throw if the transfer is aborted', async () => {
     const copy = new CopyReceiver();
     copy.write(encode(PIECES).subarray(0, 7));
     const pieces = copy[Symbol.asyncIterator]();

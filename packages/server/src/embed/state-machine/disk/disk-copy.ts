@@ -1,9 +1,9 @@
 /**
- * Streams a disk-backed state to another member. The receiving state machine gets the same pieces that the sending one
- * produced. Two copies of one state may have different bytes, so the stream ends with a digest of all pieces, which
- * detects a mix of two copies.
+ * Streams a snapshot of a disk-backed state (the output of `copy()`) to another member. The receiving state machine
+ * gets the same chunks that the sender produced. Two snapshots of one state may have different bytes, so the stream
+ * ends with a digest of all chunks, which detects a mix of two snapshots.
  *
- * Format: for each piece, its length (4 bytes, little-endian) and its bytes. Then a length of 0, and the SHA-256 of
+ * Format: for each chunk, its length (4 bytes, little-endian) and its bytes. Then a length of 0, and the SHA-256 of
  * everything before it (32 bytes).
  */
 import { createHash, type Hash } from 'node:crypto';
@@ -13,7 +13,7 @@ import { stateMachineError } from '../execution.ts';
 
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
-/** Maximum size of a piece, which must fit in memory. */
+/** Maximum size of a chunk, which must fit in memory. */
 const MAX_PIECE_BYTES = 64 * 1024 * 1024;
 
 export class CopySource implements SnapshotSource {
@@ -26,7 +26,7 @@ export class CopySource implements SnapshotSource {
   constructor(index: number, pieces: Iterable<Uint8Array>) {
     this.index = index;
     this.#pieces = pieces[Symbol.iterator]();
-    // Pull the first piece now: a generator runs only on its first `next`, and must capture its view before the state
+    // Pull the first chunk now: a generator runs only on its first `next`, and must capture its view before the state
     // changes again.
     this.#next();
   }
@@ -42,14 +42,14 @@ export class CopySource implements SnapshotSource {
       }
       const part = first.subarray(0, remaining);
       if (part.length < first.length) this.#unread.unshift(first.subarray(part.length));
-      // Copied, because the state machine may reuse this memory for its next piece.
+      // Copied, because the state machine may reuse this memory for its next chunk.
       parts.push(new Uint8Array(part));
       remaining -= part.length;
     }
     return concatBytes(parts);
   }
 
-  /** Queues the next piece, or the digest at the end. Throws `SnapshotFailed`. */
+  /** Queues the next chunk, or the digest at the end. Throws `SnapshotFailed`. */
   #next(): void {
     let piece: Uint8Array | null;
     try {
@@ -91,15 +91,14 @@ export class CopySource implements SnapshotSource {
   }
 }
 
-/** Passes the pieces of a copy to the state machine that restores it. */
+/** Passes the chunks of a received snapshot to the state machine that restores it. */
 export class CopyReceiver implements AsyncIterable<Uint8Array> {
   readonly #hash: Hash = createHash('sha256');
-  /** The bytes of the next piece that have arrived so far. */
+  /** The bytes of the next chunk that have arrived so far. */
   #parts: Uint8Array[] = [];
   #partsBytes = 0;
-  /** Size of the next piece, or null until its length prefix has arrived. */
+  /** Size of the next chunk, or null until its length prefix has arrived. */
   #pieceBytes: number | null = null;
-  /** Whether the next piece is the digest. */
   #isLast = false;
   #pieces: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -108,12 +107,12 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   #isAborted = false;
   #changed = Promise.withResolvers<void>();
 
-  /** Whether all pieces and their digest have arrived. */
+  /** Whether all chunks and their digest have arrived. */
   get whole(): boolean {
     return this.#isComplete;
   }
 
-  /** Size of the pieces that the state machine has not consumed yet. */
+  /** Size of the chunks that the state machine has not consumed yet. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
@@ -131,7 +130,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     if (this.#pieceBytes === null) {
       this.#hash.update(bytes);
       const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
-      if (length > MAX_PIECE_BYTES) throw malformedCopyError('a piece that is too long');
+      if (length > MAX_PIECE_BYTES) throw malformedCopyError('a chunk that is too long');
       this.#isLast = length === 0;
       this.#pieceBytes = this.#isLast ? DIGEST_BYTES : length;
       return;
@@ -158,7 +157,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     return buffered.subarray(0, length);
   }
 
-  /** Ends the iteration. The state machine does not see the end of the copy before this call. */
+  /** Ends the iteration. The state machine does not see the end of the snapshot before this call. */
   end(): void {
     assert(this.#isComplete, 'end() requires a complete copy');
     this.#isEnded = true;
@@ -176,7 +175,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     this.#changed = Promise.withResolvers<void>();
   }
 
-  /** Resolves once the state machine has consumed all pieces received so far. */
+  /** Resolves once the state machine has consumed all chunks received so far. */
   async whenDrained(): Promise<void> {
     while (this.#waitingBytes > 0 && !this.#isAborted) await this.#changed.promise;
   }

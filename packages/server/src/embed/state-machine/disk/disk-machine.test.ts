@@ -58,7 +58,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
   };
 }
 
-/** Returns the start of a copy: one piece, without the final digest. */
+/** Returns the start of a snapshot stream: one chunk, without the final digest. */
 const firstPiece = (): Uint8Array => new CopySource(9, [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
@@ -83,7 +83,7 @@ test('entries count as durable only after a sync has succeeded', async () => {
   expect(machine.durable).toEqual({ index: 1, term: 3 });
 });
 
-test('abandoning a copy fails its restore and removes its directory, but keeps the old state', async () => {
+test('abandoning a snapshot fails its restore and removes its directory, but keeps the old state', async () => {
   const ended = Promise.withResolvers<unknown>();
   const received: Uint8Array[] = [];
   const restore: UserMachine['restore'] = async (_, copy) => {

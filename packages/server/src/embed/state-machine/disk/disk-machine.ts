@@ -28,7 +28,7 @@ import { CopyReceiver, CopySource } from './disk-copy.ts';
 
 const NOTHING_LOST = 'Nothing is lost. Fix the cause and restart.';
 
-/** A state machine that detects corruption in its files, and is then replaced by a copy from the leader. */
+/** A state machine that detects corruption in its files, and is then replaced by a snapshot from the leader. */
 export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
   /**
    * Verifies the files before `open` is called. Throws `CorruptStore`; the machine's other methods may throw it too.
@@ -38,7 +38,7 @@ export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMac
   readonly damage: PolderError | null;
   /** Whether entries may be applied now. */
   readonly mayApply: boolean;
-  /** Called after `close` when a copy from the leader replaces this machine, before its directory is deleted. */
+  /** Called after `close` when a snapshot from the leader replaces this machine, before its directory is deleted. */
   onReplaced(successor: this): void;
 }
 
@@ -187,7 +187,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.overlayBytes = 0;
   }
 
-  /** Quarantines the corrupt files for diagnosis, replacing any earlier ones. */
+  /** Moves the corrupt files aside for diagnosis, replacing any that were quarantined earlier. */
   #setAside(token: number): void {
     for (const machine of [this.#openState?.machine, this.#loadingMachine]) machine?.close();
     this.#openState = null;
@@ -270,7 +270,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#operation = finish().then((result) => this.#options.deliver(token, result));
   }
 
-  // ── a copy from the leader ────────────────────────────────────────────────────────────────────────────────
+  // ── a snapshot from the leader ────────────────────────────────────────────────────────────────────────────
 
   stage(token: number, store: string): void {
     this.#runOperation(token, async () => {
@@ -280,7 +280,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       await mkdir(path);
       const [machine, copy] = [this.#options.create(), new CopyReceiver()];
       const restored = machine.restore(path, copy);
-      // A failure is reported later, by the operation that awaits `restored`.
+      // A failure is reported later, by the operation that awaits `restoreDone`.
       restored.catch(() => copy.abort());
       return () => {
         this.#staging = { name: store, machine, copy, restored };
@@ -304,7 +304,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   flushStage(token: number): void {
     const { copy, restored } = this.#activeStaging;
     this.#runOperation(token, async () => {
-      // List `restored` first: after it fails both promises are settled, and the race must report the failure.
+      // List `restoreDone` first: once it rejects, both promises are settled, and the race must report the failure.
       await Promise.race([restored, copy.whenDrained()]);
       return () => undefined;
     });
@@ -340,7 +340,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#stagedState = null;
   }
 
-  /** Replaces the current state with the staged copy. */
+  /** Replaces the current state with the staged snapshot. */
   adopt(): void {
     const staged = this.#stagedState;
     assert(staged !== null && staged.committed.index > this.appliedIndex(), 'a copy must advance the state');

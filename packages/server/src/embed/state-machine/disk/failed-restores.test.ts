@@ -1,4 +1,4 @@
-/** Tests disk-backed state machines whose `restore` fails, from a backup and in a cluster. */
+/** Tests disk-backed state machines whose `restore` fails, either on a backup or on a snapshot from the leader. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -60,7 +60,7 @@ test('a failed restore aborts without reading the rest of the backup', async () 
   await expect(restoreReplicated({ file, dataDirectory: temporaryDirectory(), stateMachine })).rejects.toBe(NO_SPACE);
 });
 
-test("a member whose disk is full during its first restore catches up with the leader's next copy", async () => {
+test('a member whose disk is full during its first restore catches up from the next snapshot', async () => {
   const cluster = {
     members: ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 })),
     network: new LocalNetwork(),

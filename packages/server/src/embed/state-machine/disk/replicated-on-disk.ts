@@ -79,7 +79,7 @@ export async function hostOnDisk<Command, Result, View>(
 
 /**
  * Like `startReplicated`, for a state machine that keeps its state in files. The state may be larger than memory, and
- * startup time does not grow with it.
+ * startup time does not grow with its size.
  */
 export async function startReplicatedOnDisk<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
